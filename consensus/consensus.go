@@ -163,7 +163,7 @@ func Open(cfg Config, sm StateMachine, network Network) (r *Replica, err error) 
 		return nil, err
 	}
 	if cfg.MustHaveState && !r.storage.HasState {
-		return nil, errors.Join(fmt.Errorf("%w: this node was a member of a cluster and must not vote without its log. %s", ErrLogLost, logstore.StartAnew), r.storage.Close())
+		return nil, errors.Join(fmt.Errorf("%w: this node was a member of a cluster and must not vote without its log", ErrLogLost), r.storage.Close())
 	}
 	r.guard, err = guard.Open(guard.Config{
 		NodeID: cfg.NodeID, Dir: cfg.Dir, HeartbeatTimeout: cfg.HeartbeatTimeout, ConfirmTimeout: cfg.ConfirmTimeout, Logger: cfg.Logger,

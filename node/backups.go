@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/atollregistry/atoll/node/backup"
+	"github.com/atollregistry/atoll/node/internal/refill"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
@@ -17,7 +18,8 @@ func (p *parts) openBackups() {
 	})
 }
 
-func backupCapability(schedule *backup.Schedule, operations *operator.Operations) capability {
+func backupCapability(schedule *backup.Schedule, refiller *refill.Refiller, operations *operator.Operations) capability {
+	refiller.Add(refill.Source{Name: refill.Backups, Copy: schedule.CopyBlob, OnEachNode: true})
 	operations.BackupFacts = schedule.ServeFacts
 	return capability{
 		metrics: schedule.Metrics(),

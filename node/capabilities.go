@@ -11,7 +11,10 @@ import (
 // CONTRIBUTING.md has the checklist for a new one. public is the registry's URL; nil if none is set.
 func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, error) {
 	c := &p.core
-	upstreams, upstreamCapability, err := openUpstreams(c, p.metrics)
+	timeline, timelineCapability := p.openTimeline()
+	refiller, refillCapability := openRefills(c, timeline, p.operations)
+	backupCapability := backupCapability(p.backups, refiller, p.operations) // The sources are tried in the order of these calls.
+	upstreams, upstreamCapability, err := openUpstreams(c, refiller, p.metrics)
 	if err != nil {
 		return nil, err
 	}
@@ -29,6 +32,9 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 	// The status lists problems in this order.
 	return capabilities{
 		haltCapability(c, p.halts),
+		refillCapability,
+		scrubCapability(c),
+		noteCapability(p.notes),
 		eventCapability,
 		operatorCapability(p.operations),
 		contentCapability(c, upstreams, verifier, inventory, gatekeeper, finder),
@@ -37,13 +43,13 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		addressCapability(c, p.floating),
 		shortageCapability(p.shortages),
 		stateFileCapability(c, p.compactor),
-		backupCapability(p.backups, p.operations),
-		standbyCapability(c, p.issuer),
+		backupCapability,
+		standbyCapability(c, refiller, p.issuer),
 		clientPathCapability(c, p.prober),
 		retentionCapability,
 		shareCapability(c, &p.pressure),
 		clockCapability(c),
-		p.timelineCapability(),
+		timelineCapability,
 		registryCACapability(c, p.issuer),
 		keyCapability(c, p.issuer),
 		listingCapability(c),
@@ -55,8 +61,8 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		signerCapability(c, verifier, gatekeeper),
 		upstreamCapability,
 		webhookCapability,
-		mirrorCapability(c),
-		edgeCapability(c, gatekeeper),
+		mirrorCapability(c, refiller),
+		edgeCapability(c, refiller, gatekeeper),
 		advisoryCapability,
 		importCapability(c, p.operations),
 		inventoryCapability,

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"net/http"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
@@ -11,17 +12,23 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/edges"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/edgehub"
+	"github.com/atollregistry/atoll/node/internal/edgewire"
 	"github.com/atollregistry/atoll/node/internal/gatekeeper"
+	"github.com/atollregistry/atoll/node/internal/refill"
 	"github.com/atollregistry/atoll/node/internal/scrape"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-func edgeCapability(c *core, keeper *gatekeeper.Keeper) capability {
+func edgeCapability(c *core, refiller *refill.Refiller, keeper *gatekeeper.Keeper) capability {
 	hub := edgehub.New(edgehub.Config{
 		Store: c.store, Peers: c.peers, Gates: keeper, Audit: c.trail.Audit, Log: c.component("edges"),
 		Registry: &c.untraced,
 	})
 	serveSwarms(c, hub)
+	refiller.Add(refill.Source{Name: refill.Edges, IsAsked: func() bool { return len(c.store.LocalEdgeGroups()) > 0 }})
+	hub.Handle("POST "+edgewire.PathWanted+"{digest}", func(w http.ResponseWriter, r *http.Request, _ *edgehub.Caller) error {
+		return refiller.Receive(w, r, refill.Edges, r.PathValue("digest"))
+	})
 	return capability{
 		rpc:        func(server *grpc.Server) { atoll.RegisterEdgesServer(server, hub.Service()) },
 		gateway:    func(cfg *gateway.Config) { cfg.Edges, cfg.EdgeCluster = hub, hub.Cluster },

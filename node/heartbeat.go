@@ -32,13 +32,14 @@ func (p *parts) heartbeat() *atoll.HeartbeatResponse {
 	p.credentials.Describe(stats)
 	stats.StateFile = p.compactor.Report()
 	stats.Addresses = p.floating.Report()
+	stats.WritingBytes = own.WritingBytes
 	stats.Pushing = p.blobs.IsPushedTo()
 	stats.ProcessorWaitUs = p.replica.ProcessorWait().Microseconds()
 	stats.Apply = p.machine.ApplyReport()
 	stats.LogDiskFull = p.shortages.logSpace.IsFull()
-	stats.Problems = append(stats.Problems, p.shortages.problems()...)
+	stats.Problems = slices.Concat(stats.Problems, p.shortages.problems(), p.scrubProblems())
 	_, issuerNotes := p.logins.issuerKeys.Findings()
-	stats.Notes = slices.Concat(p.logins.stale.Notes(time.Now()), issuerNotes, p.pressure.Notes())
+	stats.Notes = slices.Concat(p.notes, p.logins.stale.Notes(time.Now()), issuerNotes, p.pressure.Notes(), p.operations.Space.EvictionNotes())
 	return stats
 }
 

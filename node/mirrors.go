@@ -11,13 +11,15 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/mirrors"
 	"github.com/atollregistry/atoll/gateway/mirror"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/internal/refill"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-func mirrorCapability(c *core) capability {
+func mirrorCapability(c *core, refiller *refill.Refiller) capability {
 	all := &mirror.Mirrors{
 		Store: c.store, Registry: &c.untraced, Node: c.self.Name, Guard: c.guard, Passwords: c.passwordFolder(), Log: c.component("mirror"),
 	}
+	refiller.Add(refill.Source{Name: refill.Mirrors, Copy: refiller.ByRepository(all.OpenBlob).Copy})
 	return capability{
 		routes:  func(a *api.API) { mirrors.Register(a, all, &c.trail) },
 		metrics: []prometheus.Collector{all},

@@ -54,6 +54,10 @@ type Node struct {
 	shown debug.Settings
 	// layerReader is the program that reads layers; nil for none.
 	layerReader []string
+	// token names the join token that it was started with.
+	token string
+	// notes are for the status, from before the node was opened.
+	notes []string
 	// rescuing is set while the node runs inside 'atoll node rescue'.
 	rescuing bool
 }
@@ -129,7 +133,7 @@ func (n *Node) Run(ctx context.Context) error {
 	case err := <-done:
 		return explainLostWrites(err)
 	case err := <-n.fatal:
-		return explainLostWrites(err) // nothing is closed: that could hang on the same disk
+		return n.noteDamage(explainLostWrites(err)) // nothing is closed: that could hang on the same disk
 	}
 }
 
@@ -137,7 +141,19 @@ func (n *Node) Run(ctx context.Context) error {
 func (n *Node) serve(ctx context.Context) error {
 	n.log.Info().Str("release", upgrade.Release()).Msg("atoll starts")
 	n.cfg.LogWarnings(n.log)
-	p, err := n.open(ctx)
+	n.token = n.tokenName()
+	err := n.serveOnce(ctx)
+	if !errors.Is(err, ErrRemoved) || n.rescuing {
+		return err
+	}
+	if done, failure := n.giveUpID(n.token); !done || failure != nil {
+		return errors.Join(err, failure)
+	}
+	return n.serveOnce(ctx)
+}
+
+func (n *Node) serveOnce(ctx context.Context) error {
+	p, err := n.openSound(ctx)
 	if err != nil {
 		return err
 	}

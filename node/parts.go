@@ -78,6 +78,8 @@ type parts struct {
 
 	// These are the Node's.
 	lifetime    time.Duration
+	token       string
+	notes       []string
 	layerReader []string
 	configFault *operator.ConfigFault
 	shown       *debug.Settings
@@ -107,7 +109,7 @@ func (n *Node) open(ctx context.Context) (p *parts, err error) {
 		core:        core{cfg: n.cfg, log: n.log, network: n.network},
 		clusterPort: clusterPort{published: make(chan struct{}, 1)},
 		began:       time.Now(), metrics: prometheus.NewRegistry(), followed: make(map[string]operator.Follower),
-		lifetime: n.lifetime, layerReader: n.layerReader, configFault: n.configFault, shown: &n.shown,
+		lifetime: n.lifetime, token: n.token, notes: n.notes, layerReader: n.layerReader, configFault: n.configFault, shown: &n.shown,
 	}
 	defer func() {
 		if err != nil {
@@ -128,7 +130,7 @@ func (n *Node) open(ctx context.Context) (p *parts, err error) {
 	p.shortages = openShortages(&p.core)
 	p.knownID = p.folder.Identity.ClusterID
 	if p.credentials, err = n.openCredentials(ctx, p.folder); err != nil {
-		return p, err
+		return p, p.askIfMounted(err)
 	}
 	own := p.credentials.TLS()
 	own.Log = p.component("cluster")
@@ -168,9 +170,6 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 		CheckRoom:    func() error { return p.stateRoom.CheckTransfer() },
 		AfterCommand: n.seams.AfterCommand,
 	})
-	if errors.Is(err, metadata.ErrCorrupt) {
-		err = fmt.Errorf("%w; if the cluster works without this node, start the node with an empty data folder: it gets everything from the others", err)
-	}
 	if err != nil {
 		return err
 	}
@@ -305,6 +304,7 @@ func (p *parts) openServices(n *Node) (err error) {
 	cfg.MaxShardWriters = max(cfg.MaxShardWriters, 2*layout.MaxDataShards*p.cfg.Limits.Uploads)
 	cfg.Level = p.store.Level
 	cfg.Follow = p.store.Follow
+	cfg.Losses = p.store.AllLocalLosses
 	cfg.HistoryBytes = p.evictableBytes
 	cfg.RepairYieldsTo = func() (uint64, bool) {
 		_, set := metadata.RepairRate(p.store.LocalSettings())
@@ -369,7 +369,11 @@ func (p *parts) noteDropped(dropped []metadata.DroppedExtent) {
 		return
 	}
 	for _, d := range dropped {
-		blobs.Dropped(d.Extent, d.Unread)
+		if d.Duplicates != "" {
+			blobs.DroppedDuplicate(d.Extent, d.Duplicates)
+		} else {
+			blobs.Dropped(d.Extent, d.Unread)
+		}
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 func openRetention(c *core) (*space.Keeper, capability) {
 	keeper := space.New(c.store, c.component("space"))
 	keeper.ReadFrom(c.blobs)
+	keeper.Unaccounted = c.blobs.Unaccounted
 	keepRoom := func(ctx context.Context) { keeper.Evict(ctx, c.eviction) }
 	return keeper, capability{
 		routes:   keeper.Register,

@@ -14,6 +14,7 @@ import (
 	"github.com/atollregistry/atoll/node/debug"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/membership"
+	"github.com/atollregistry/atoll/node/transport"
 )
 
 // headerTimeout bounds reading a request's header on the operations port and the operator's
@@ -116,7 +117,10 @@ func (p *parts) join(ctx, work context.Context) error {
 		if ctx.Err() != nil {
 			return nil // stopped before it was a member
 		}
-		return err
+		return p.askIfMounted(err)
+	}
+	if err := p.blobs.AdoptDisks(func(id string) bool { return transport.WasRemoved(p.store.LocalNodes(), id) }); err != nil {
+		p.log.Error().Err(err).Msg("a disk of a former member stays out of service")
 	}
 	p.ready.joined.Store(true)
 	p.logMembership()
@@ -134,6 +138,7 @@ func (p *parts) join(ctx, work context.Context) error {
 	})
 	group.Go(func() error { return f.Confirm(work, p.machine.Sync) })
 	group.Go(func() error { return f.Reclaim(work, p.membership.ExpectedElsewhere) })
+	group.Go(func() error { return p.keepMembership(work) })
 	group.Go(func() error { return p.blobs.Run(work) })
 	if !p.cfg.Witness { // If a witness is elected, consensus hands leadership over.
 		for _, c := range p.capabilities {

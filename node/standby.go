@@ -22,6 +22,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/gateway/push"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/internal/refill"
 	"github.com/atollregistry/atoll/node/internal/registryca"
 	"github.com/atollregistry/atoll/node/internal/scrape"
 	"github.com/atollregistry/atoll/node/internal/standby"
@@ -32,7 +33,7 @@ import (
 const siteStall = 10 * time.Second
 
 // standbyCapability follows a primary, and serves standbys. issuer is nil unless registry.tls.issue is set.
-func standbyCapability(c *core, issuer *registryca.Issuer) capability {
+func standbyCapability(c *core, refiller *refill.Refiller, issuer *registryca.Issuer) capability {
 	guard := &outbound.Guard{Own: c.guard.Own, Network: c.network} // The registry's public name may lead to either site.
 	site := &standby.Site{
 		Store: c.store, Blobs: newSiteBlobs(c), Logins: c.cfg.Auth.Enabled, Log: c.component("standby"),
@@ -46,8 +47,12 @@ func standbyCapability(c *core, issuer *registryca.Issuer) capability {
 			}
 			return issuer.Follow(ctx, ca)
 		},
-		Audit: c.trail.Audit,
+		Audit: c.trail.Audit, Refills: refiller,
 	}
+	refiller.Add(
+		refill.Source{Name: refill.Primary, IsAsked: func() bool { return c.store.LocalSite().GetRole() == atoll.SiteRole_SITE_ROLE_STANDBY }},
+		refill.Source{Name: refill.Standbys, IsAsked: func() bool { return c.store.IsPrimary() && len(c.store.LocalStandbyReports()) > 0 }},
+	)
 	c.store.ForwardUse(site.ForwardUse)
 	return capability{
 		routes:     func(a *api.API) { site.Register(api.Group{API: a, Trail: &c.trail}) },

@@ -11,13 +11,13 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// timelineCapability records what happens to the cluster, and remembers this node's traffic.
-func (p *parts) timelineCapability() capability {
+// openTimeline records what happens to the cluster, and remembers this node's traffic.
+func (p *parts) openTimeline() (*timeline.Service, capability) {
 	service := timeline.New(timeline.Config{
 		Store: p.store, Replica: p.replica, Peers: p.peers, Blobs: p.blobs, Log: p.component("timeline"),
 		LastQuorum: p.ready.lastRead.Load, SetAside: p.health.WhySetAside, Unserved: p.health.Unserved, Addresses: p.floating.Local,
 	})
-	return capability{
+	return service, capability{
 		routes:  func(a *api.API) { service.Register(api.Group{API: a, Trail: &p.trail}) },
 		rpc:     func(server *grpc.Server) { atoll.RegisterTimelineServer(server, service) },
 		gateway: func(cfg *gateway.Config) { cfg.Metrics = service.Tap(cfg.Metrics) },

@@ -13,13 +13,14 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/upstreams"
 	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/internal/refill"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // arrivingDir, in the data folder, holds blobs from upstreams while they arrive.
 const arrivingDir = "arriving"
 
-func openUpstreams(c *core, metrics prometheus.Registerer) (*upstream.Upstreams, capability, error) {
+func openUpstreams(c *core, refiller *refill.Refiller, metrics prometheus.Registerer) (*upstream.Upstreams, capability, error) {
 	cache, err := upstream.Open(upstream.Config{
 		Store: c.store, Blobs: c.blobs, Peers: c.peers, Guard: c.guard, Passwords: c.passwordFolder(), Metrics: metrics, Log: c.component("upstream"),
 		Dir: filepath.Join(c.folder.Path, arrivingDir), Room: func() uint64 { return c.blobs.Disks()[0].FreeBytes },
@@ -27,6 +28,7 @@ func openUpstreams(c *core, metrics prometheus.Registerer) (*upstream.Upstreams,
 	if err != nil {
 		return nil, capability{}, err
 	}
+	refiller.Add(refill.Source{Name: refill.Upstreams, Copy: refiller.ByRepository(cache.OpenBlob).Copy})
 	return cache, capability{
 		rpc:     func(server *grpc.Server) { cache.Register(server) },
 		gateway: func(cfg *gateway.Config) { cfg.Upstreams = cache },

@@ -13,6 +13,7 @@ import (
 	"github.com/atollregistry/atoll/node/internal/place"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	"github.com/atollregistry/atoll/node/verify"
+	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // blobs copies the blobs that the place lacks.
@@ -133,6 +134,28 @@ func readBlob(ctx context.Context, p *place.Place, digest string) (content io.Re
 		err = fmt.Errorf("the backup lacks it: %w", err)
 	}
 	return content, size, err
+}
+
+// CopyBlob writes a blob as the scheduled backups have it, without checking its digest. Error: errors.ErrUnsupported without a schedule.
+func (s *Schedule) CopyBlob(ctx context.Context, blob *atoll.Blob, to io.Writer) error {
+	if s.cfg.To == "" {
+		return errors.ErrUnsupported
+	}
+	p, err := s.openPlace()
+	if err != nil {
+		return err
+	}
+	defer p.Close()
+	content, _, err := readBlob(ctx, p, blob.GetDigest())
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%s does not have the blob", s.cfg.To)
+	}
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	_, err = io.Copy(to, content)
+	return err
 }
 
 // checkBlob compares a blob's file with its digest.

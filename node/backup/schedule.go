@@ -123,9 +123,13 @@ func (s *Schedule) step(ctx context.Context) time.Duration {
 	return min(dueInterval/2+rand.N(dueInterval), s.cfg.Every) // Two nodes that withdraw for each other must not meet again.
 }
 
-// backUpIfDue opens the place anew, so that a key or credentials that were replaced count at once.
+// openPlace opens the place anew, so that a key or credentials that were replaced count at once.
+func (s *Schedule) openPlace() (*place.Place, error) {
+	return Location{Path: s.cfg.To, KeyFile: s.cfg.KeyFile, S3: s.cfg.S3, network: s.cfg.Network}.open()
+}
+
 func (s *Schedule) backUpIfDue(ctx context.Context) error {
-	p, err := Location{Path: s.cfg.To, KeyFile: s.cfg.KeyFile, S3: s.cfg.S3, network: s.cfg.Network}.open()
+	p, err := s.openPlace()
 	var found sight
 	if err == nil {
 		defer p.Close()

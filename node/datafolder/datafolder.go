@@ -43,8 +43,8 @@ type Identity struct {
 	// Recovering is set from the beginning to the end of a recovery. Meanwhile log and state
 	// may not match, and only a recovery may touch them.
 	Recovering *Recovering `json:"recovering,omitempty"`
-	// Rejoining says that log and state were given up for those of a recovered cluster,
-	// which have not arrived yet. Only then may a member's log be empty.
+	// Rejoining says that log and state were given up for those of a recovered cluster, or because they were damaged,
+	// and that the new ones have not arrived yet. Only then may a member's log be empty.
 	Rejoining bool `json:"rejoining,omitempty"`
 	// Announcing says that the node has asked for a change of its record, which its state may not
 	// have. The first release ignores it.
@@ -106,6 +106,9 @@ func (f *Folder) identify(name string) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return f.create(name)
 	}
+	if err == nil && f.isGivingUpID() {
+		return f.GiveUpID()
+	}
 	return err
 }
 
@@ -132,13 +135,14 @@ func (f *Folder) ReadIdentity(name string) error {
 	return nil
 }
 
-// create gives an empty folder an identity. A folder with data but no identity is
-// damaged, and a new identity would hide that.
+// create gives an empty folder an identity. A folder with metadata but no identity is
+// damaged, and a new identity would hide that. Shards stay with the id that they name, until the cluster has given that up.
 func (f *Folder) create(name string) error {
 	for _, dir := range []string{RaftDir, StateDir, ShardsDir} {
 		entries, err := os.ReadDir(filepath.Join(f.Path, dir))
-		if err == nil && len(entries) > 0 {
-			return fmt.Errorf("data folder %s has data but no %s: restore that file, or start on an empty folder as a new node", f.Path, IdentityFile)
+		if err == nil && len(entries) > 0 && (dir != ShardsDir || !f.hasClaim()) {
+			return fmt.Errorf("data folder %s has data but no %s: restore that file, or move all but %s out of it to join as a new node",
+				f.Path, IdentityFile, ShardsDir)
 		}
 	}
 	return f.WriteIdentity(Identity{Format: identityFormat, ID: uuid.NewString(), Name: name})

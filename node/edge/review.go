@@ -45,8 +45,11 @@ func (s *session) keepReviewed(ctx context.Context) {
 // review tells the cluster all that the edge holds, and drops what the cluster names.
 func (s *session) review(ctx context.Context) error {
 	blobs, manifests := s.blobs.Digests(), s.manifests.held()
-	var doomed []string
-	defer func() { s.doom(doomed) }()
+	var doomed, wanted []string
+	defer func() {
+		replace(s.doomed, doomed)
+		replace(s.wanted, wanted)
+	}()
 	for len(blobs)+len(manifests) > 0 {
 		held := edgewire.Holdings{Blobs: blobs[:min(len(blobs), edgewire.MaxHoldings)], Manifests: manifests[:min(len(manifests), edgewire.MaxHoldings)]}
 		var drop edgewire.Holdings
@@ -54,6 +57,7 @@ func (s *session) review(ctx context.Context) error {
 			return err
 		}
 		s.manifests.reviewed(held.Manifests, drop.Manifests)
+		wanted = append(wanted, drop.Wanted...)
 		if doomed = append(doomed, drop.Blobs...); len(drop.Manifests) > 0 {
 			s.cfg.Log.Info().Int("manifests", len(drop.Manifests)).Msg("the edge has dropped manifests that are deleted, banned or no longer open")
 		}
@@ -62,14 +66,14 @@ func (s *session) review(ctx context.Context) error {
 	return nil
 }
 
-// doom replaces the blobs that wait for their deletion. Each whole review names all that are left.
-func (s *session) doom(blobs []string) {
+// replace replaces the blobs that wait in a channel. Each whole review names all that are left.
+func replace(waiting chan []string, blobs []string) {
 	select {
-	case <-s.doomed:
+	case <-waiting:
 	default:
 	}
 	if len(blobs) > 0 {
-		s.doomed <- blobs
+		waiting <- blobs
 	}
 }
 

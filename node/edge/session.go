@@ -54,8 +54,8 @@ type session struct {
 	inDoubt atomic.Bool
 	// reviewDue has a value while a review is wanted, and renewalDue while new credentials are.
 	reviewDue, renewalDue chan struct{}
-	// doomed has the blobs that the last review has named, until their deletion begins.
-	doomed chan []string
+	// doomed and wanted have the blobs that the last review has named, until they begin to be deleted or sent.
+	doomed, wanted chan []string
 
 	// These belong to the goroutine that reports.
 	orders        edgewire.Orders
@@ -69,7 +69,7 @@ func (p *process) runSession(ctx context.Context, who *identity) (next *identity
 		return nil, err
 	}
 	s := &session{process: p, reviewDue: make(chan struct{}, 1), doomed: make(chan []string, 1), stopWarming: func() {}}
-	s.renewalDue = make(chan struct{}, 1)
+	s.renewalDue, s.wanted = make(chan struct{}, 1), make(chan []string, 1)
 	s.grants, _ = lru.New[grantKey, recentGrant](maxRecentGrants) // The size is positive.
 	if s.recorder, err = openRecorder(p.folder, p.cfg.Log); err != nil {
 		return nil, err
@@ -91,6 +91,7 @@ func (p *process) runSession(ctx context.Context, who *identity) (next *identity
 	var workers sync.WaitGroup
 	workers.Go(func() { s.keepRenewed(background) })
 	workers.Go(func() { s.keepDropping(background) })
+	workers.Go(func() { s.keepSending(background) })
 	workers.Go(func() { s.keepReviewed(background) })
 	next, err = s.stayInTouch(ctx)
 	p.session.Store(nil) // What follows may hang in the disk.

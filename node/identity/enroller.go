@@ -34,8 +34,11 @@ const (
 
 // ErrRemoved ends a node that was removed by an operator or replaced by another one. Its id
 // can never be used again.
-var ErrRemoved = errors.New("this node was removed from the cluster, and its data folder can't be used any more: " +
-	"to join again as a new node, start it with an empty one")
+var ErrRemoved = errors.New(removedWords + ": keep its data folder while the cluster lacks shards; " +
+	"to join again as a new node that keeps them, start it with a new join token, or move all but shards out of the folder")
+
+// removedWords begin that refusal in every release. An enrolment has no codes for errors.
+const removedWords = "this node was removed from the cluster"
 
 // Enroller issues first certificates to nodes with a join token.
 type Enroller struct {
@@ -172,14 +175,15 @@ func (e *Enroller) checkFolder(ctx context.Context, node Certified, folderOf str
 	}
 	wasOwn := slices.ContainsFunc(e.store.Recoveries(), func(r *atoll.Recovery) bool { return r.FormerClusterId == folderOf })
 	if folderOf != own && !wasOwn {
-		return finalRefusal(fmt.Sprintf("the joining node's data belongs to cluster %s, this is cluster %s: start it with an empty data folder to join as a new node", folderOf, own))
+		return finalRefusal(fmt.Sprintf("the joining node's data belongs to cluster %s, this is cluster %s: check join, or give it another data folder to join as a new node", folderOf, own))
 	}
 	nodes, err := e.store.Nodes(ctx)
 	if err != nil {
 		return err
 	}
 	if !slices.ContainsFunc(nodes, func(n *atoll.Node) bool { return n.Id == node.ID }) {
-		return finalRefusal(fmt.Sprintf("the cluster has no node with the id %s from the data folder: start node %s with an empty one to join as a new node", node.ID, node.Name))
+		return finalRefusal(fmt.Sprintf("the cluster has no node with the id %s from the data folder: start node %s with another one to join as a new node, "+
+			"and keep this one for 'atoll cluster refill --from'", node.ID, node.Name))
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -106,6 +107,9 @@ func (o *KeyringOpener) later(ctx context.Context, saved savedIdentity) (savedId
 	defer cancel()
 	// The other nodes may all be down and wait for this one, so it starts without an answer.
 	next, err := o.enroll(ctx, saved, *token, !expired)
+	if err != nil && strings.Contains(err.Error(), removedWords) { // With its old certificate, nobody would tell it so.
+		return saved, ErrRemoved
+	}
 	if err != nil {
 		o.Log.Warn().Err(err).Msg("could not get a new certificate with the join token: keeping the old one")
 		return saved, nil

@@ -40,7 +40,7 @@ func (f *Formation) Reclaim(ctx context.Context, elsewhere func() []string) erro
 		checks = 0
 		event := f.Log.Warn().Str("expected_at", addresses[0]).Str("address", f.Self.ClusterAddress)
 		if f.Store.Level() < reclaimLevel {
-			event.Msg("this data folder is from before the node moved: start the newer folder, or start this node on an empty one")
+			event.Msg("this data folder is from before the node moved: start the newer folder, or move all but shards out of this one to join as a new node")
 			continue
 		}
 		event.Msg("this data folder is from before the node moved, and the newer one does not run: telling the cluster this address")

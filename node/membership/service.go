@@ -69,8 +69,11 @@ type Service struct {
 }
 
 // Identify says who this node is, and which cluster it belongs to.
-func (m *Service) Identify(_ context.Context, request *atoll.IdentifyRequest) (*atoll.IdentifyResponse, error) {
-	return m.describe(request.GetNonce()), nil
+func (m *Service) Identify(ctx context.Context, request *atoll.IdentifyRequest) (*atoll.IdentifyResponse, error) {
+	answer := m.describe(request.GetNonce())
+	// Below that level, a node that has given up its log could vote.
+	answer.Confirmed = request.GetConfirm() && m.Store.Level() >= reclaimLevel && m.Store.CatchUp(ctx) == nil
+	return answer, nil
 }
 
 func (m *Service) describe(nonce uint64) *atoll.IdentifyResponse {
@@ -326,7 +329,7 @@ func (m *Service) checkReplaceable(ctx context.Context, name, id string) error {
 	if losses.Blobs > 0 {
 		return fmt.Errorf("admit node %s: the former node of that name has data without which %d blobs can't be read: "+
 			"check that its disk is mounted and start it with its data; or wait until the other nodes are back and 'atoll status' shows no degraded blobs; "+
-			"or give the data up with 'atoll node remove %s --force'", name, losses.Blobs, name)
+			"or run 'atoll node remove %s --force', which gives up the shards that are not on this node's disks", name, losses.Blobs, name)
 	}
 	return nil
 }

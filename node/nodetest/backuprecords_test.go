@@ -170,7 +170,7 @@ func fillTheRest(t *testing.T, c *Cluster) {
 	extent := blob.GetExtents()[0]
 	FlipBit(t, m.shardFile(extent, 0))
 	err = errors.Join(store.SetEventAside(ctx, store.LocalWebhooks()[0], &atoll.RefusedEvent{LogIndex: 1}, false),
-		store.ReportShards(ctx, []*atoll.ShardRef{{ExtentId: extent.GetId(), NodeId: extent.GetHolders()[0]}}))
+		store.ReportShards(ctx, []*atoll.ShardRef{{ExtentId: extent.GetId(), NodeId: extent.GetHolders()[0]}}), store.ReviewLosses(ctx, []string{digest}))
 	if err != nil {
 		t.Fatal(err)
 	}

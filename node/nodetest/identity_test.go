@@ -256,9 +256,6 @@ func testClusterWithJoinTokens(t *testing.T) {
 	}
 	n2.Start()
 	n2.wantRemovedEnd()
-	n2.Config.Token = c.Token(1)
-	n2.Start()
-	n2.wantRemovedEnd()
 	c.drop(n2)
 	push(t, c, "app", "after", 9, n1, n3)
 	c.WaitWhole()

@@ -132,6 +132,7 @@ func testLostUploadIsNotCommitted(t *testing.T) {
 		}
 		return nil
 	})
+	m.waitSurvives("any one node")
 	m.answers(t, http.StatusServiceUnavailable, "PUT", location+"?digest="+Digest(content), nil)
 	m.answers(t, http.StatusNotFound, "GET", location, nil)
 	m.answers(t, http.StatusNotFound, "PUT", location+"?digest="+Digest(content), nil)

@@ -136,6 +136,7 @@ var apiRoles = []roleRequest{
 	{"POST /tasks/import", "/tasks/import", "{}", operators, ""},
 	{"GET /tasks", "/tasks", "", operators, ""},
 	{"POST /tasks/verify", "/tasks/verify", "", operators, ""},
+	{"POST /tasks/refill", "/tasks/refill", "", operators, ""},
 	{"GET /tasks/{id}", "/tasks/none", "", operators, ""},
 	{"GET /tasks/{id}/faults", "/tasks/none/faults", "", operators, ""},
 	{"DELETE /tasks/{id}", "/tasks/none", "", operators, ""},

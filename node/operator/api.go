@@ -73,7 +73,11 @@ func (o *Operations) Register(a *api.API) {
 	ResumeUpgradeOp.HandlePointer(g, func(ctx context.Context, _ *api.None) (*Upgrade, error) { return o.ResumeUpgrade(ctx) })
 	FinishUpgradeOp.HandlePointer(g, func(ctx context.Context, _ *api.None) (*Upgrade, error) { return o.FinishUpgrade(ctx) })
 	CheckStopOp.HandlePointer(g, func(ctx context.Context, in *CheckStopInput) (*StopCheck, error) {
-		return o.CheckStopOf(ctx, in.Node)
+		check, err := o.CheckStopOf(ctx, in.Node)
+		if err == nil && check.Ready {
+			check.OthersRead = o.othersRead(ctx, check.Node)
+		}
+		return check, err
 	})
 	VerifyOp.HandlePointer(g, func(ctx context.Context, in *VerifyInput) (*Task, error) {
 		return o.StartVerify(ctx, in.Rate)

@@ -56,7 +56,18 @@ func FetchDrain(ctx context.Context, where, name string) (*Drain, error) {
 
 // Remove removes a node from the cluster for good. Unless forced, it refuses to lose data.
 func Remove(ctx context.Context, where, name string, force bool) (*Removal, error) {
-	return ask(ctx, where, socket.WorkTimeout, RemoveNodeOp, RemoveNodeInput{Node: name, Force: force})
+	return RemoveAndTell(ctx, where, name, force, func(*Drain) {})
+}
+
+// RemoveAndTell is Remove that tells the progress while it waits for the repair of a dead node's shards.
+func RemoveAndTell(ctx context.Context, where, name string, force bool, tell func(*Drain)) (*Removal, error) {
+	for {
+		removal, err := ask(ctx, where, socket.WorkTimeout, RemoveNodeOp, RemoveNodeInput{Node: name, Force: force})
+		if err != nil || removal.Waits == nil {
+			return removal, err
+		}
+		tell(removal.Waits) // The node has waited before it answered.
+	}
 }
 
 // FetchRepair reports the progress of the repair.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/atollregistry/atoll/node/internal/scrape"
 	"github.com/atollregistry/atoll/node/operator/internal/tally"
 	"github.com/atollregistry/atoll/node/peers"
+	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // Counts are the last counts of what takes long to count.
@@ -39,7 +41,12 @@ func (o *Operations) counts() *Counts {
 
 // CountBlobs counts the blobs by how many of their shards are on nodes that answer.
 func CountBlobs(ctx context.Context, store *metadata.Store, peers *peers.Watcher) (BlobCounts, error) {
-	counts, err := store.CountBlobs(ctx, func(nodeID string) bool { return !peers.Reachable(nodeID) })
+	hasFault := func(disk *atoll.DiskReport) bool { return disk.GetFault() != "" }
+	lacksDisk := map[string]bool{}
+	for id, report := range peers.Reports() {
+		lacksDisk[id] = slices.ContainsFunc(report.Stats.GetDisks(), hasFault)
+	}
+	counts, err := store.CountBlobsAndDisks(ctx, func(nodeID string) bool { return !peers.Reachable(nodeID) }, lacksDisk)
 	if err != nil {
 		return BlobCounts{}, fmt.Errorf("count blobs: %w", err)
 	}

@@ -32,6 +32,8 @@ type Drain struct {
 	// Warning says what the cluster no longer survives without the node. Only the start of a drain reports that. After a
 	// request to cancel, it says that there was no drain.
 	Warning string `json:"warning,omitempty"`
+	// OthersRead says how long ago the scrub has read the shards of the other nodes.
+	OthersRead string `json:"others_read,omitempty"`
 }
 
 // Drain reports the progress of a drain, from the newest records.
@@ -63,7 +65,7 @@ func (o *Operations) StartDrain(ctx context.Context, name string) (drain *Drain,
 		switch warning, err := o.tryDrain(ctx, name); {
 		case err == nil:
 			if drain, err = o.Drain(ctx, name); err == nil {
-				drain.Warning = warning
+				drain.Warning, drain.OthersRead = warning, o.othersRead(ctx, name)
 			}
 			return drain, err
 		case !errors.Is(err, metadata.ErrPrecondition):

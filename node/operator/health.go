@@ -106,14 +106,18 @@ func (s *Status) judgeDisks() {
 	if !s.Works.Repair {
 		rebuilt = ""
 	}
+	remedy := "its shards are no longer needed: mount it again or replace it"
+	if s.Blobs.Degraded+s.Blobs.Lost > 0 || s.Blobs.AgeMS < 0 {
+		remedy = "it may have last copies, so keep it until no blob lacks shards: mount it again if you can"
+	}
 	for _, n := range s.Nodes {
 		for _, disk := range n.Disks {
 			if disk.Fault != "" {
-				s.worsen(HealthDegraded, seeFailedDisk, "disk %s of node %s is out of service%s: %s; replace the disk and restart the node",
-					disk.Folder, n.ID, rebuilt, disk.Fault)
+				s.worsen(HealthDegraded, seeFailedDisk, "disk %s of node %s is out of service%s: %s; %s, and restart the node",
+					disk.Folder, n.ID, rebuilt, disk.Fault, remedy)
 			}
 		}
-		if n.isFull() {
+		if n.isFull() && !n.lacksDisk() {
 			s.worsen(HealthDegraded, seeFullDisk, "node %s takes no new shards: its disk is full up to the reserve: add nodes or space, "+
 				"or delete images forever and run 'atoll cluster gc --skip-grace'", n.ID)
 		}
@@ -189,6 +193,11 @@ func (n NodeStatus) hasSeat() bool { return n.Voter || n.suspended }
 // isFull reports whether an active data node that answers has no room for new shards.
 func (n NodeStatus) isFull() bool {
 	return n.State == StateActive && !n.Witness && n.LastContactMS >= 0 && n.FreeBytes == 0
+}
+
+// lacksDisk reports whether one of the node's disks is out of service.
+func (n NodeStatus) lacksDisk() bool {
+	return slices.ContainsFunc(n.Disks, func(disk DiskStatus) bool { return disk.Fault != "" })
 }
 
 // logFolder names the data folder with the node's Raft log, as part of a sentence.

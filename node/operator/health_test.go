@@ -28,7 +28,7 @@ func TestJudge(t *testing.T) {
 		{
 			name:   "a node is gone",
 			status: Status{Nodes: []NodeStatus{active, {ID: "n2", State: StateDown, LastContactMS: -1}, {ID: "n3", State: StateDown, Shards: 1}}},
-			want:   HealthDegraded, problems: []string{"all its shards have been rebuilt on other nodes; start it again", "being rebuilt on other nodes"},
+			want:   HealthDegraded, problems: []string{"all its shards have been rebuilt on other nodes, so its disks may go; start it again", "keep its disks until it holds no shards"},
 		},
 		{
 			name:   "no quorum and lost blobs: the worst is the health",
@@ -39,7 +39,7 @@ func TestJudge(t *testing.T) {
 		{
 			name:   "lost with all nodes there",
 			status: Status{Nodes: []NodeStatus{active}, Blobs: BlobCounts{Lost: 1}},
-			want:   HealthLosing, problems: []string{"push them again or restore them"},
+			want:   HealthLosing, problems: []string{"push their images again"},
 		},
 		{
 			name:   "no quorum",

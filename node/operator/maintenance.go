@@ -40,6 +40,8 @@ type Maintenance struct {
 	Objections []string `json:"objections,omitempty"`
 	// Warning says that there was no maintenance to end.
 	Warning string `json:"warning,omitempty"`
+	// OthersRead says how long ago the scrub has read the shards of the other nodes.
+	OthersRead string `json:"others_read,omitempty"`
 }
 
 func (o *Operations) registerMaintenance(g api.Group) {
@@ -78,7 +80,8 @@ func (o *Operations) beginMaintenance(ctx context.Context, in *BeginMaintenanceI
 	if member, err = o.find(ctx, in.Node); err != nil {
 		return nil, err
 	}
-	return &Maintenance{Node: member.Name, Until: api.OptionalTime(member.MaintenanceUntilUnixMs), Objections: objections}, nil
+	until := api.OptionalTime(member.MaintenanceUntilUnixMs)
+	return &Maintenance{Node: member.Name, Until: until, Objections: objections, OthersRead: o.othersRead(ctx, member.Name)}, nil
 }
 
 // objectionsTo returns why a member should not be stopped. If this node knows no reason, a member that runs is asked too, and hands over

@@ -103,7 +103,7 @@ var outages = []struct {
 	},
 	{
 		name: "blobs are gone", nodes: "_* _ _", blobs: BlobCounts{Lost: 3},
-		health: HealthLosing, condition: "losing", summary: "pushes work; pulls work, except for 3 blobs that are gone", remedy: "run 'atoll cluster verify'",
+		health: HealthLosing, condition: "losing", summary: "pushes work; pulls work, except for 3 blobs that are gone", remedy: "run 'atoll cluster refill'",
 	},
 	{
 		name: "one data node and a witness are left", nodes: "a* bx cw", blobs: BlobCounts{Degraded: 2}, in: situation{placement: tooFew},

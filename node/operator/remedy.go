@@ -26,7 +26,7 @@ func (s *Status) remedy(in situation) string {
 	case in.placement != nil:
 		return s.placementRemedy(in)
 	case s.Blobs.gone() > 0:
-		return "run 'atoll cluster verify' for a list of what is lost, and push it again or restore it from a backup"
+		return "run 'atoll cluster refill' for a list of the broken images, and push them again"
 	case slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.unready || n.runs }):
 		return s.linkRemedy()
 	}
@@ -69,6 +69,9 @@ func (s *Status) rescueRemedy() string {
 func (s *Status) reachRemedy() string {
 	if holders := s.namesOf(func(n NodeStatus) bool { return n.isSilent() && n.Shards > 0 && n.LostWrites == nil }); len(holders) > 0 {
 		return s.bringBack(holders)
+	}
+	if holders := s.namesOf(NodeStatus.lacksDisk); len(holders) > 0 {
+		return fmt.Sprintf("mount the missing disks of %s again, and restart", listOf(holders, "and"))
 	}
 	return "bring back the nodes that hold their shards"
 }
@@ -141,6 +144,7 @@ func (s *Status) bringBack(names []string) string {
 func (s *Status) awayRemedy(n NodeStatus, in situation) string {
 	const start = "start it again"
 	options := fmt.Sprintf("%s, replace it by one of the same name with an empty data folder, or run 'atoll node remove %s'", start, n.ID)
+	keep := fmt.Sprintf("%s, or add a new node; keep its disks until it holds no shards, and 'atoll node remove %s' waits for that", start, n.ID)
 	switch {
 	case !s.Works.Quorum:
 		return start
@@ -149,7 +153,7 @@ func (s *Status) awayRemedy(n NodeStatus, in situation) string {
 	case n.Witness:
 		return "it is a witness, and holds no shards; " + start
 	case n.Shards == 0 && n.State == StateDown:
-		return "all its shards have been rebuilt on other nodes; " + options
+		return "all its shards have been rebuilt on other nodes, so its disks may go; " + options
 	case s.Blobs.OutOfReach > 0:
 		return start + ", with the same data; blobs that are out of reach can't be repaired"
 	case !s.Works.Repair:
@@ -159,9 +163,9 @@ func (s *Status) awayRemedy(n NodeStatus, in situation) string {
 	case n.State == StateUnreachable:
 		return fmt.Sprintf("%s; its shards are rebuilt on other nodes once it has been away for %s", start, in.downAfter)
 	case len(s.Waiting) > 0:
-		return "the repair of its shards may have to wait; " + options
+		return "the repair of its shards may have to wait; " + keep
 	}
-	return "its shards are being rebuilt on other nodes; " + options
+	return "its shards are being rebuilt on other nodes; " + keep
 }
 
 // zoneIsAway reports whether a zone that the layout protects against has no data node that answers.

@@ -20,6 +20,8 @@ import (
 const (
 	// groupTimeout bounds the wait for a removed node to leave the Raft group.
 	groupTimeout = 10 * time.Second
+	// rebuildWait is how long one request waits for the repair of a dead node's shards.
+	rebuildWait = 5 * time.Second
 	// groupPoll is the pause between two checks.
 	groupPoll = 100 * time.Millisecond
 )
@@ -31,6 +33,8 @@ type Removal struct {
 	// Removed says that the node is no longer a member, for good; Refusal why it still is.
 	Removed bool   `json:"removed"`
 	Refusal string `json:"refusal,omitempty"`
+	// Waits describes the repair of a dead node's shards, while that is all that keeps the node. Ask again then.
+	Waits *Drain `json:"waits,omitempty"`
 	// Warnings say what else the cluster gives up with the node.
 	Warnings []string `json:"warnings,omitempty"`
 	// Blobs and Uploads count the blobs and uploads in progress that are unreadable without
@@ -47,6 +51,8 @@ type LostBlob struct {
 	Bytes uint64 `json:"bytes"`
 	// Repositories are the first ten that have the blob.
 	Repositories []string `json:"repositories"`
+	// Images are the first that need it.
+	Images []string `json:"images,omitempty"`
 }
 
 // outcome returns err, or the refusal as an error, for the logs.
@@ -57,9 +63,16 @@ func (r *Removal) outcome(err error) error {
 	return err
 }
 
-// Remove removes a node from the cluster for good. Unless forced, it refuses to lose data.
+// Remove removes a node from the cluster for good. Unless forced, it refuses to lose data, and keeps a dead node until its shards
+// were rebuilt: only then it is known that the other shards can be read.
 func (o *Operations) Remove(ctx context.Context, name string, force bool) (*Removal, error) {
 	removal, err := o.remove(ctx, name, force)
+	if err == nil && removal.Waits != nil && o.awaitEmpty(ctx, name) {
+		removal, err = o.remove(ctx, name, force)
+	}
+	if err == nil && removal.Waits != nil { // Its drain is on record.
+		return removal, nil
+	}
 	// No checkAudit: a full disk must not delay shutting out a compromised node.
 	o.RecordChange(ctx, "node remove", name, fmt.Sprintf("force %v", force), removal.outcome(err))
 	return removal, err
@@ -83,7 +96,13 @@ func (o *Operations) remove(ctx context.Context, name string, force bool) (*Remo
 	}
 	if removal.Blobs+removal.Uploads > 0 && !force {
 		removal.Refusal = fmt.Sprintf("data that only node %s has would be lost: start the node again with its data, or give the data up with --force", name)
+		if c.draining {
+			removal.Refusal += fmt.Sprintf("; the node stays draining, unless you run 'atoll node drain %s --cancel'", name)
+		}
 		return removal, nil
+	}
+	if c.shards > 0 && !force {
+		return removal, o.rebuildFirst(ctx, removal, c.draining)
 	}
 	warnings := o.removalWarnings(member)
 	if c.shards == 0 {
@@ -100,6 +119,35 @@ func (o *Operations) remove(ctx context.Context, name string, force bool) (*Remo
 	}
 	removal.Removed, removal.Warnings = true, warnings
 	return removal, trail.AfterChange(o.awaitGroup(ctx, member.Id))
+}
+
+// rebuildFirst drains a dead node, and tells the removal how far that is.
+func (o *Operations) rebuildFirst(ctx context.Context, removal *Removal, draining bool) (err error) {
+	if draining {
+		removal.Waits, err = o.Drain(ctx, removal.Node)
+	} else {
+		removal.Waits, err = o.StartDrain(ctx, removal.Node)
+	}
+	if refusal, refused := errors.AsType[socket.Refusal](err); refused {
+		removal.Refusal = fmt.Sprintf("its shards have to be rebuilt first, or given up with --force: %s", refusal)
+		return nil
+	}
+	if err == nil {
+		removal.Refusal = fmt.Sprintf("%d of its shards are still being rebuilt: keep its disks, and ask again", removal.Waits.Shards)
+	}
+	return err
+}
+
+// awaitEmpty reports whether a node holds no shards within rebuildWait.
+func (o *Operations) awaitEmpty(ctx context.Context, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, rebuildWait)
+	defer cancel()
+	for loop.Sleep(ctx, groupPoll) == nil {
+		if drain, err := o.Drain(ctx, name); err == nil && drain.Shards == 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // removalWarnings says what the cluster gives up with a member, beside its shards.
@@ -139,7 +187,11 @@ func (o *Operations) listLosses(ctx context.Context, id string, removal *Removal
 	}
 	removal.Blobs, removal.Uploads = losses.Blobs, losses.Uploads
 	for _, blob := range losses.First {
-		removal.Lost = append(removal.Lost, LostBlob{Digest: blob.Digest, Bytes: blob.Size, Repositories: blob.Repositories})
+		images, err := o.Store.ImageNamesWith(blob.Digest)
+		if err != nil {
+			return err
+		}
+		removal.Lost = append(removal.Lost, LostBlob{Digest: blob.Digest, Bytes: blob.Size, Repositories: blob.Repositories, Images: images})
 	}
 	return nil
 }

@@ -73,6 +73,9 @@ var (
 	VerifyOp = api.Op[VerifyInput, Task]{ID: "verify", Method: "POST", Path: "/tasks/verify", Needs: api.NeedsOperate,
 		Audit: "task start", OwnAudit: true,
 		Summary: "Start to read every blob and manifest, and compare it with its digest. This is a task of the node that answers."}
+	RefillOp = api.Op[RefillInput, Task]{ID: "refill", Method: "POST", Path: "/tasks/refill", Needs: api.NeedsOperate,
+		Audit: "task start", OwnAudit: true,
+		Summary: "Start to try all sources for the blobs that are lost. This is a task of the node that answers, and its faults are those that stay lost."}
 	ListTasksOp = api.Op[api.Page, api.List[Task]]{ID: "listTasks", Method: "GET", Path: "/tasks", Needs: api.NeedsOperate,
 		Summary: "Background tasks that nodes run for operators, the newest first. Tasks that have ended are listed for a week."}
 	GetTaskOp = api.Op[OfTask, Task]{ID: "getTask", Method: "GET", Path: "/tasks/{id}", Needs: api.NeedsOperate,
@@ -153,6 +156,11 @@ type SetSettingInput struct {
 // VerifyInput is the input of VerifyOp.
 type VerifyInput struct {
 	Rate uint64 `query:"rate" doc:"How many bytes a second it reads at most; 0 for no limit."`
+}
+
+// RefillInput is the input of RefillOp.
+type RefillInput struct {
+	From string `query:"from" maxLength:"4096" doc:"An old folder on the node's machine to search first. Only the node's socket takes it."`
 }
 
 // ListTaskFaultsInput is the input of ListTaskFaultsOp.

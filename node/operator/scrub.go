@@ -2,10 +2,12 @@ package operator
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/internal/await"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -81,4 +83,40 @@ func scrubPass(p *atoll.ScrubPass) *ScrubPass {
 		pass.Ended = new(time.UnixMilli(p.EndedUnixMs))
 	}
 	return pass
+}
+
+// othersRead says how long ago the shards were read that remain without a node. Rot since then is not known yet.
+func (o *Operations) othersRead(ctx context.Context, absent string) string {
+	return describeReads(slices.DeleteFunc(o.Scrub(ctx), func(s Scrub) bool { return s.Node == absent }), time.Now())
+}
+
+func describeReads(scrubs []Scrub, now time.Time) string {
+	const remedy = "'atoll cluster scrub --now' reads them"
+	var unread []string
+	oldest := now
+	for _, scrub := range scrubs {
+		if scrub.Last == nil {
+			unread = append(unread, scrub.Node)
+		} else if scrub.Last.Started.Before(oldest) {
+			oldest = scrub.Last.Started
+		}
+	}
+	switch {
+	case len(scrubs) == 0:
+		return ""
+	case len(unread) > 0:
+		return fmt.Sprintf("no complete scrub is known of the remaining copies on %s: %s", listOf(unread, "and"), remedy)
+	}
+	return fmt.Sprintf("the remaining copies were all read within the last %s: %s again", roughly(now.Sub(oldest)), remedy)
+}
+
+// roughly rounds an age up to minutes, hours or days.
+func roughly(age time.Duration) string {
+	unit := time.Minute
+	for _, larger := range []time.Duration{time.Hour, 24 * time.Hour} {
+		if age > 2*larger {
+			unit = larger
+		}
+	}
+	return policy.FormatAge(age.Truncate(unit) + unit)
 }

@@ -3,7 +3,7 @@ package operator
 // These sections of the manual explain the problems in the status.
 const (
 	seeOtherNode          = "docs/alerts.md#atollnodeproblem"
-	seeLostBlobs          = "docs/backup.md#verify"
+	seeLostBlobs          = "docs/recover.md#lost-layers"
 	seeLogins             = "docs/login.md#when-a-login-fails"
 	seeNodeAway           = "docs/operations.md#a-node-does-not-answer"
 	seeNodeAddress        = "docs/operations.md#addresses-change"

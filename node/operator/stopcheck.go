@@ -26,6 +26,8 @@ type StopCheck struct {
 	// Ready says that it can be stopped; Reasons why not.
 	Ready   bool     `json:"ready"`
 	Reasons []string `json:"reasons"`
+	// OthersRead says how long ago the scrub has read the shards of the other nodes.
+	OthersRead string `json:"others_read,omitempty"`
 }
 
 func noMajority(left, needed int) string {

@@ -38,13 +38,16 @@ const TaskImport = "import"
 // TaskAdvisories is the kind of task that loads a feed of advisories.
 const TaskAdvisories = "advisories"
 
+// TaskRefill is the kind of task that stores lost blobs again. Its faults are those that stay lost.
+const TaskRefill = "refill"
+
 // CodeTaskUnknown is the API's code for a task that there is not, or not any more.
 const CodeTaskUnknown = "task_unknown"
 
 // Task is long work that one node does for an operator. It ends with that node's process.
 type Task struct {
 	ID      string     `json:"id"`
-	Kind    string     `json:"kind" doc:"What it does: verify, retention, import or advisories."`
+	Kind    string     `json:"kind" doc:"What it does: verify, refill, retention, import or advisories."`
 	Node    string     `json:"node" doc:"The node that does it."`
 	By      string     `json:"by" doc:"Who has started it."`
 	State   string     `json:"state" enum:"running,done,failed,cancelled"`
@@ -88,7 +91,7 @@ func (o *Operations) StartVerify(ctx context.Context, bytesPerSecond uint64) (*T
 		verify.Run(ctx, o.Store, o.Blobs.Read, bytesPerSecond, func(one verify.Verified) error {
 			t.Progress(one.Blobs, one.Manifests, one.Bytes)
 			if found := one.Found; found != nil {
-				t.Found(&atoll.TaskFault{Kind: found.Kind, Digest: found.Digest, Repositories: found.Repositories, Error: found.Error})
+				t.Found(found.OfTask())
 			}
 			if one.Error != "" {
 				stopped = errors.New(one.Error)
@@ -194,7 +197,10 @@ func (o *Operations) TaskFaults(ctx context.Context, id string, page api.Page) (
 		return client.ListTaskFaults(ctx, &atoll.ListTaskFaultsRequest{Id: id, After: uint32(after), Limit: uint32(page.Limit)})
 	})
 	for _, fault := range answer.GetFaults() {
-		list.Items = append(list.Items, verify.VerifyFault{Kind: fault.GetKind(), Digest: fault.GetDigest(), Repositories: append([]string{}, fault.GetRepositories()...), Error: fault.GetError()})
+		list.Items = append(list.Items, verify.VerifyFault{
+			Kind: fault.GetKind(), Digest: fault.GetDigest(), Repositories: append([]string{}, fault.GetRepositories()...), Error: fault.GetError(),
+			Images: fault.GetImages(), Tried: fault.GetTried(),
+		})
 	}
 	if answer.GetMore() {
 		list.Next = strconv.Itoa(after + len(list.Items))

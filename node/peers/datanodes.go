@@ -37,7 +37,7 @@ func (p *Watcher) Nodes() []blobstore.NodeInfo {
 			info.Healthy = known.isHealthy(now)
 			setSpace(&info, blobstore.NodeInfo{
 				FreeBytes: known.stats.FreeBytes, CapacityBytes: known.stats.CapacityBytes,
-				ReturningBytes: known.stats.ReturningBytes, OverdrawnBytes: known.stats.OverdrawnBytes,
+				ReturningBytes: known.stats.ReturningBytes, OverdrawnBytes: known.stats.OverdrawnBytes, WritingBytes: known.stats.WritingBytes,
 			})
 			info.SetAside = p.isSetAside(member.Id)
 		}
@@ -58,6 +58,7 @@ func (p *Watcher) ownInfo() blobstore.NodeInfo {
 // setSpace sets what a node has measured. The capacity on record stays only if it has no working disk.
 func setSpace(info *blobstore.NodeInfo, measured blobstore.NodeInfo) {
 	info.FreeBytes = measured.FreeBytes
+	info.WritingBytes = measured.WritingBytes
 	info.ReturningBytes = measured.ReturningBytes
 	info.OverdrawnBytes = measured.OverdrawnBytes
 	info.CapacityBytes = cmp.Or(measured.CapacityBytes, info.CapacityBytes)

@@ -24,11 +24,16 @@ const (
 // Evict lets abandoned uploads and then the oldest history give way to pushes, until ctx ends. The leader calls it. eviction returns
 // how many bytes of blobs should go, if at most so many can.
 func (k *Keeper) Evict(ctx context.Context, eviction func(evictable uint64) uint64) {
+	defer k.evictionNote.Store(nil)
+	var paid payoff
 	rested := false
 	for pause := roomInterval; loop.Sleep(ctx, pause) == nil; {
 		pause = roomInterval
 		if eviction(anyBytes) == 0 {
 			rested = false
+			if k.evictionNote.Load() != nil {
+				k.mayEvict(&paid) // This ends the note with the snapshot.
+			}
 			continue
 		}
 		// The nodes get one rest to report the space. More would let a trickle of uploads keep history from ever giving way.
@@ -45,7 +50,7 @@ func (k *Keeper) Evict(ctx context.Context, eviction func(evictable uint64) uint
 			continue
 		}
 		pause = roomRest
-		if err := k.makeRoom(ctx, all.GetHistoryBytes(), eviction); err != nil && ctx.Err() == nil {
+		if err := k.makeRoom(ctx, all.GetHistoryBytes(), eviction, &paid); err != nil && ctx.Err() == nil {
 			k.log.Warn().Err(err).Msg("disks are nearly full, and history could not be evicted")
 		}
 	}
@@ -62,9 +67,10 @@ func (k *Keeper) cancelAbandoned(ctx context.Context) bool {
 }
 
 // makeRoom gives back garbage first, and then history.
-func (k *Keeper) makeRoom(ctx context.Context, history uint64, eviction func(evictable uint64) uint64) error {
+func (k *Keeper) makeRoom(ctx context.Context, history uint64, eviction func(evictable uint64) uint64, paid *payoff) error {
+	helps := k.mayEvict(paid) // The shards of garbage would count as held until they are deleted.
 	garbage, err := k.store.CollectNow(ctx, metadata.DefaultSpare)
-	if err != nil {
+	if err != nil || !helps {
 		return err
 	}
 	// The nodes have yet to report what was collected, and spared garbage follows within the hour: no history goes for those bytes.
@@ -74,6 +80,7 @@ func (k *Keeper) makeRoom(ctx context.Context, history uint64, eviction func(evi
 		return nil
 	}
 	released, err := k.store.GiveWay(ctx, everything, bytes-coming)
+	paid.evicted += released
 	if k.gaveWay.Add(released); err != nil || released == 0 {
 		return err
 	}

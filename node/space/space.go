@@ -27,6 +27,9 @@ const (
 
 // Keeper looks after the cluster's space from one node.
 type Keeper struct {
+	// Unaccounted is that of blobstore.Store. With nil, evictions are not checked.
+	Unaccounted func() map[string]int64
+
 	store *metadata.Store
 	blobs Blobs
 	log   zerolog.Logger
@@ -37,6 +40,8 @@ type Keeper struct {
 	tags, images, gaveWay atomic.Uint64
 	// fault says why the last round of the rules failed, while this node leads.
 	fault atomic.Pointer[error]
+	// evictionNote is nil unless history has been evicted in vain.
+	evictionNote atomic.Pointer[string]
 	// left has the repositories that the rules have left alone, each with the log index that the standbys must reach.
 	left   map[string]uint64
 	leftMu sync.Mutex
@@ -82,5 +87,5 @@ func (k *Keeper) Notes() (notes []string) {
 	if fault := k.fault.Load(); fault != nil {
 		notes = append(notes, "retention has failed, and will try again: "+(*fault).Error())
 	}
-	return notes
+	return append(notes, k.EvictionNotes()...)
 }

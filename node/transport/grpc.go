@@ -234,6 +234,15 @@ func (p *Pool) IdentifyAs(ctx context.Context, to Target) (*atoll.IdentifyRespon
 
 // IdentifyWith is IdentifyAs with a random number, which the node counts; 0 for none.
 func (p *Pool) IdentifyWith(ctx context.Context, to Target, nonce uint64) (*atoll.IdentifyResponse, error) {
+	return p.identify(ctx, to, &atoll.IdentifyRequest{Nonce: nonce})
+}
+
+// AskForQuorum is Identify with the question whether the node has a quorum now.
+func (p *Pool) AskForQuorum(ctx context.Context, address string) (*atoll.IdentifyResponse, error) {
+	return p.identify(ctx, Target{Address: address}, &atoll.IdentifyRequest{Confirm: true})
+}
+
+func (p *Pool) identify(ctx context.Context, to Target, request *atoll.IdentifyRequest) (*atoll.IdentifyResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, IdentifyTimeout)
 	defer cancel()
 	conn, err := p.ConnTo(to)
@@ -241,7 +250,7 @@ func (p *Pool) IdentifyWith(ctx context.Context, to Target, nonce uint64) (*atol
 		return nil, err
 	}
 	var from grpcpeer.Peer
-	answer, err := atoll.NewMembershipClient(conn).Identify(ctx, &atoll.IdentifyRequest{Nonce: nonce}, grpc.Peer(&from))
+	answer, err := atoll.NewMembershipClient(conn).Identify(ctx, request, grpc.Peer(&from))
 	if err != nil {
 		return nil, err
 	}

@@ -59,6 +59,29 @@ type VerifyFault struct {
 	// Repositories are the first 20 that have it.
 	Repositories []string `json:"repositories"`
 	Error        string   `json:"error"`
+	// Images are the first that need the blob, by their tags if they have any.
+	Images []string `json:"images,omitempty" doc:"The first images that need the blob, by their tags if they have any."`
+	// Tried says for each source why the blob could not be refilled from it.
+	Tried []string `json:"tried,omitempty" doc:"For each source, why the blob could not be refilled from it."`
+}
+
+// OfTask returns the fault as a task keeps it.
+func (f VerifyFault) OfTask() *atoll.TaskFault {
+	return &atoll.TaskFault{Kind: f.Kind, Digest: f.Digest, Repositories: f.Repositories, Error: f.Error, Images: f.Images, Tried: f.Tried}
+}
+
+// BlobFault describes a blob that can't be read.
+func BlobFault(ctx context.Context, store *metadata.Store, digest, why string) (fault VerifyFault, err error) {
+	fault = VerifyFault{Kind: "blob", Digest: digest, Error: why}
+	if fault.Repositories, _, err = store.BlobRepositories(ctx, digest, "", verifyNames); err != nil {
+		return fault, err
+	}
+	if fault.Images, err = store.ImageNamesWith(digest); err != nil {
+		return fault, err
+	}
+	loss, err := store.LocalLoss(digest)
+	fault.Tried = metadata.DescribeTried(loss.GetTried())
+	return fault, err
 }
 
 // Verify makes a cluster read all its blobs and manifests, through the node with this data
@@ -166,11 +189,11 @@ func (v *verifier) blob(ctx context.Context, before string, blob *atoll.Blob) er
 	if fault == nil {
 		return v.progress()
 	}
-	names, _, err := v.store.BlobRepositories(ctx, blob.GetDigest(), "", verifyNames)
+	found, err := BlobFault(ctx, v.store, blob.GetDigest(), fault.Error())
 	if err != nil {
 		return err
 	}
-	return v.found(VerifyFault{Kind: "blob", Digest: blob.GetDigest(), Repositories: names, Error: fault.Error()})
+	return v.found(found)
 }
 
 // check reads a blob and compares it with its digest.

@@ -53,13 +53,13 @@ func openJournaledLog(dir string) (*journaledLog, error) {
 	}
 	j, err := journalOf(dir, db)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("open journal of the Raft log: %w", advised(err)), db.Close())
+		return nil, errors.Join(fmt.Errorf("open journal of the Raft log: %w", err), db.Close())
 	}
 	moved := make(chan struct{})
 	close(moved)
 	l := &journaledLog{BoltStore: db, journal: j, moved: moved}
 	if err := l.recover(); err != nil {
-		return nil, errors.Join(fmt.Errorf("recover journal %s: %w", j.file.Name(), advised(err)), j.file.Close(), db.Close())
+		return nil, errors.Join(fmt.Errorf("recover journal %s: %w", j.file.Name(), err), j.file.Close(), db.Close())
 	}
 	return l, nil
 }
@@ -75,14 +75,6 @@ func journalOf(dir string, db *raftboltdb.BoltStore) (*journal, error) {
 		err = fmt.Errorf("%w: its journal is missing: %w", ErrLogLost, err)
 	}
 	return j, err
-}
-
-// advised adds what to do about a log that can't be trusted any more.
-func advised(err error) error {
-	if errors.Is(err, ErrChecksum) || errors.Is(err, ErrLogLost) {
-		return fmt.Errorf("%w. %s", err, StartAnew)
-	}
-	return err
 }
 
 // journalSalt returns the salt of db's journal. If db has none, it creates a journal.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -120,7 +121,7 @@ func openLog(dir string) (*raftboltdb.BoltStore, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("open Raft log: %w", err)
 	} else if info.Size() == 0 {
-		return nil, advised(fmt.Errorf("%w: %s is empty", ErrLogLost, path))
+		return nil, fmt.Errorf("%w: %s is empty", ErrLogLost, path)
 	} else if err := checkLog(path); err != nil {
 		return nil, err
 	}
@@ -154,13 +155,16 @@ func checkLog(path string) (err error) {
 // damaged turns a panic into an error: bbolt panics on some damaged files.
 func damaged(path string, err *error) {
 	if p := recover(); p != nil {
-		*err = fmt.Errorf("open Raft log %s: file is damaged: %v", path, p)
+		*err = logError(path, fmt.Errorf("file is damaged: %v", p))
 	}
 }
 
 func logError(path string, err error) error {
 	if errors.Is(err, berrors.ErrTimeout) {
 		return fmt.Errorf("open Raft log %s: another process has it open", path)
+	}
+	if _, ofSystem := errors.AsType[syscall.Errno](err); !ofSystem {
+		err = fmt.Errorf("%w: %w", err, ErrLogLost)
 	}
 	return fmt.Errorf("open Raft log %s: %w", path, err)
 }
@@ -231,13 +235,10 @@ func (s *Store) checkEnd(applied uint64) error {
 	}
 	_, err = os.Stat(filepath.Join(s.dir, installingFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("%w: it ends at log index %d, before the state at %d. %s", ErrLogLost, last, applied, StartAnew)
+		err = fmt.Errorf("%w: it ends at log index %d, before the state at %d", ErrLogLost, last, applied)
 	}
 	return err
 }
-
-// StartAnew tells operators what to do about a log that can't be trusted.
-const StartAnew = "Keep its data folder. If the cluster works without this node, start it with an empty data folder: it will join under its old name"
 
 // checkRecordTerm compares the record with its entry in the log. A log with another term there is deleted if an installed snapshot
 // has replaced it, and refused otherwise.

@@ -14,6 +14,7 @@ import (
 const reviewsAtOnce = 2
 
 // review returns what an edge must drop: blobs that no repository has, and manifests that are no longer for everybody at its site.
+// It also names the blobs that the edge should send.
 func (h *Hub) review(ctx context.Context, c *Caller, held edgewire.Holdings) (drop edgewire.Holdings, err error) {
 	if max(len(held.Blobs), len(held.Manifests)) > edgewire.MaxHoldings {
 		return drop, api.Invalid("a review has at most %d blobs, and as many manifests", edgewire.MaxHoldings)
@@ -30,6 +31,8 @@ func (h *Hub) review(ctx context.Context, c *Caller, held edgewire.Holdings) (dr
 			return drop, err
 		} else if len(repositories) == 0 {
 			drop.Blobs = append(drop.Blobs, digest)
+		} else if h.cfg.Store.IsWanted(digest) {
+			drop.Wanted = append(drop.Wanted, digest)
 		}
 	}
 	for _, manifest := range held.Manifests {

@@ -27,6 +27,9 @@ const (
 	PathReview  = "/review"  // Holdings, answered by the Holdings to drop
 )
 
+// PathWanted and a digest take a POST of a blob that a review has named as wanted.
+const PathWanted = "/wanted/"
+
 const (
 	// MaxMessageBytes bounds a request, and maxAnswerBytes an answer, which may have manifests.
 	MaxMessageBytes = 1 << 20
@@ -181,6 +184,8 @@ type Manifest struct {
 type Holdings struct {
 	Blobs     []string       `json:"blobs,omitempty"`
 	Manifests []HeldManifest `json:"manifests,omitempty"`
+	// Wanted, in the answer to a review, are those of the blobs that the cluster has lost.
+	Wanted []string `json:"wanted,omitempty"`
 }
 
 // HeldManifest is a manifest that an edge would serve offline.

@@ -46,7 +46,7 @@ func (a *Applier) adopt(id string, other *atoll.ApplyReport) error {
 	own := a.machine.ApplyReport()
 	if entry := own.GetHalted(); entry != nil && other.GetAppliedIndex() >= entry.GetIndex() {
 		return fmt.Errorf("this node has %w at log entry %s, which node %s has applied, so it can't be refused: run the release of that node here; "+
-			"if it is the same and the cluster works without this node, start only this one with an empty data folder",
+			"if it is the same and the cluster works without this node, move raft and state out of only this one's data folder, and start it again",
 			metadata.ErrHalted, metadata.FormatEntry(entry), a.nameOf(id))
 	}
 	if leader, _ := a.replica.Leader(); leader != id {

@@ -28,6 +28,7 @@ const (
 	pathPrefix  = "/standby/"
 	pathAsk     = pathPrefix + "v1/ask"
 	pathRescued = pathPrefix + "v1/rescued/"
+	pathWanted  = pathPrefix + "v1/wanted/"
 	pathBlobs   = pathPrefix + "v1/blobs/"
 )
 

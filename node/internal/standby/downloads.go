@@ -17,6 +17,8 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/internal/refill"
 )
 
 // sizeClasses keep small blobs from waiting behind large ones. Each origin has so many downloads at a time.
@@ -151,8 +153,12 @@ func (d *downloads) keepFetching(ctx context.Context, blob *download, turns *sem
 func (d *downloads) fetch(ctx context.Context, blob *download, endTurn func()) error {
 	content := &blobReader{ctx: ctx, primary: d.primary, pace: d.pace, blob: blob, endTurn: endTurn}
 	defer content.disconnect()
+	records := d.Store.AsStandby()
+	if d.Store.Level() >= metadata.LossLevel && d.Store.IsLost(blob.digest) {
+		records = d.Store.AsRefill(refill.Primary)
+	}
 	// No client can name this repository, and the blob gets no link there.
-	if err := d.Blobs.Write(ctx, d.Store.AsStandby(), "_primary", blob.digest, content); err != nil {
+	if err := d.Blobs.Write(ctx, records, "_primary", blob.digest, content); err != nil {
 		return err
 	}
 	return d.Store.CatchUp(ctx)

@@ -37,6 +37,8 @@ func (s *Site) Serve(next http.Handler) http.Handler {
 	mux.Handle("POST "+pathAsk, s.withToken(s.serveRequest))
 	mux.Handle("GET "+pathBlobs+"{digest}/{offset}", s.withToken(s.serveBlob))
 	mux.Handle("PUT "+pathRescued+"{digest}/{repository...}", s.withToken(s.receiveBlob))
+	mux.Handle("GET "+pathWanted+"{$}", s.withToken(s.serveWanted))
+	mux.Handle("PUT "+pathWanted+"{digest}", s.withToken(s.receiveWanted))
 	mux.Handle("/", next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, pathPrefix) {

@@ -18,6 +18,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/standbys"
 	"github.com/atollregistry/atoll/gateway/audit"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/internal/refill"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -34,6 +35,8 @@ type Blobs interface {
 type Site struct {
 	Store *metadata.Store
 	Blobs Blobs
+	// Refills takes the blobs that standbys send after a loss.
+	Refills *refill.Refiller
 	// Logins says that clients have to log in.
 	Logins bool
 	// NodeURL is where other sites reach this one, unless an operator names another URL.
@@ -148,6 +151,7 @@ func (s *Site) Lead(ctx context.Context) {
 		duties.Go(func() { s.keepReviewing(ctx, site) })
 		switch {
 		case site.GetRole() == roleStandby:
+			duties.Go(func() { s.keepSendingWanted(ctx, site) })
 			s.keepFollowing(ctx, site)
 		case site.GetRole() == rolePrimary && site.GetPredecessor() != nil:
 			duties.Go(func() { s.remindOthers(ctx, site) })

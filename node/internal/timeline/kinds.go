@@ -20,6 +20,9 @@ const (
 	kindMaintenance = "maintenance"
 	kindDrain       = "drain"
 	kindRepair      = "repair"
+	kindHealed      = "healed"
+	kindLost        = "lost"
+	kindRefilled    = "refilled"
 	kindLeader      = "leader"
 	kindAddress     = "address"
 	kindDeadAddress = "address-unserved"
@@ -41,6 +44,9 @@ var summaries = map[string]string{
 	kindMaintenance: "node NODE was in maintenance",
 	kindDrain:       "node NODE was being drained",
 	kindRepair:      "shards were rebuilt or moved",
+	kindHealed:      "a damaged or missing shard of node NODE was rebuilt",
+	kindLost:        "blobs had too few shards",
+	kindRefilled:    "a lost blob was stored again (SUBJECT)",
 	kindLeader:      "node NODE became the leader",
 	kindAddress:     "address SUBJECT went to node NODE",
 	kindDeadAddress: "clients could not connect to address SUBJECT",

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/peers"
@@ -29,6 +30,8 @@ type recorder struct {
 	// repairs counts the finished tasks of repair, and repaired is when it was last at work.
 	repairs  uint64
 	repaired time.Time
+	// healed counts those of them that have replaced damaged shards, by node id, as far as they are recorded.
+	healed map[string]uint64
 	// deadAddresses are those at which clients failed at the last look.
 	deadAddresses map[string]occurrence
 }
@@ -68,16 +71,26 @@ func (r *recorder) record(ctx context.Context) (err error) {
 	if r.stored.Basis.Term != r.term && !r.knowsMostVoters() {
 		return nil
 	}
-	seen, err := r.look()
+	repair, _ := r.Blobs.RepairStatus()
+	seen, err := r.look(repair)
 	if err != nil {
 		return err
+	}
+	select {
+	case news := <-r.refills:
+		seen.refills = r.describeRefills(news.losses)
+		defer func() { news.recorded <- err }()
+	default:
 	}
 	change := plan(r.stored, seen)
 	if change == nil {
 		return nil
 	}
 	r.stored = metadata.Timeline{}
-	return r.Store.PutTimeline(ctx, change)
+	if err = r.Store.PutTimeline(ctx, change); err == nil {
+		r.healed = repair.Healed
+	}
+	return err
 }
 
 // lacksMemory reports whether a member answers, and its present process has not told what it remembers.
@@ -110,7 +123,7 @@ func (r *recorder) knowsMostVoters() bool {
 }
 
 // look gathers what holds now.
-func (r *recorder) look() (sight, error) {
+func (r *recorder) look(repair blobstore.RepairStatus) (sight, error) {
 	addresses, err := r.Store.LocalFloatingAddresses()
 	if err != nil {
 		return sight{}, err
@@ -126,6 +139,7 @@ func (r *recorder) look() (sight, error) {
 	for _, node := range members {
 		m := member{Node: node, stats: reports[node.Id].Stats, silence: reports[node.Id].Silence, setAside: r.SetAside(node.Id)}
 		m.unserved = r.Unserved(node.Id)
+		m.healed = repair.Healed[node.Id] - min(repair.Healed[node.Id], r.healed[node.Id])
 		if memory, known := r.memories[node.Id]; known && !r.lacksMemory(node) {
 			m.memory = memory.report
 			m.recalled = date(memory.received)
@@ -135,7 +149,12 @@ func (r *recorder) look() (sight, error) {
 		}
 		seen.members = append(seen.members, m)
 	}
-	if seen.repairing = r.isRepairing(); seen.repairing {
+	losses, err := r.Store.LocalLosses("", 1)
+	if err != nil {
+		return sight{}, err
+	}
+	seen.losing = len(losses) > 0
+	if seen.repairing = r.isRepairing(repair); seen.repairing {
 		seen.repairReason, err = r.repairReason(members)
 	}
 	return seen, err
@@ -153,8 +172,7 @@ func (r *recorder) findDeadAddresses(now int64) (map[string]occurrence, error) {
 	return dead, err
 }
 
-func (r *recorder) isRepairing() bool {
-	status, _ := r.Blobs.RepairStatus()
+func (r *recorder) isRepairing(status blobstore.RepairStatus) bool {
 	if len(status.Running) > 0 || status.Done > r.repairs {
 		r.repaired = time.Now()
 	}

@@ -25,6 +25,9 @@ type sight struct {
 	deadAddresses map[string]occurrence
 	repairing     bool
 	repairReason  string
+	losing        bool
+	// refills are not recorded yet.
+	refills []refill
 }
 
 type member struct {
@@ -33,6 +36,8 @@ type member struct {
 	stats              *proto.HeartbeatResponse
 	silence            time.Duration
 	setAside, unserved string
+	// healed counts its damaged shards that were replaced since the last record.
+	healed uint64
 	// memory is nil if it is not known. Its ages count back from recalled.
 	memory   *proto.Recollection
 	recalled int64
@@ -65,6 +70,7 @@ func plan(stored metadata.Timeline, seen sight) *proto.PutTimeline {
 		p.add(topic{kind: kindNoQuorum}, *outage)
 	}
 	p.noteCluster()
+	p.noteDamage()
 	p.noteAddresses()
 	p.endOthers(p.now)
 	if len(p.changed) == 0 && pb.Equal(p.old, p.next) {
@@ -153,6 +159,20 @@ func (p *planner) noteCluster() {
 	}
 	if p.repairing {
 		p.hold(topic{kind: kindRepair}, occurrence{since: p.now, reason: p.repairReason})
+	}
+}
+
+func (p *planner) noteDamage() {
+	if p.losing {
+		p.hold(topic{kind: kindLost}, occurrence{since: p.now})
+	}
+	for _, m := range p.members {
+		for range m.healed {
+			p.add(topic{kind: kindHealed, node: m.Name}, moment(p.now, ""))
+		}
+	}
+	for _, refill := range p.refills {
+		p.add(topic{kind: kindRefilled, subject: refill.source}, moment(p.now, refill.reason))
 	}
 }
 

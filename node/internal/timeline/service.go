@@ -57,12 +57,13 @@ type Service struct {
 	Config
 	memory  *memory
 	traffic *traffic
+	refills chan refillNews
 }
 
 // New must be called before the node applies new commands, since the state's clock tells when it last ran.
 func New(cfg Config) *Service {
 	stopped, _ := cfg.Store.LocalClock() // A damaged state ends the node.
-	return &Service{Config: cfg, memory: newMemory(stopped), traffic: newTraffic()}
+	return &Service{Config: cfg, memory: newMemory(stopped), traffic: newTraffic(), refills: make(chan refillNews)}
 }
 
 // Run keeps this node's memory up to date until ctx ends.

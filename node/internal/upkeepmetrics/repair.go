@@ -24,6 +24,7 @@ func Repair(repair func() (*operator.Repair, error), scrub func() blobstore.Scru
 
 func exportScrub(out scrape.Output, scrub blobstore.ScrubStatus) {
 	out.Gauge("atoll_scrub_running", "1 while this node scrubs its shards.").SetBool(scrub.Running)
+	out.Gauge("atoll_scrub_overdue", "1 while no pass has ended for much longer than scrub.period.").SetBool(scrub.Overdue)
 	out.Gauge("atoll_scrub_pass_shards", "Shards read in the pass under way, or in the last one.").Set(float64(scrub.Current.Shards))
 	out.Gauge("atoll_scrub_pass_bytes", "Bytes of these shards.").Set(float64(scrub.Current.Bytes))
 	out.Gauge("atoll_scrub_pass_damaged_shards", "Damaged shards found in that pass.").Set(float64(scrub.Current.Damaged))

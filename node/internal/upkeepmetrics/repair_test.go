@@ -43,7 +43,7 @@ func TestRepairMetrics(t *testing.T) {
 	}
 	m := Repair(func() (*operator.Repair, error) { return repair, failure }, func() blobstore.ScrubStatus { return scrub }, zerolog.Nop())
 	ofScrub := map[string]float64{
-		"atoll_scrub_running": 1, "atoll_scrub_pass_shards": 10, "atoll_scrub_pass_bytes": 20, "atoll_scrub_pass_damaged_shards": 30,
+		"atoll_scrub_running": 1, "atoll_scrub_overdue": 0, "atoll_scrub_pass_shards": 10, "atoll_scrub_pass_bytes": 20, "atoll_scrub_pass_damaged_shards": 30,
 		"atoll_scrub_pass_missing_shards": 40, "atoll_scrub_last_end_timestamp_seconds": 50,
 	}
 	ofQueue := map[string]float64{"atoll_repair_queue degraded": 1, "atoll_repair_queue down": 2, "atoll_repair_queue draining": 3}

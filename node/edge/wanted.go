@@ -1,0 +1,72 @@
+package edge
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/atollregistry/atoll/node/internal/edgewire"
+)
+
+const (
+	// resendAfter is the pause after the cluster has not taken a blob. Mostly another edge is sending it.
+	resendAfter = time.Minute
+	// A blob may take sendTimeout, and as long again for each sendStep bytes.
+	sendTimeout = time.Minute
+	sendStep    = 4 << 20
+)
+
+// keepSending sends the blobs that the cluster has lost. That is apart from the reviews, which must not wait for a slow link.
+func (s *session) keepSending(ctx context.Context) {
+	for {
+		select {
+		case blobs := <-s.wanted:
+			if !s.sendAll(ctx, blobs) && pause(ctx, resendAfter) == nil {
+				s.wantReview()
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (s *session) sendAll(ctx context.Context, blobs []string) (sent bool) {
+	sent = true
+	for _, digest := range blobs {
+		if err := s.sendWanted(ctx, digest); err != nil && ctx.Err() == nil {
+			s.cfg.Log.Warn().Err(err).Str("blob", digest).Msg("the edge can't send a blob that the cluster has lost, and tries again")
+			sent = false
+		}
+	}
+	return sent
+}
+
+// sendWanted does nothing unless the edge has the whole blob.
+func (s *session) sendWanted(ctx context.Context, digest string) error {
+	held, size := s.blobs.Held(digest)
+	if held == 0 || held < size {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout*time.Duration(1+size/sendStep))
+	defer cancel()
+	body, to := io.Pipe()
+	defer func() { _ = body.Close() }()                              // A pipe's Close does not fail.
+	go func() { to.CloseWithError(s.blobs.CopyWhole(to, digest)) }() // ends with body
+	request, err := s.client.NewRequest(ctx, http.MethodPost, edgewire.Prefix+edgewire.PathWanted+digest, body)
+	if err != nil {
+		return err
+	}
+	request.ContentLength = int64(size)
+	answer, err := s.client.Do(request)
+	if err != nil {
+		return err
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode != http.StatusOK {
+		return fmt.Errorf("the cluster answers %s", answer.Status)
+	}
+	s.cfg.Log.Info().Str("blob", digest).Msg("the edge has sent a blob that the cluster had lost")
+	return nil
+}

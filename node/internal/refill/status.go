@@ -1,0 +1,46 @@
+package refill
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/atollregistry/atoll/consensus/brief"
+)
+
+// maxExamined bounds the losses that the status looks at, and maxNamed the images that it names.
+const (
+	maxExamined = 50
+	maxNamed    = 5
+)
+
+// Problems names the broken images, from this node's state.
+func (r *Refiller) Problems(context.Context) (problems, notes []string, err error) {
+	losses, err := r.Store.LocalLosses("", maxExamined)
+	var names, tried []string
+	for i := 0; i < len(losses) && err == nil; i++ {
+		if !r.Store.IsLost(losses[i].GetDigest()) {
+			continue
+		}
+		var more []string
+		more, err = r.Store.ImageNamesWith(losses[i].GetDigest())
+		names = append(names, more...)
+		for _, source := range losses[i].GetTried() {
+			if !slices.Contains(tried, source.GetSource()) {
+				tried = append(tried, source.GetSource())
+			}
+		}
+	}
+	if len(names) == 0 {
+		return nil, nil, err
+	}
+	slices.Sort(names)
+	search := "the leader looks for other copies"
+	if len(tried) > 0 {
+		search = "the leader has tried " + strings.Join(tried, ", ")
+	}
+	problem := fmt.Sprintf("images can't be pulled, since they lack a layer: %s; %s: 'atoll cluster refill' lists all and says why, "+
+		"and 'atoll cluster refill --from' takes shards from an old disk", brief.Join(slices.Compact(names), maxNamed, ", "), search)
+	return []string{problem}, nil, err
+}

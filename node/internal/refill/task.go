@@ -1,0 +1,124 @@
+package refill
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/login"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/task"
+	"github.com/atollregistry/atoll/node/verify"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// Register adds the route that starts a task.
+func (r *Refiller) Register(a *api.API, operations *operator.Operations) {
+	g := api.Group{API: a, Store: r.Store}
+	operator.RefillOp.HandlePointer(g, func(ctx context.Context, in *operator.RefillInput) (*operator.Task, error) {
+		if err := r.checkTask(ctx, in.From); err != nil {
+			return nil, err
+		}
+		about := strings.TrimSpace("refill " + in.From)
+		return operations.StartTask(ctx, operator.TaskRefill, about, func(ctx context.Context, t *task.Task) error { return r.tryAll(ctx, in.From, t) })
+	})
+}
+
+func (r *Refiller) checkTask(ctx context.Context, dir string) error {
+	isThisWitness := func(node *proto.Node) bool { return node.Id == r.Peers.Self() && node.Witness }
+	switch {
+	case r.Store.Level() < metadata.LossLevel:
+		return fmt.Errorf("%w: refills require level %d", metadata.ErrLevel, metadata.LossLevel)
+	case dir == "":
+		return nil
+	case api.CallerOf(ctx).Method != login.MethodOperator: // Whoever operates the cluster need not have access to its machines.
+		return api.Invalid("a node reads a folder only when asked through its socket: run the command on its machine, with --data")
+	case !filepath.IsAbs(dir):
+		return api.Invalid("%q is no absolute path", dir)
+	case slices.ContainsFunc(r.Peers.Members(), isThisWitness):
+		return api.Invalid("this node is a witness, and takes no shards: show the folder to another node")
+	}
+	return nil
+}
+
+// tryAll tries all sources for all lost blobs, as an operator's task. dir is an old folder to search first, or empty. The task counts
+// the blobs that were stored again, and its faults are those that stay lost.
+func (r *Refiller) tryAll(ctx context.Context, dir string, t *task.Task) error {
+	lost, err := r.recordAll(ctx)
+	if err != nil {
+		return err
+	}
+	if dir != "" && len(lost) == 0 {
+		if err := r.checkNobodyIsAwaited(); err != nil {
+			return err
+		}
+	}
+	sources := r.sources
+	skipped := ""
+	if dir != "" {
+		folder, err := r.newOldFolder(lost)
+		if err == nil {
+			err = folder.search(ctx, dir)
+		}
+		if err != nil {
+			return err
+		}
+		skipped = folder.describeSkipped("")
+		sources = append([]Source{{Name: OldFolder, Copy: folder.copy}}, sources...)
+	}
+	var blobs, bytes uint64
+	for _, digest := range lost {
+		result := r.attempt(ctx, digest, sources)
+		if skipped != "" && len(result.tried) > 0 {
+			result.tried = append(result.tried, &proto.TriedSource{Source: OldFolder, Failure: skipped})
+		}
+		blob, err := r.Store.StoredBlob(ctx, digest)
+		switch {
+		case metadata.IsAbsent(err):
+		case err != nil:
+			return err
+		case len(result.tried) == 0:
+			blobs, bytes = blobs+1, bytes+blob.GetSize()
+			t.Progress(blobs, 0, bytes)
+		default:
+			fault, err := verify.BlobFault(ctx, r.Store, digest, "too few of its shards are left, and no source has it")
+			if err != nil {
+				return err
+			}
+			fault.Tried = metadata.DescribeTried(result.tried)
+			t.Found(fault.OfTask())
+		}
+	}
+	return ctx.Err()
+}
+
+// checkNobodyIsAwaited keeps an operator from concluding that the disk of a dead node has nothing that the cluster needs.
+func (r *Refiller) checkNobodyIsAwaited() error {
+	for _, node := range r.Peers.Members() {
+		if !node.Witness && !r.Peers.Reachable(node.Id) && node.Liveness != proto.Liveness_LIVENESS_DOWN {
+			return fmt.Errorf("node %s does not count as down yet, so its shards are not lacking: run this again once it does, or once it is removed", node.Name)
+		}
+	}
+	return nil
+}
+
+// recordAll returns the lost blobs, once each has its Loss.
+func (r *Refiller) recordAll(ctx context.Context) ([]string, error) {
+	if err := r.Store.CatchUp(ctx); err != nil {
+		return nil, err
+	}
+	found, err := r.Store.FindLostBlobs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	lost := slices.Sorted(maps.Keys(found))
+	if err := r.Store.ReviewLosses(ctx, lost); err != nil {
+		return nil, err
+	}
+	return lost, r.Store.CatchUp(ctx)
+}

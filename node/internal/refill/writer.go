@@ -1,0 +1,101 @@
+package refill
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/gateway/limit"
+	"github.com/atollregistry/atoll/gateway/push"
+	"github.com/atollregistry/atoll/node/verify"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// uploadRepository has the uploads of refills. No client can name it.
+const uploadRepository = "_refill"
+
+// writer stores blobs by the path of pushes.
+type writer struct {
+	Config
+	turns   *limit.Limiter
+	buffers sync.Pool
+}
+
+func newWriter(cfg Config) *writer {
+	unexported := limit.Metrics{
+		InUse:   prometheus.NewGauge(prometheus.GaugeOpts{Name: "in_use"}),
+		Refused: prometheus.NewCounter(prometheus.CounterOpts{Name: "refused"}),
+	}
+	w := &writer{Config: cfg, turns: limit.New(2*workers+maxReceived, time.Minute, errBusy, unexported)}
+	w.buffers.New = func() any { return new(make([]byte, 256<<10)) }
+	return w
+}
+
+// store gives a lost blob new shards, if the content matches its digest.
+func (w *writer) store(ctx context.Context, source string, blob *proto.Blob, content io.Reader) error {
+	checked, err := newCheckedReader(blob, content)
+	if err != nil {
+		return err
+	}
+	buffered := bufio.NewReader(checked)
+	if _, err := buffered.Peek(1); err != nil { // Most sources fail at once, before any node has to open a file.
+		return err
+	}
+	receiver := push.NewReceiver(w.Store.AsRefill(source), unaskedBlobs{w.Blobs}, w.turns, &w.buffers, w.Log)
+	if err := receiver.StoreBlob(ctx, uploadRepository, blob.GetDigest(), buffered); err != nil {
+		return cmp.Or(checked.failure, err)
+	}
+	w.Log.Info().Str("blob", blob.GetDigest()).Str("source", source).Msg("a lost blob was stored again")
+	return w.Store.CatchUp(ctx)
+}
+
+type unaskedBlobs struct{ *blobstore.Store }
+
+func (b unaskedBlobs) Append(ctx context.Context, from blobstore.Progress, r io.Reader, record func(context.Context, blobstore.Recorded) error) (
+	blobstore.Progress, []*proto.Extent, uint64, error,
+) {
+	return b.AppendUnasked(ctx, from, r, record)
+}
+
+// checkedReader reads no more than a blob's size, and its last bytes only if all match the digest. Shards of a wrong copy with the right
+// size would be kept for the blob, one set for each attempt.
+type checkedReader struct {
+	content  io.Reader
+	left     uint64
+	digester *verify.Digester
+	failure  error
+}
+
+func newCheckedReader(blob *proto.Blob, content io.Reader) (*checkedReader, error) {
+	digester, err := verify.NewDigester(blob.GetDigest())
+	return &checkedReader{content: content, left: blob.GetSize(), digester: digester}, err
+}
+
+func (c *checkedReader) Read(p []byte) (int, error) {
+	if c.failure != nil || c.left == 0 {
+		return 0, cmp.Or(c.failure, io.EOF)
+	}
+	n, err := c.content.Read(p[:min(uint64(len(p)), c.left)])
+	c.digester.Write(p[:n])
+	c.left -= uint64(n)
+	switch {
+	case c.left == 0:
+		c.failure = c.digester.Check()
+	case errors.Is(err, io.EOF):
+		c.failure = fmt.Errorf("its copy lacks the last %d bytes", c.left)
+	default:
+		c.failure = err
+	}
+	if c.failure != nil {
+		return 0, c.failure
+	}
+	return n, nil
+}
