@@ -122,6 +122,7 @@ func clusterSection(short *shortNames) cli.Section {
 	whole := cli.NewGroup("cluster", "Manage settings, garbage collection, repair and keys, and restore or recover", "")
 	short.into(whole, cluster.NewSettingsCommand, apply.NewDumpCommand, apply.NewCommand, addresses.NewCommand)
 	short.into(whole, cluster.NewCollectCommand, cluster.NewRepairCommand, cluster.NewRebalanceCommand, cluster.NewScrubCommand, cluster.NewVerifyCommand)
+	whole.AddCommand(cluster.NewRefillCommand())
 	short.into(whole, cluster.NewAuthorityCommand, cluster.NewCertsCommand, access.NewKeysCommand)
 	short.into(whole, cluster.NewRestoreCommand, newRecoverCommand, cluster.NewContinueCommand, refuse.NewCommand)
 	short.into(whole, cluster.NewTaskCommand, debug.NewCommand, benchmark.NewCommand)

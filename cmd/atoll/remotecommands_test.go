@@ -44,7 +44,7 @@ func remoteCommands() []remoteCommand {
 		{command: "backup check", local: asksNobody}, {command: "backup keygen", local: asksNobody}, {command: "restore abandon", refused: "no restore is unfinished"},
 
 		{command: "debug", args: "--to -"}, {command: "status"}, {command: "scrub"}, {command: "gc", args: "--dry-run"}, {command: "repair", args: "--concurrency 3"}, {command: "rebalance"},
-		{command: "node list"}, {command: "verify"}, {command: "verify", args: "--wait=false --json", keeps: "task"},
+		{command: "node list"}, {command: "cluster refill"}, {command: "verify"}, {command: "verify", args: "--wait=false --json", keeps: "task"},
 		{command: "task list"}, {command: "task show", args: "{task}"}, {command: "task end", args: "{task}"},
 		{command: "upgrade"}, {command: "upgrade hold"}, {command: "upgrade resume"}, {command: "upgrade finish"},
 		{command: "upgrade check", args: "n1", refused: "node n1 should not be stopped now"}, {command: "upgrade check", refused: "name the node"},

@@ -59,6 +59,9 @@ func followDrain(ctx context.Context, w io.Writer, data string, d *node.Drain, w
 	if d.Warning != "" {
 		fmt.Fprintf(w, "warning: %s\n", d.Warning)
 	}
+	if d.OthersRead != "" {
+		fmt.Fprintln(w, d.OthersRead)
+	}
 	if wait {
 		if err := waitDrain(ctx, w, data, d); err != nil {
 			return err

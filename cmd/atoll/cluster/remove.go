@@ -10,6 +10,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
 )
 
 // NewRemoveCommand returns the command 'atoll node remove'.
@@ -18,15 +19,16 @@ func NewRemoveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove NODE",
 		Short: "Remove a node from the cluster for good",
-		Long: `Remove a node that is empty, or that will never come back. Its process ends, and its
-data folder can't be used again. Drain a running node first: without --force, no node
-is removed that still has the only copy of some data, or writes that wait for
+		Long: `Remove a node that is empty, or that will never come back. Its process ends, and it
+can come back only as a new node. Drain a running node first. For a dead one, the command
+waits until its shards were rebuilt on the others: keep its disks until then. Without --force,
+no node is removed that still has the only copy of some data, or writes that wait for
 'atoll node rescue'.`,
 		Args:    cobra.ExactArgs(1),
 		Example: "  atoll node remove n3",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			removal, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.Removal, error) {
-				return node.Remove(cmd.Context(), folder, args[0], force)
+				return operator.RemoveAndTell(cmd.Context(), folder, args[0], force, tellRebuild(cmd.ErrOrStderr()))
 			})
 			if err != nil {
 				return err
@@ -34,8 +36,22 @@ is removed that still has the only copy of some data, or writes that wait for
 			return cli.Print(cmd, removal, func(w io.Writer) error { return printRemoval(w, removal) })
 		},
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "don't wait for a drain, and give up data that only this node has")
+	cmd.Flags().BoolVar(&force, "force", false, "don't wait for a drain or a repair, and give up data that only this node has")
 	return cli.ForCluster(cmd)
+}
+
+// tellRebuild returns a function that prints the progress of the repair when that has changed.
+func tellRebuild(w io.Writer) func(*node.Drain) {
+	var last node.Drain
+	return func(d *node.Drain) {
+		if d.Shards != last.Shards {
+			fmt.Fprintf(w, "rebuilding the shards of node %s first, so keep its disks: %s\n", d.Node, drainLeft(d))
+		}
+		if d.Waiting != "" && d.Waiting != last.Waiting {
+			fmt.Fprintf(w, "some shards wait: %s\n", d.Waiting)
+		}
+		last = *d
+	}
 }
 
 // printRemoval prints a removal as text. A refusal is an error.
@@ -46,6 +62,9 @@ func printRemoval(w io.Writer, r *node.Removal) error {
 	}
 	for _, blob := range r.Lost {
 		fmt.Fprintf(w, "%s: %s, %s, in %s\n", verb, blob.Digest, input.FormatBytes(blob.Bytes), strings.Join(blob.Repositories, ", "))
+		if len(blob.Images) > 0 {
+			fmt.Fprintf(w, "  breaks %s\n", strings.Join(blob.Images, ", "))
+		}
 	}
 	if more := r.Blobs - uint64(len(r.Lost)); more > 0 {
 		fmt.Fprintf(w, "%s: %d more blobs\n", verb, more)

@@ -85,7 +85,7 @@ func verdictOf(scrubs []node.Scrub) error {
 		}
 	}
 	if found > 0 {
-		silent = append(silent, fmt.Errorf("%d shards were damaged or missing and are being rebuilt: 'atoll status' is ok once that is done", found))
+		silent = append(silent, fmt.Errorf("%d shards were damaged or missing and are being rebuilt: 'atoll status' is ok once that is done, or names what is lost", found))
 	}
 	return errors.Join(silent...)
 }

@@ -85,6 +85,9 @@ func printTask(w io.Writer, t ShownTask) error {
 	if t.Kind == operator.TaskImport {
 		did, tell = "copied\t"+cli.Count(t.Tags, "tag")+", ", printFinding
 	}
+	if t.Kind == operator.TaskRefill {
+		did = "stored\t"
+	}
 	fmt.Fprintf(table, "%s%d blobs and %d manifests, %s\n", did, t.Blobs, t.Manifests, input.FormatBytes(t.Bytes))
 	fmt.Fprintf(table, "faults\t%d\n", t.Faults)
 	if err := table.Flush(); err != nil {

@@ -115,6 +115,9 @@ Without NODE, the command checks the node in --data.`,
 				err = cli.PrintJSON(cmd.OutOrStdout(), check)
 			} else if check.Ready {
 				_, err = fmt.Fprintf(cmd.OutOrStdout(), "node %s can be stopped now\n", check.Node)
+				if check.OthersRead != "" {
+					fmt.Fprintln(cmd.ErrOrStderr(), check.OthersRead)
+				}
 			}
 			if !check.Ready {
 				err = errors.Join(err, fmt.Errorf("node %s should not be stopped now: %s", check.Node, strings.Join(check.Reasons, "; ")))

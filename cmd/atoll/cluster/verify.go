@@ -87,6 +87,12 @@ func verify(ctx context.Context, w io.Writer, data string, rate uint64, asJSON b
 
 func printFault(w io.Writer, fault *node.VerifyFault) {
 	fmt.Fprintf(w, "%s %s in %s: %s\n", fault.Kind, fault.Digest, repositoriesOf(fault), fault.Error)
+	if len(fault.Images) > 0 {
+		fmt.Fprintf(w, "  breaks %s\n", strings.Join(fault.Images, ", "))
+	}
+	for _, source := range fault.Tried {
+		fmt.Fprintf(w, "  tried %s\n", cli.OneLine(source))
+	}
 }
 
 func repositoriesOf(fault *node.VerifyFault) string {

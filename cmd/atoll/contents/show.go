@@ -21,6 +21,9 @@ func printImage(w io.Writer, name string, image *contents.Image) error {
 	fact := facts(table)
 	fact("image", name)
 	fact("digest", image.Digest)
+	if image.Broken {
+		fact("broken", "a layer is lost, so pulls fail: push the image again")
+	}
 	if image.Refusal != nil {
 		fact(image.Refusal.Words(), image.Refusal.Reason)
 	}

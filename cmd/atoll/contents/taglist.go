@@ -17,7 +17,7 @@ const maxRefusedNamed = 5
 
 // printTags prints a list of tags, and says which can't be pulled. Scripts get their columns unchanged, and only the warning.
 func printTags(cmd *cobra.Command, in contents.ListTagsInput, columns []string, row func(contents.Tag) []string) error {
-	var refused []string
+	var refused, broken []string
 	marksRows := isForPeople(cmd)
 	err := cli.PrintList(cmd, contents.ListTags, in, columns, func(tag contents.Tag) []string {
 		if tag.Refusal != nil {
@@ -27,8 +27,17 @@ func printTags(cmd *cobra.Command, in contents.ListTagsInput, columns []string, 
 				tag.Name = marked
 			}
 		}
+		if tag.Broken {
+			broken = append(broken, tag.Name)
+			if marksRows {
+				tag.Name += " (broken)"
+			}
+		}
 		return row(tag)
 	})
+	if len(broken) > 0 {
+		cli.PrintWarnings(cmd.ErrOrStderr(), []string{"a layer is lost in " + brief.Join(broken, maxRefusedNamed, ", ") + ": push that again"})
+	}
 	if len(refused) > 0 {
 		named := strings.Join(brief.List(refused, maxRefusedNamed, "and %d more"), ", ")
 		cli.PrintWarnings(cmd.ErrOrStderr(), []string{"bans or gates hold back " + named + ": 'atoll gate check' says why"})

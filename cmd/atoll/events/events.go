@@ -63,9 +63,17 @@ func printEvent(w io.Writer, event events.Event, _ []byte) error {
 	if algorithm, sum, _ := strings.Cut(digest, ":"); len(sum) > shortDigest {
 		digest = algorithm + ":" + sum[:shortDigest]
 	}
-	last := cmp.Or(describeFindings(event.Findings), event.Account)
+	last := cmp.Or(describeFindings(event.Findings), describeLoss(event.Loss), event.Account)
 	_, err := fmt.Fprintf(w, "%s  %-18s  %s  %s  %s\n", event.Time.Local().Format(time.DateTime), event.Action, name, cli.Dash(digest), cli.Dash(cli.OneLine(last)))
 	return err
+}
+
+// describeLoss is like "tags v1 latest; tried caches, backups"; empty for nil.
+func describeLoss(loss *events.LostLayer) string {
+	if loss == nil {
+		return ""
+	}
+	return fmt.Sprintf("tags %s; tried %s", cli.Dash(strings.Join(loss.Tags, " ")), strings.Join(loss.Tried, ", "))
 }
 
 // describeFindings is like "2 new, up to high: CVE-2026-1234 CVE-2026-2345"; empty for nil.

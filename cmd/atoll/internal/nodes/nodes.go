@@ -61,6 +61,9 @@ func printMaintenance(w io.Writer, m *operator.Maintenance) error {
 	if len(m.Objections) > 0 {
 		verdict = fmt.Sprintf("warning: node %s should not be stopped now: %s", m.Node, strings.Join(m.Objections, "; "))
 	}
+	if m.OthersRead != "" {
+		verdict += "\n" + m.OthersRead
+	}
 	_, err := fmt.Fprintf(w, "%s\nnode %s is in maintenance until %s UTC\n", verdict, m.Node, m.Until.UTC().Format(time.DateTime))
 	return err
 }
