@@ -5,12 +5,6 @@ package simtest
 type crossing string
 
 const (
-	// Several nodes go back to snapshots from different times, or one does during another fault. Shards that have moved are lost.
-	mixedSnapshots crossing = "mixed-snapshots"
-	// A dead node is removed while another has damage. The sound shards on its disks are given up.
-	removalBesideDamage crossing = "removal-beside-damage"
-	// A second node loses shards before the first has healed. A layer is given up although a cache or an old file has its bytes.
-	secondDamage crossing = "second-damage"
 	// A client pushes an immutable tag that an unfinished restore has not brought back yet, and gets it.
 	immutableDuringRestore crossing = "immutable-tag-during-restore"
 	// Something is deleted, revoked or changed while a restore is unfinished. The restore brings the old record back.
@@ -21,9 +15,7 @@ const (
 	silentNodeNames crossing = "silent-node-names"
 )
 
-var knownCrossings = []crossing{
-	mixedSnapshots, removalBesideDamage, secondDamage, immutableDuringRestore, removalDuringRestore, removalBeforeFailover, silentNodeNames,
-}
+var knownCrossings = []crossing{immutableDuringRestore, removalDuringRestore, removalBeforeFailover, silentNodeNames}
 
 // avoids reports whether a step must be left out, since it would cause a known crossing.
 func (s *step) avoids(c crossing, wouldCause bool) bool {

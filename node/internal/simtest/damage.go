@@ -56,11 +56,16 @@ func (w *world) harm(machines []*machine, beyondPromise bool, destroy func()) {
 	for _, m := range machines {
 		s.noteDamage(m)
 	}
-	if !beyondPromise && !s.overwhelmed {
+	s.overwhelmed = s.overwhelmed || beyondPromise
+	w.noteLosses(s, destroy)
+}
+
+// noteLosses has destroy take copies from a site. If that is overwhelmed, it notes the layers that had their last one there.
+func (w *world) noteLosses(s *site, destroy func()) {
+	if !s.overwhelmed {
 		destroy()
 		return
 	}
-	s.overwhelmed = true
 	before := w.survey(s)
 	destroy()
 	after := w.survey(s)
@@ -107,6 +112,9 @@ func (w *world) survey(s *site) remains {
 			} else {
 				found.parts[extent] = true
 			}
+		}
+		if m.floods > 0 { // Its cache gives way, unless a loss is known already.
+			continue
 		}
 		for _, path := range files(m.volumes, cacheFiles) {
 			if digest := w.layerInPiece(path); digest != "" {

@@ -9,6 +9,7 @@ import (
 
 var diskKinds = []kind{
 	{name: "rot", weight: 5, take: (*step).rot},
+	{name: "damaged metadata", weight: 2, take: (*step).damageMetadata},
 	{name: "disk leaves", weight: 2, take: (*step).unmountDisk},
 	{name: "full disk", weight: 2, take: (*step).fillDisk},
 	{name: "machine dies with its disks", weight: 1, take: (*step).replaceMachine},
@@ -17,7 +18,7 @@ var diskKinds = []kind{
 // victimOfDamage returns a machine that may lose shards, and whether another one has; nil for none.
 func (s *step) victimOfDamage() (m *machine, isSecond bool) {
 	m = s.victim()
-	if m == nil || len(m.site.machines) < 3 || s.avoids(secondDamage, m.site.isDamagedBeside(m)) {
+	if m == nil || len(m.site.machines) < 3 {
 		return nil, false
 	}
 	return m, m.site.isDamagedBeside(m)
@@ -61,6 +62,30 @@ func (s *step) changeByte(path string) uint32 {
 	return crc32.ChecksumIEEE(content)
 }
 
+// damageMetadata destroys the beginning of a stopped node's state or log. Only systemd comes to help.
+func (s *step) damageMetadata() {
+	m := s.victim()
+	if m == nil || len(m.site.machines) < 3 || len(m.site.damaged) > 0 { // The loss of a second voter could cost the quorum for good.
+		return
+	}
+	name := oneOf(s.dice, "state/state.db", "raft/raft.db")
+	m.site.noteDamage(m)
+	s.outage([]*machine{m}, func(m *machine) func() {
+		switchOn := s.switchOff(m)
+		file, err := os.OpenFile(filepath.Join(m.volumes[0].path, homeFolder, name), os.O_WRONLY, 0)
+		s.must(err)
+		defer file.Close()
+		_, err = file.Write(make([]byte, 2*os.Getpagesize()))
+		s.must(err)
+		s.tell("%s of %s", name, m.name)
+		m.hasLostMetadata = true
+		return func() {
+			m.site.noteDamage(m)
+			switchOn()
+		}
+	})
+}
+
 // unmountDisk takes the second disk of a machine away, and brings it back. The node may be restarted without it.
 func (s *step) unmountDisk() {
 	m, isSecond := s.victimOfDamage()
@@ -98,7 +123,7 @@ func (s *step) fillDisk() {
 	left := oneOf[int64](s.dice, 0, 0, 1<<20, 12<<20)
 	s.rest()
 	for _, m := range machines {
-		m.floods++
+		s.noteLosses(m.site, func() { m.floods++ })
 		s.must(oneOf(s.dice, m.volumes...).fill(name, func(int64) int64 { return left }))
 	}
 	s.last(namesOf(machines), machines, func() func() {

@@ -43,6 +43,8 @@ type machine struct {
 	flooded time.Time
 	// mayBeRemoved is set once an operator has asked for that, and retired when it has left its site.
 	mayBeRemoved, retired bool
+	// hasLostMetadata is set once a fault has destroyed that. A snapshot may bring the damage back.
+	hasLostMetadata bool
 	// needsRescue says that it has ended with writes that its site has lost, and rescues counts the attempts since.
 	needsRescue bool
 	rescues     int
@@ -151,7 +153,8 @@ func (m *machine) exited(err error) {
 			})
 			m.start()
 		})
-	case (m.floods > 0 || time.Since(m.flooded) < 10*time.Second) && strings.Contains(told(err), "space"):
+	case (m.floods > 0 || time.Since(m.flooded) < 10*time.Second) && strings.Contains(told(err), "space"),
+		m.hasLostMetadata && strings.Contains(err.Error(), "no other node has confirmed"):
 		w.tasks++
 		m.troubles++
 		w.sleep(5 * time.Second)

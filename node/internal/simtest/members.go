@@ -10,6 +10,7 @@ import (
 
 var memberKinds = []kind{
 	{name: "add a node", weight: 2, take: (*step).addNode, routes: []string{operator.CreateJoinTokenOp.ID}},
+	{name: "a removed node returns", weight: 1, take: (*step).bringBackRemoved},
 	{name: "drain", weight: 3, take: (*step).drain, routes: []string{operator.DrainOp.ID}},
 	{name: "maintenance", weight: 2, take: (*step).maintain, routes: []string{operator.BeginMaintenanceOp.ID, operator.EndMaintenanceOp.ID}},
 	{name: "restart after a check", weight: 1, take: (*step).restartAfterCheck, routes: []string{operator.CheckStopOp.ID}},
@@ -36,6 +37,25 @@ func (s *step) grow(at *site) error {
 	return nil
 }
 
+// bringBackRemoved starts a removed node with its old disks and a new token.
+func (s *step) bringBackRemoved() {
+	at := s.primary
+	token, err := s.joinToken(s.node(at))
+	m := oneOf(s.dice, those(at.former, func(m *machine) bool { return len(files(m.volumes, "membership.json")) > 0 && !m.held })...)
+	if err != nil || m == nil || at != s.primary || len(at.machines) == maxMachines {
+		return
+	}
+	s.tell("%s", m.name)
+	at.former = those(at.former, func(other *machine) bool { return other != m })
+	at.machines = append(at.machines, m)
+	at.noteDamage(m)
+	at.forgetSnapshots()
+	m.retired, m.mayBeRemoved, m.needsRescue = false, false, false
+	m.install(s.clone(m.volumes)) // Its last process may not have ended yet.
+	m.prepareJoin(token)
+	m.start()
+}
+
 // drain begins or cancels a drain. The status offers the node's removal once it is empty.
 func (s *step) drain() {
 	in := operator.DrainInput{Node: s.node(s.primary).name, Cancel: s.chance(20)}
@@ -48,12 +68,10 @@ func (s *step) drain() {
 // remove takes a node out without --force. If fewer than three are left, a new one joins.
 func (s *step) remove(m *machine) error {
 	at := m.site
-	isSecond := at.isDamagedBeside(m)
-	if len(at.machines) < 3 || s.avoids(removalBesideDamage, isSecond) {
+	if len(at.machines) < 3 {
 		return errAvoided
 	}
 	m.mayBeRemoved = true
-	s.harm([]*machine{m}, isSecond, func() {}) // Its disks stay, and count as copies.
 	removal, err := call(s.world, s.operator(at), operator.RemoveNodeOp, operator.RemoveNodeInput{Node: m.name})
 	if err != nil {
 		return err

@@ -18,7 +18,7 @@ import (
 )
 
 var remedyKinds = []kind{
-	{name: "follow the status", weight: 1, take: (*step).followSomeAdvice, routes: []string{operator.RemoveNodeOp.ID}},
+	{name: "follow the status", weight: 1, take: (*step).followSomeAdvice, routes: []string{operator.RemoveNodeOp.ID, operator.RefillOp.ID}},
 }
 
 // errAvoided says that the operator does not run a remedy now.
@@ -34,6 +34,7 @@ type remedy struct {
 
 var remedies = []remedy{
 	{regexp.MustCompile(`'atoll node remove (m\d+)'`), (*step).remove},
+	{regexp.MustCompile(`'atoll cluster refill`), (*step).refill},
 	{regexp.MustCompile(`of node (m\d+) is out of service.*restart the node`), (*step).restartNow},
 	{regexp.MustCompile(`'atoll node rescue' with the configuration of (m\d+)`), (*step).rescueNode},
 	{regexp.MustCompile(`'atoll node drain (m\d+) --cancel'`), (*step).cancelDrain},
@@ -73,6 +74,27 @@ func (s *step) followAdvice(at *site) {
 			s.tell("%s says %q: %s", asked.name, match[0], told(err))
 		}
 	}
+}
+
+// refill has a node try all sources, and shows it the disks of the removed machines.
+func (s *step) refill(m *machine) error {
+	folders := []string{""}
+	for _, former := range m.site.former {
+		for _, v := range former.volumes {
+			folders = append(folders, v.path)
+		}
+	}
+	for _, folder := range folders {
+		task, err := call(s.world, bySocket(m), operator.RefillOp, operator.RefillInput{From: folder})
+		for err == nil && task.State == operator.TaskRunning {
+			s.sleep(time.Second)
+			task, err = call(s.world, bySocket(m), operator.GetTaskOp, operator.OfTask{ID: task.ID})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (s *step) restartNow(m *machine) error {

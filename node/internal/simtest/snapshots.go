@@ -72,7 +72,7 @@ func (s *step) restoreSnapshots() {
 	newest, oldest := machines[0].snapshot, machines[len(machines)-1].snapshot
 	isHarmless := len(machines) == 1 && s.faults == 0 && time.Since(s.lastFault) > 10*time.Second && !at.isDamagedBeside(first)
 	isConsistent := len(machines) == len(at.machines) && newest.taken == oldest.taken && oldest.sound
-	if !isHarmless && s.standby != nil || s.avoids(mixedSnapshots, !isHarmless && !isConsistent) {
+	if !isHarmless && s.standby != nil {
 		return
 	}
 	snapshots := map[*machine]*snapshot{}

@@ -42,13 +42,13 @@ func (s *step) setUpStandby() {
 	}
 	s.pair.token = made.Token
 	s.standby = s.form(s.dice, &site{}, oneOf(s.dice, 1, 1, 3))
-	s.tell("%s follows %s: %s", s.standby.name, s.primary.name, told(s.follow()))
+	s.tell("%s follows %s: %s", s.standby.name, s.primary.name, told(s.follow(false)))
 	s.watch(s.standby)
 	s.background(s.watchPair)
 }
 
-func (s *step) follow() error {
-	in := standbys.PrimaryToFollow{URL: s.primary.url(), Token: s.pair.token, CA: s.ca, OwnURL: s.standby.url()}
+func (s *step) follow(force bool) error {
+	in := standbys.PrimaryToFollow{URL: s.primary.url(), Token: s.pair.token, CA: s.ca, OwnURL: s.standby.url(), Force: force}
 	s.standby.forgetSnapshots()
 	err := request(s, bySocket(s.node(s.standby)), standbys.Follow, api.WithBody(in))()
 	s.standby.forgetSnapshots()
@@ -149,13 +149,18 @@ func (s *step) comeBack(*machine) error {
 	if awaitsRescue {
 		err = rescue(standbys.RescueOptions{Force: true})
 	}
-	// The operator gives up what the primary has refused.
+	// The operator gives up what the primary has refused. A fenced site has to take that out of service first.
 	isRefused := func(r standbys.RescuedRecord) bool { return r.Outcome == standbys.Refused }
 	if err == nil && awaitsRescue && slices.ContainsFunc(s.pair.reported, isRefused) {
-		err = rescue(standbys.RescueOptions{Discard: true})
+		if status.Role == standbys.RoleFenced {
+			err = s.follow(true)
+		}
+		if err == nil {
+			err = rescue(standbys.RescueOptions{Discard: true})
+		}
 	}
 	if err == nil && !s.pair.follows {
-		err = s.follow()
+		err = s.follow(false)
 	}
 	if err == nil {
 		s.confirmStranded()
