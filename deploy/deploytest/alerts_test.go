@@ -453,6 +453,13 @@ func TestAlertsOfSettingsAndDisks(t *testing.T) {
 	p.expect("a disk is gone", "AtollDiskFailed")
 
 	m.Tune = nil
+	restart(func(cfg *node.Config) {
+		cfg.Scrub.Period = time.Hour
+		progress := fmt.Sprintf(`{"current": {"started": %q, "ended": %[1]q}, "last": {"ended": "2020-01-01T00:00:00Z"}}`, time.Now().Format(time.RFC3339))
+		check(t, os.WriteFile(filepath.Join(cfg.Home(), "shards", "scrub.json"), []byte(progress), 0o600))
+	})
+	p.expect("no scrub has ended for years", "AtollScrubOverdue", "AtollNodeProblem")
+
 	restart(func(*node.Config) { nodetest.FlipBit(t, shard) })
 	scrub(t, m)
 	p.expect("the only shard of a blob rots", "AtollShardsDamaged", "AtollBlobsLost")

@@ -61,7 +61,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} blobs can't be read."
-          description: Start missing nodes with their data. If none is missing, 'atoll cluster verify' lists what to push again.
+          description: Start missing nodes with their data. If none is missing, 'atoll cluster refill' lists what to push again.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollblobslost
 
       - alert: AtollBlobsOutOfReach
@@ -231,7 +231,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Disk {{ $labels.folder }} of node {{ $labels.name }} is out of service.
-          description: Replace the disk and restart the node.
+          description: Mount it again or replace it, and restart the node. Keep it until the status is ok.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atolldiskfailed
 
       - alert: AtollShardsDamaged
@@ -241,6 +241,15 @@ groups:
           summary: "{{ $labels.instance }} has found {{ $value }} damaged or missing shards."
           description: Check its disk. A clean 'atoll cluster scrub --now' ends this alert.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollshardsdamaged
+
+      - alert: AtollScrubOverdue
+        expr: atoll_scrub_overdue == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not read all its shards in time."
+          description: Run 'atoll cluster scrub --now'.
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollscruboverdue
 
       - alert: AtollSpaceLow
         expr: max by (namespace, job, name) ((1 - atoll_node_free_bytes / atoll_node_capacity_bytes) and on (namespace, job, instance) atoll_ready == 1) > 0.8

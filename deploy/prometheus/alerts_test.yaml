@@ -277,6 +277,17 @@ tests:
         eval_time: 10m
         exp_samples: [{labels: 'ALERTS{alertname="AtollShardsDamaged",alertstate="firing",severity="warning",job="atoll",instance="n1"}', value: 1}]
 
+  - name: AtollScrubOverdue
+    interval: 1m
+    input_series:
+      - {series: 'atoll_scrub_overdue{job="atoll",instance="n1"}', values: 0x9 1x61}
+    alert_rule_test:
+      - {alertname: AtollScrubOverdue, eval_time: 69m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS{alertname="AtollScrubOverdue"}
+        eval_time: 70m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollScrubOverdue",alertstate="firing",severity="warning",job="atoll",instance="n1"}', value: 1}]
+
   - name: AtollSpaceLow
     interval: 1m
     input_series:
