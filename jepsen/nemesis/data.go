@@ -192,7 +192,7 @@ func (f *Field) rotFile(ctx context.Context, kind, name string) error {
 	if err == nil {
 		t.saw("%s while it runs: %v", words, live)
 		if !t.sawEnd(n, before) {
-			t.saw("%s has not noticed", n.Name)
+			t.saw("%s has not ended: it has replaced its metadata at its start, or has not noticed", n.Name)
 		}
 	}
 	return errors.Join(err, f.renew(ctx, n))
