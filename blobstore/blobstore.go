@@ -82,6 +82,8 @@ type Store struct {
 	adopted []string
 	// confirmPace bounds the reads that confirm shards.
 	confirmPace *rate.Limiter
+	// confirmations has the slots of those reads. They wait for their pace, so they must take none from clients.
+	confirmations chan struct{}
 	// spillFailed is when a scratch file last could not be written; nil for never.
 	spillFailed atomic.Pointer[time.Time]
 	// spillDamaged is when a scratch file last could not be read. Further ones would have their bytes fetched twice.
@@ -128,6 +130,7 @@ func Open(cfg Config, cluster Cluster, catalog Catalog) (*Store, error) {
 		running:   make(map[*context.CancelCauseFunc]struct{}),
 
 		confirmPace:   rate.NewLimiter(rate.Limit(cfg.ScrubBytesPerSecond), layout.MaxReadBytes),
+		confirmations: make(chan struct{}, cfg.MaxShardReads),
 		repairFetches: make(chan struct{}, maxFetches),
 		spills:        make(chan struct{}, maxFetches),
 		reconnectWait: reconnectWait,

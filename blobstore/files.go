@@ -38,7 +38,7 @@ type fileService struct {
 
 // Confirm implements proto.ShardFilesServer.
 func (f fileService) Confirm(ctx context.Context, request *proto.ConfirmShardsRequest) (*proto.ConfirmShardsResponse, error) {
-	return onDisks(ctx, f.store, func() (*proto.ConfirmShardsResponse, error) { return f.confirmAll(ctx, request) })
+	return onDisks(ctx, f.store.confirmations, func() (*proto.ConfirmShardsResponse, error) { return f.confirmAll(ctx, request) })
 }
 
 func (f fileService) confirmAll(ctx context.Context, request *proto.ConfirmShardsRequest) (*proto.ConfirmShardsResponse, error) {
@@ -96,7 +96,7 @@ func (s *Store) confirmOn(ctx context.Context, node string, shards []*proto.Shar
 
 // Find implements proto.ShardFilesServer.
 func (f fileService) Find(ctx context.Context, request *proto.FindShardsRequest) (*proto.FindShardsResponse, error) {
-	return onDisks(ctx, f.store, func() (*proto.FindShardsResponse, error) {
+	return onDisks(ctx, f.store.diskReads, func() (*proto.FindShardsResponse, error) {
 		var files []*proto.ShardFile
 		if id := request.GetExtentId(); len(id) == ExtentIDBytes {
 			files = f.store.filesOfOrigin(id)
@@ -169,17 +169,17 @@ func askFiles[In, Out any](ctx context.Context, s *Store, node string, request I
 	return other(proto.NewShardFilesClient(conn), ctx, request)
 }
 
-// onDisks runs work as one of the bounded reads of this node's disks. It returns when ctx ends, even if a disk hangs.
-func onDisks[Out any](ctx context.Context, s *Store, work func() (Out, error)) (none Out, _ error) {
+// onDisks runs work on this node's disks, in one of some slots. It returns when ctx ends, even if a disk hangs.
+func onDisks[Out any](ctx context.Context, slots chan struct{}, work func() (Out, error)) (none Out, _ error) {
 	select {
-	case s.diskReads <- struct{}{}:
+	case slots <- struct{}{}:
 	case <-ctx.Done():
 		return none, ctx.Err()
 	}
 	var answer Out
 	done := make(chan error, 1)
 	go func() { // ends with the disk's answer
-		defer func() { <-s.diskReads }()
+		defer func() { <-slots }()
 		var err error
 		answer, err = work()
 		done <- err
