@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/transport"
+	"github.com/atollregistry/atoll/proto"
 )
 
 // A node whose metadata is damaged, or whose id was removed, begins anew with the shards that it has.
@@ -83,8 +85,8 @@ func (e firstLine) Error() string {
 
 func (e firstLine) Unwrap() error { return e.error }
 
-// giveUpMetadata moves log and state aside, if the cluster works without them. The guard against rollbacks then keeps the node from
-// voting until it has caught up.
+// giveUpMetadata moves log and state aside, if the cluster works without them and has all their writes. The guard against rollbacks
+// then keeps the node from voting until it has caught up.
 func (n *Node) giveUpMetadata(ctx context.Context, damage string) (err error) {
 	folder, err := datafolder.Open(n.cfg.Home(), n.cfg.Name)
 	if err != nil {
@@ -94,9 +96,14 @@ func (n *Node) giveUpMetadata(ctx context.Context, damage string) (err error) {
 	cfg := folder.Consensus(n.cfg.Cluster.Address, func(error) {})
 	cfg.GroupID = func() string { return folder.Identity.ClusterID }
 	if lost, _ := consensus.HasLostWrites(cfg); lost { // If that can't be read, no rescue could run either.
-		return errors.New("keep this data folder: it has writes that the cluster has lost (docs/recover.md#rescue-lost-writes)")
+		return ErrWritesLost
 	}
-	if err := n.awaitVoucher(ctx, folder); err != nil {
+	index, term := statePosition(folder)
+	err = n.awaitVoucher(ctx, folder, consensus.LastCommitted(cfg, index, term))
+	if errors.Is(err, ErrWritesLost) {
+		return errors.Join(err, consensus.NoteLostWrites(cfg))
+	}
+	if err != nil {
 		return err
 	}
 	aside, err := folder.GiveUpMetadata()
@@ -109,8 +116,19 @@ func (n *Node) giveUpMetadata(ctx context.Context, damage string) (err error) {
 	return nil
 }
 
-// awaitVoucher returns nil once another node of the cluster has a quorum.
-func (n *Node) awaitVoucher(ctx context.Context, folder *datafolder.Folder) error {
+// statePosition returns how far the state has applied the log; 0 if it is too damaged to tell.
+func statePosition(folder *datafolder.Folder) (index, term uint64) {
+	machine, err := metadata.OpenMachine(metadata.MachineConfig{Dir: filepath.Join(folder.Path, datafolder.StateDir), Fatal: func(error) {}})
+	if err != nil {
+		return 0, 0
+	}
+	defer func() { _ = machine.Close() }() // nothing was applied
+	return machine.Applied()
+}
+
+// awaitVoucher returns nil once another node of the cluster has a quorum, and that has the committed entry. Errors: ErrWritesLost,
+// errNobodyVouches.
+func (n *Node) awaitVoucher(ctx context.Context, folder *datafolder.Folder, committed *proto.LogPosition) error {
 	own, err := n.cfg.LoadIdentity(folder)
 	if err != nil {
 		return err
@@ -120,11 +138,19 @@ func (n *Node) awaitVoucher(ctx context.Context, folder *datafolder.Folder) erro
 	known, _ := folder.Membership()
 	addresses := slices.DeleteFunc(slices.Concat(known.Addresses, n.cfg.Join), func(address string) bool { return address == n.cfg.Cluster.Address })
 	for began := time.Now(); len(addresses) > 0 && time.Since(began) < vouchTimeout; {
+		lost := false
 		for _, address := range addresses {
-			answer, _ := pool.AskForQuorum(ctx, address) // Another may answer.
-			if answer.GetConfirmed() && answer.GetClusterId() == folder.Identity.ClusterID && answer.GetNodeId() != folder.Identity.ID {
+			answer, _ := pool.AskForQuorum(ctx, address, folder.Identity.ID, committed) // Another may answer.
+			if !answer.GetConfirmed() || answer.GetClusterId() != folder.Identity.ClusterID || answer.GetNodeId() == folder.Identity.ID {
+				continue
+			}
+			lost = lost || answer.GetLostWrites() // All are asked then, so that the leader learns of it.
+			if !lost {
 				return nil
 			}
+		}
+		if lost {
+			return ErrWritesLost
 		}
 		if loop.Sleep(ctx, vouchInterval) != nil {
 			break

@@ -130,7 +130,10 @@ type IdentifyRequest struct {
 	// A random number by which the caller finds out whether two addresses lead to the same process; 0 for none.
 	Nonce uint64 `protobuf:"fixed64,1,opt,name=nonce,proto3" json:"nonce,omitempty"`
 	// Asks for IdentifyResponse.confirmed.
-	Confirm       bool `protobuf:"varint,2,opt,name=confirm,proto3" json:"confirm,omitempty"`
+	Confirm bool `protobuf:"varint,2,opt,name=confirm,proto3" json:"confirm,omitempty"`
+	// With confirm: the caller, and the last entry that it knows to be committed.
+	NodeId        string       `protobuf:"bytes,3,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Committed     *LogPosition `protobuf:"bytes,4,opt,name=committed,proto3" json:"committed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -179,6 +182,20 @@ func (x *IdentifyRequest) GetConfirm() bool {
 	return false
 }
 
+func (x *IdentifyRequest) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *IdentifyRequest) GetCommitted() *LogPosition {
+	if x != nil {
+		return x.Committed
+	}
+	return nil
+}
+
 type IdentifyResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	NodeId string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
@@ -196,7 +213,9 @@ type IdentifyResponse struct {
 	Apply *ApplyReport `protobuf:"bytes,12,opt,name=apply,proto3" json:"apply,omitempty"`
 	// True if a quorum has confirmed a leader since the request came, and the cluster guards against rollbacks. Missing from 0.5.0 and
 	// before.
-	Confirmed     bool `protobuf:"varint,13,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
+	Confirmed bool `protobuf:"varint,13,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
+	// True if that quorum's history lacks IdentifyRequest.committed.
+	LostWrites    bool `protobuf:"varint,14,opt,name=lost_writes,json=lostWrites,proto3" json:"lost_writes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -290,6 +309,13 @@ func (x *IdentifyResponse) GetApply() *ApplyReport {
 func (x *IdentifyResponse) GetConfirmed() bool {
 	if x != nil {
 		return x.Confirmed
+	}
+	return false
+}
+
+func (x *IdentifyResponse) GetLostWrites() bool {
+	if x != nil {
+		return x.LostWrites
 	}
 	return false
 }
@@ -3151,11 +3177,13 @@ var File_node_proto protoreflect.FileDescriptor
 const file_node_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"node.proto\x12\batoll.v1\x1a\raddress.proto\x1a\n" +
-	"halt.proto\x1a\rrecords.proto\x1a\x0fstatefile.proto\"A\n" +
+	"node.proto\x12\batoll.v1\x1a\raddress.proto\x1a\x0fconsensus.proto\x1a\n" +
+	"halt.proto\x1a\rrecords.proto\x1a\x0fstatefile.proto\"\x8f\x01\n" +
 	"\x0fIdentifyRequest\x12\x14\n" +
 	"\x05nonce\x18\x01 \x01(\x06R\x05nonce\x12\x18\n" +
-	"\aconfirm\x18\x02 \x01(\bR\aconfirm\"\xaf\x02\n" +
+	"\aconfirm\x18\x02 \x01(\bR\aconfirm\x12\x17\n" +
+	"\anode_id\x18\x03 \x01(\tR\x06nodeId\x123\n" +
+	"\tcommitted\x18\x04 \x01(\v2\x15.atoll.v1.LogPositionR\tcommitted\"\xd0\x02\n" +
 	"\x10IdentifyResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1d\n" +
@@ -3170,7 +3198,9 @@ const file_node_proto_rawDesc = "" +
 	"running_ms\x18\x06 \x01(\x03R\trunningMs\x12\x10\n" +
 	"\x03led\x18\a \x01(\bR\x03led\x12+\n" +
 	"\x05apply\x18\f \x01(\v2\x15.atoll.v1.ApplyReportR\x05apply\x12\x1c\n" +
-	"\tconfirmed\x18\r \x01(\bR\tconfirmed\"\x86\x01\n" +
+	"\tconfirmed\x18\r \x01(\bR\tconfirmed\x12\x1f\n" +
+	"\vlost_writes\x18\x0e \x01(\bR\n" +
+	"lostWrites\"\x86\x01\n" +
 	"\vJoinRequest\x12\"\n" +
 	"\x04node\x18\x01 \x01(\v2\x0e.atoll.v1.NodeR\x04node\x12\x1d\n" +
 	"\n" +
@@ -3513,73 +3543,75 @@ var file_node_proto_goTypes = []any{
 	nil,                            // 45: atoll.v1.Preflight.UnreachableEntry
 	nil,                            // 46: atoll.v1.RepairProgress.RunningEntry
 	nil,                            // 47: atoll.v1.RepairProgress.WaitingEntry
-	(*Recovery)(nil),               // 48: atoll.v1.Recovery
-	(*ApplyReport)(nil),            // 49: atoll.v1.ApplyReport
-	(*Node)(nil),                   // 50: atoll.v1.Node
-	(*StateFileReport)(nil),        // 51: atoll.v1.StateFileReport
-	(*AddressReport)(nil),          // 52: atoll.v1.AddressReport
+	(*LogPosition)(nil),            // 48: atoll.v1.LogPosition
+	(*Recovery)(nil),               // 49: atoll.v1.Recovery
+	(*ApplyReport)(nil),            // 50: atoll.v1.ApplyReport
+	(*Node)(nil),                   // 51: atoll.v1.Node
+	(*StateFileReport)(nil),        // 52: atoll.v1.StateFileReport
+	(*AddressReport)(nil),          // 53: atoll.v1.AddressReport
 }
 var file_node_proto_depIdxs = []int32{
-	48, // 0: atoll.v1.IdentifyResponse.recoveries:type_name -> atoll.v1.Recovery
-	49, // 1: atoll.v1.IdentifyResponse.apply:type_name -> atoll.v1.ApplyReport
-	50, // 2: atoll.v1.JoinRequest.node:type_name -> atoll.v1.Node
-	8,  // 3: atoll.v1.HeartbeatRequest.links:type_name -> atoll.v1.Links
-	29, // 4: atoll.v1.HeartbeatResponse.repair:type_name -> atoll.v1.RepairProgress
-	28, // 5: atoll.v1.HeartbeatResponse.disks:type_name -> atoll.v1.DiskReport
-	21, // 6: atoll.v1.HeartbeatResponse.upgrade_hold:type_name -> atoll.v1.UpgradeHold
-	20, // 7: atoll.v1.HeartbeatResponse.collect:type_name -> atoll.v1.CollectSettings
-	8,  // 8: atoll.v1.HeartbeatResponse.links:type_name -> atoll.v1.Links
-	49, // 9: atoll.v1.HeartbeatResponse.apply:type_name -> atoll.v1.ApplyReport
-	19, // 10: atoll.v1.HeartbeatResponse.backup:type_name -> atoll.v1.BackupReport
-	51, // 11: atoll.v1.HeartbeatResponse.state_file:type_name -> atoll.v1.StateFileReport
-	52, // 12: atoll.v1.HeartbeatResponse.addresses:type_name -> atoll.v1.AddressReport
-	42, // 13: atoll.v1.Links.silent_ms:type_name -> atoll.v1.Links.SilentMsEntry
-	43, // 14: atoll.v1.Links.faults:type_name -> atoll.v1.Links.FaultsEntry
-	12, // 15: atoll.v1.Links.slow_disk:type_name -> atoll.v1.SlowDisk
-	9,  // 16: atoll.v1.Links.client_paths:type_name -> atoll.v1.ClientPaths
-	10, // 17: atoll.v1.ClientPaths.own:type_name -> atoll.v1.ClientPath
-	11, // 18: atoll.v1.ClientPaths.tried:type_name -> atoll.v1.PathResult
-	0,  // 19: atoll.v1.ClientPath.kind:type_name -> atoll.v1.ClientPath.Kind
-	0,  // 20: atoll.v1.PathResult.kind:type_name -> atoll.v1.ClientPath.Kind
-	1,  // 21: atoll.v1.LinkFault.kind:type_name -> atoll.v1.LinkFault.Kind
-	24, // 22: atoll.v1.RenewResponse.issued:type_name -> atoll.v1.IssuedCertificate
-	44, // 23: atoll.v1.Preflight.settings:type_name -> atoll.v1.Preflight.SettingsEntry
-	50, // 24: atoll.v1.Preflight.nodes:type_name -> atoll.v1.Node
-	45, // 25: atoll.v1.Preflight.unreachable:type_name -> atoll.v1.Preflight.UnreachableEntry
-	24, // 26: atoll.v1.EnrollResponse.issued:type_name -> atoll.v1.IssuedCertificate
-	26, // 27: atoll.v1.EnrollResponse.preflight:type_name -> atoll.v1.Preflight
-	46, // 28: atoll.v1.RepairProgress.running:type_name -> atoll.v1.RepairProgress.RunningEntry
-	47, // 29: atoll.v1.RepairProgress.waiting:type_name -> atoll.v1.RepairProgress.WaitingEntry
-	38, // 30: atoll.v1.ListTasksResponse.tasks:type_name -> atoll.v1.Task
-	39, // 31: atoll.v1.ListTaskFaultsResponse.faults:type_name -> atoll.v1.TaskFault
-	13, // 32: atoll.v1.Links.FaultsEntry.value:type_name -> atoll.v1.LinkFault
-	2,  // 33: atoll.v1.Membership.Identify:input_type -> atoll.v1.IdentifyRequest
-	4,  // 34: atoll.v1.Membership.Join:input_type -> atoll.v1.JoinRequest
-	6,  // 35: atoll.v1.Membership.Heartbeat:input_type -> atoll.v1.HeartbeatRequest
-	22, // 36: atoll.v1.Membership.Renew:input_type -> atoll.v1.RenewRequest
-	30, // 37: atoll.v1.Operations.CheckStop:input_type -> atoll.v1.CheckStopRequest
-	32, // 38: atoll.v1.Operations.ListTasks:input_type -> atoll.v1.ListTasksRequest
-	34, // 39: atoll.v1.Operations.ListTaskFaults:input_type -> atoll.v1.ListTaskFaultsRequest
-	36, // 40: atoll.v1.Operations.EndTask:input_type -> atoll.v1.EndTaskRequest
-	14, // 41: atoll.v1.Network.Echo:input_type -> atoll.v1.EchoMessage
-	15, // 42: atoll.v1.Network.OfferPull:input_type -> atoll.v1.OfferPullRequest
-	17, // 43: atoll.v1.Network.MeasureLink:input_type -> atoll.v1.MeasureLinkRequest
-	3,  // 44: atoll.v1.Membership.Identify:output_type -> atoll.v1.IdentifyResponse
-	5,  // 45: atoll.v1.Membership.Join:output_type -> atoll.v1.JoinResponse
-	7,  // 46: atoll.v1.Membership.Heartbeat:output_type -> atoll.v1.HeartbeatResponse
-	23, // 47: atoll.v1.Membership.Renew:output_type -> atoll.v1.RenewResponse
-	31, // 48: atoll.v1.Operations.CheckStop:output_type -> atoll.v1.CheckStopResponse
-	33, // 49: atoll.v1.Operations.ListTasks:output_type -> atoll.v1.ListTasksResponse
-	35, // 50: atoll.v1.Operations.ListTaskFaults:output_type -> atoll.v1.ListTaskFaultsResponse
-	37, // 51: atoll.v1.Operations.EndTask:output_type -> atoll.v1.EndTaskResponse
-	14, // 52: atoll.v1.Network.Echo:output_type -> atoll.v1.EchoMessage
-	16, // 53: atoll.v1.Network.OfferPull:output_type -> atoll.v1.OfferPullResponse
-	18, // 54: atoll.v1.Network.MeasureLink:output_type -> atoll.v1.MeasureLinkResponse
-	44, // [44:55] is the sub-list for method output_type
-	33, // [33:44] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	48, // 0: atoll.v1.IdentifyRequest.committed:type_name -> atoll.v1.LogPosition
+	49, // 1: atoll.v1.IdentifyResponse.recoveries:type_name -> atoll.v1.Recovery
+	50, // 2: atoll.v1.IdentifyResponse.apply:type_name -> atoll.v1.ApplyReport
+	51, // 3: atoll.v1.JoinRequest.node:type_name -> atoll.v1.Node
+	8,  // 4: atoll.v1.HeartbeatRequest.links:type_name -> atoll.v1.Links
+	29, // 5: atoll.v1.HeartbeatResponse.repair:type_name -> atoll.v1.RepairProgress
+	28, // 6: atoll.v1.HeartbeatResponse.disks:type_name -> atoll.v1.DiskReport
+	21, // 7: atoll.v1.HeartbeatResponse.upgrade_hold:type_name -> atoll.v1.UpgradeHold
+	20, // 8: atoll.v1.HeartbeatResponse.collect:type_name -> atoll.v1.CollectSettings
+	8,  // 9: atoll.v1.HeartbeatResponse.links:type_name -> atoll.v1.Links
+	50, // 10: atoll.v1.HeartbeatResponse.apply:type_name -> atoll.v1.ApplyReport
+	19, // 11: atoll.v1.HeartbeatResponse.backup:type_name -> atoll.v1.BackupReport
+	52, // 12: atoll.v1.HeartbeatResponse.state_file:type_name -> atoll.v1.StateFileReport
+	53, // 13: atoll.v1.HeartbeatResponse.addresses:type_name -> atoll.v1.AddressReport
+	42, // 14: atoll.v1.Links.silent_ms:type_name -> atoll.v1.Links.SilentMsEntry
+	43, // 15: atoll.v1.Links.faults:type_name -> atoll.v1.Links.FaultsEntry
+	12, // 16: atoll.v1.Links.slow_disk:type_name -> atoll.v1.SlowDisk
+	9,  // 17: atoll.v1.Links.client_paths:type_name -> atoll.v1.ClientPaths
+	10, // 18: atoll.v1.ClientPaths.own:type_name -> atoll.v1.ClientPath
+	11, // 19: atoll.v1.ClientPaths.tried:type_name -> atoll.v1.PathResult
+	0,  // 20: atoll.v1.ClientPath.kind:type_name -> atoll.v1.ClientPath.Kind
+	0,  // 21: atoll.v1.PathResult.kind:type_name -> atoll.v1.ClientPath.Kind
+	1,  // 22: atoll.v1.LinkFault.kind:type_name -> atoll.v1.LinkFault.Kind
+	24, // 23: atoll.v1.RenewResponse.issued:type_name -> atoll.v1.IssuedCertificate
+	44, // 24: atoll.v1.Preflight.settings:type_name -> atoll.v1.Preflight.SettingsEntry
+	51, // 25: atoll.v1.Preflight.nodes:type_name -> atoll.v1.Node
+	45, // 26: atoll.v1.Preflight.unreachable:type_name -> atoll.v1.Preflight.UnreachableEntry
+	24, // 27: atoll.v1.EnrollResponse.issued:type_name -> atoll.v1.IssuedCertificate
+	26, // 28: atoll.v1.EnrollResponse.preflight:type_name -> atoll.v1.Preflight
+	46, // 29: atoll.v1.RepairProgress.running:type_name -> atoll.v1.RepairProgress.RunningEntry
+	47, // 30: atoll.v1.RepairProgress.waiting:type_name -> atoll.v1.RepairProgress.WaitingEntry
+	38, // 31: atoll.v1.ListTasksResponse.tasks:type_name -> atoll.v1.Task
+	39, // 32: atoll.v1.ListTaskFaultsResponse.faults:type_name -> atoll.v1.TaskFault
+	13, // 33: atoll.v1.Links.FaultsEntry.value:type_name -> atoll.v1.LinkFault
+	2,  // 34: atoll.v1.Membership.Identify:input_type -> atoll.v1.IdentifyRequest
+	4,  // 35: atoll.v1.Membership.Join:input_type -> atoll.v1.JoinRequest
+	6,  // 36: atoll.v1.Membership.Heartbeat:input_type -> atoll.v1.HeartbeatRequest
+	22, // 37: atoll.v1.Membership.Renew:input_type -> atoll.v1.RenewRequest
+	30, // 38: atoll.v1.Operations.CheckStop:input_type -> atoll.v1.CheckStopRequest
+	32, // 39: atoll.v1.Operations.ListTasks:input_type -> atoll.v1.ListTasksRequest
+	34, // 40: atoll.v1.Operations.ListTaskFaults:input_type -> atoll.v1.ListTaskFaultsRequest
+	36, // 41: atoll.v1.Operations.EndTask:input_type -> atoll.v1.EndTaskRequest
+	14, // 42: atoll.v1.Network.Echo:input_type -> atoll.v1.EchoMessage
+	15, // 43: atoll.v1.Network.OfferPull:input_type -> atoll.v1.OfferPullRequest
+	17, // 44: atoll.v1.Network.MeasureLink:input_type -> atoll.v1.MeasureLinkRequest
+	3,  // 45: atoll.v1.Membership.Identify:output_type -> atoll.v1.IdentifyResponse
+	5,  // 46: atoll.v1.Membership.Join:output_type -> atoll.v1.JoinResponse
+	7,  // 47: atoll.v1.Membership.Heartbeat:output_type -> atoll.v1.HeartbeatResponse
+	23, // 48: atoll.v1.Membership.Renew:output_type -> atoll.v1.RenewResponse
+	31, // 49: atoll.v1.Operations.CheckStop:output_type -> atoll.v1.CheckStopResponse
+	33, // 50: atoll.v1.Operations.ListTasks:output_type -> atoll.v1.ListTasksResponse
+	35, // 51: atoll.v1.Operations.ListTaskFaults:output_type -> atoll.v1.ListTaskFaultsResponse
+	37, // 52: atoll.v1.Operations.EndTask:output_type -> atoll.v1.EndTaskResponse
+	14, // 53: atoll.v1.Network.Echo:output_type -> atoll.v1.EchoMessage
+	16, // 54: atoll.v1.Network.OfferPull:output_type -> atoll.v1.OfferPullResponse
+	18, // 55: atoll.v1.Network.MeasureLink:output_type -> atoll.v1.MeasureLinkResponse
+	45, // [45:56] is the sub-list for method output_type
+	34, // [34:45] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }
@@ -3588,6 +3620,7 @@ func file_node_proto_init() {
 		return
 	}
 	file_address_proto_init()
+	file_consensus_proto_init()
 	file_halt_proto_init()
 	file_records_proto_init()
 	file_statefile_proto_init()

@@ -73,7 +73,26 @@ func (m *Service) Identify(ctx context.Context, request *atoll.IdentifyRequest) 
 	answer := m.describe(request.GetNonce())
 	// Below that level, a node that has given up its log could vote.
 	answer.Confirmed = request.GetConfirm() && m.Store.Level() >= reclaimLevel && m.Store.CatchUp(ctx) == nil
+	if !answer.Confirmed {
+		return answer, nil
+	}
+	if err := m.checkCaller(ctx, request.NodeId); err != nil {
+		return nil, err
+	}
+	answer.LostWrites = m.Replica.HasLost(request.NodeId, request.Committed)
 	return answer, nil
+}
+
+// checkCaller returns an error unless the caller has the certificate of the node with that id.
+func (m *Service) checkCaller(ctx context.Context, id string) error {
+	caller, err := transport.CallerOf(ctx)
+	if err == nil {
+		err = m.Gate.CheckNode(caller, id)
+	}
+	if err != nil {
+		return status.Error(codes.PermissionDenied, err.Error())
+	}
+	return nil
 }
 
 func (m *Service) describe(nonce uint64) *atoll.IdentifyResponse {
@@ -86,12 +105,8 @@ func (m *Service) describe(nonce uint64) *atoll.IdentifyResponse {
 
 // Heartbeat returns this node's state.
 func (m *Service) Heartbeat(ctx context.Context, request *atoll.HeartbeatRequest) (*atoll.HeartbeatResponse, error) {
-	caller, err := transport.CallerOf(ctx)
-	if err == nil {
-		err = m.Gate.CheckNode(caller, request.NodeId)
-	}
-	if err != nil {
-		return nil, status.Error(codes.PermissionDenied, err.Error())
+	if err := m.checkCaller(ctx, request.NodeId); err != nil {
+		return nil, err
 	}
 	m.Peers.NoteAsked(request.NodeId)
 	m.Peers.NoteLinks(request.NodeId, request.Links)

@@ -38,7 +38,7 @@ func (c *Cluster) pushLayer(tag string, seed uint64) (layer []byte) {
 func (c *Cluster) lose(t *testing.T, layer []byte, on ...*Member) {
 	t.Helper()
 	extent := c.Members[0].extentsOf(t, Digest(layer))[0]
-	for _, m := range on { // A holder may still have a deleted file open.
+	for _, m := range on {
 		FlipBit(t, m.shardFile(extent, slices.Index(extent.GetHolders(), m.running().ID())))
 	}
 	if c.scrubAll() == 0 {

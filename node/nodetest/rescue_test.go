@@ -27,9 +27,16 @@ import (
 // those return to copies that are as new as all that anybody else knows. The cluster goes on with since, and keeper finds that out.
 func (c *Cluster) loseWrites(keeper *Member, reset []*Member, write, since func()) {
 	c.t.Helper()
+	c.rollBack(keeper, reset, write, filepath.Join(keeper.Config.Home(), datafolder.StateDir)) // As after a kill, only its log has the last writes.
+	since()
+	keeper.findLostWrites()
+}
+
+// rollBack is the first part of that. It resets these further folders too.
+func (c *Cluster) rollBack(keeper *Member, reset []*Member, write func(), folders ...string) {
+	c.t.Helper()
 	c.catchUp(c.Members...)
 	c.stopAll()
-	folders := []string{filepath.Join(keeper.Config.Home(), datafolder.StateDir)} // As after a kill, only its log has the last writes.
 	for _, m := range reset {
 		folders = append(folders, m.Config.Home())
 	}
@@ -44,8 +51,6 @@ func (c *Cluster) loseWrites(keeper *Member, reset []*Member, write, since func(
 		c.must(os.RemoveAll(folder), os.Rename(folder+".copy", folder))
 	}
 	c.startTogether(slices.DeleteFunc(slices.Clone(c.Members), func(m *Member) bool { return m == keeper }))
-	since()
-	keeper.findLostWrites()
 }
 
 func (c *Cluster) catchUp(members ...*Member) {

@@ -2,12 +2,16 @@ package nodetest
 
 import (
 	"bytes"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/node/datafolder"
 )
 
 // Where the key of a record has rotted, the record is not found, and no checksum of its own tells. A node
@@ -44,4 +48,52 @@ func testRottenKeyIsNoticedAtTheStart(t *testing.T) {
 	}
 	c.Members[0].awaitStatus("node n3 reports: this node's metadata was damaged")
 	c.Check()
+}
+
+// The only node that has some writes does not give them up together with its damaged log or state.
+func TestDamagedMetadataWithLostWrites(t *testing.T) {
+	damages := map[string]func(home string) error{
+		"log": func(home string) error { return os.RemoveAll(filepath.Join(home, datafolder.RaftDir)) },
+		"state": func(home string) error {
+			return os.WriteFile(filepath.Join(home, datafolder.StateDir, "state.db"), Bytes(1, 1<<16), 0o600)
+		},
+	}
+	for damaged, damage := range damages {
+		t.Run(damaged, func(t *testing.T) {
+			nettest.Run(t, func(t *testing.T) {
+				c := Start(t, 3)
+				keeper, other := c.Members[0], c.Members[1]
+				var digest string
+				c.rollBack(keeper, []*Member{other}, func() { digest = keeper.pushSeeded("app", "lost", 1, 100) })
+				if damaged == "state" {
+					c.acked = nil // The only record of the image is about to be destroyed.
+				}
+				for seed := range uint64(5) { // The others' log grows beyond the keeper's.
+					other.pushSeeded("app", fmt.Sprint("since-", seed), 2+seed, 100)
+				}
+				c.must(damage(keeper.Config.Home()))
+				keeper.wantStartFault("atoll node rescue")
+				c.Eventually(FormTimeout, "the cluster keeps all shards", func() error {
+					if !other.keepsAllShards() {
+						return errors.New("it sweeps")
+					}
+					return nil
+				})
+				_, err := keeper.rescue(false)
+				if damaged == "state" {
+					if err == nil || !strings.Contains(err.Error(), "--discard") {
+						t.Fatalf("the rescue without a state ended with %v", err)
+					}
+					digest = ""
+					_, err = keeper.rescue(true)
+				}
+				c.must(err)
+				c.startTogether([]*Member{keeper})
+				if digest != "" {
+					other.wantTag("app", "lost", digest)
+				}
+				c.Check()
+			})
+		})
+	}
 }

@@ -237,9 +237,10 @@ func (p *Pool) IdentifyWith(ctx context.Context, to Target, nonce uint64) (*atol
 	return p.identify(ctx, to, &atoll.IdentifyRequest{Nonce: nonce})
 }
 
-// AskForQuorum is Identify with the question whether the node has a quorum now.
-func (p *Pool) AskForQuorum(ctx context.Context, address string) (*atoll.IdentifyResponse, error) {
-	return p.identify(ctx, Target{Address: address}, &atoll.IdentifyRequest{Confirm: true})
+// AskForQuorum is Identify with the questions whether the node has a quorum now, and whether that has what the node with the id knows
+// to be committed.
+func (p *Pool) AskForQuorum(ctx context.Context, address, id string, committed *atoll.LogPosition) (*atoll.IdentifyResponse, error) {
+	return p.identify(ctx, Target{Address: address}, &atoll.IdentifyRequest{Confirm: true, NodeId: id, Committed: committed})
 }
 
 func (p *Pool) identify(ctx context.Context, to Target, request *atoll.IdentifyRequest) (*atoll.IdentifyResponse, error) {

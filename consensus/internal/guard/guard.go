@@ -209,9 +209,7 @@ func (g *Guard) hear(request *proto.CompareHistoryRequest) {
 		g.news.Store(true)
 	}
 	if request.CallerLostWrites {
-		g.mu.Lock()
-		g.lostAt[raft.ServerID(request.CallerId)] = time.Now()
-		g.mu.Unlock()
+		g.noteLost(raft.ServerID(request.CallerId))
 	}
 	if !g.divergesFrom(request.CallerCommitted, request.CallerTerms) {
 		g.examine(request.CallerId, request.Watermarks)

@@ -70,12 +70,6 @@ func openHistory(cfg *Config) (h *history, found bool, err error) {
 	return h, found, nil
 }
 
-// HasLostWrites reports whether Open would fail with ErrWritesLost. It changes nothing, and needs only Dir and GroupID in cfg.
-func HasLostWrites(cfg Config) (bool, error) {
-	history, _, err := openHistory(&cfg)
-	return err == nil && history.now.LostWrites, err
-}
-
 func decodeHistory(content []byte) (*proto.RaftHistory, error) {
 	body, err := logstore.Unseal([]byte(HistoryFile), content)
 	if err != nil {

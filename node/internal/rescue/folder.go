@@ -111,7 +111,7 @@ func logConfig(folder *datafolder.Folder, dir string) consensus.Config {
 }
 
 // openOld opens a state that was set aside. After a crash the last writes are only in its log, so that is applied first.
-func openOld(folder *datafolder.Folder, dir string, log zerolog.Logger) (*metadata.Archive, error) {
+func openOld(folder *datafolder.Folder, dir string, log zerolog.Logger, report *report) (*metadata.Archive, error) {
 	machine, err := metadata.OpenMachine(metadata.MachineConfig{Dir: filepath.Join(dir, datafolder.StateDir), Logger: log, Verify: true})
 	if err != nil {
 		return nil, err
@@ -120,7 +120,9 @@ func openOld(folder *datafolder.Folder, dir string, log zerolog.Logger) (*metada
 	if err == nil {
 		err = errors.Join(offline.ApplyAll(), offline.Close())
 	}
-	if err != nil {
+	if errors.Is(err, consensus.ErrChecksum) || errors.Is(err, consensus.ErrLogLost) {
+		report.say("The old log is damaged (%v), so only the old state is read. It may lack the last second before a crash.", err)
+	} else if err != nil {
 		return nil, errors.Join(err, machine.Close())
 	}
 	return metadata.ArchiveOf(machine), nil

@@ -84,7 +84,7 @@ func (r *Rescue) bringBackAll(ctx context.Context, report *report) error {
 		return err
 	}
 	for _, dir := range dirs {
-		old, err := openOld(r.Folder, dir, r.Log)
+		old, err := openOld(r.Folder, dir, r.Log, report)
 		if err != nil {
 			return fmt.Errorf("read the old log and state in %s: %w; 'atoll node rescue --discard' goes on without them", dir, err)
 		}
