@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -54,8 +55,9 @@ type Node struct {
 	shown debug.Settings
 	// layerReader is the program that reads layers; nil for none.
 	layerReader []string
-	// token names the join token that it was started with.
-	token string
+	// joinToken reads the join token only once, since its file may be a pipe. token names it.
+	joinToken func() (*identity.Token, error)
+	token     string
 	// notes are for the status, from before the node was opened.
 	notes []string
 	// rescuing is set while the node runs inside 'atoll node rescue'.
@@ -100,7 +102,7 @@ func New(cfg settings.Config, log zerolog.Logger, options ...Option) (*Node, err
 		cfg:   cfg,
 		log:   log.With().Str("node", cfg.Name).Logger(),
 		fatal: make(chan error, 1), lifetime: identity.IssuedLifetime, configFault: &operator.ConfigFault{},
-		listenTCP: settings.ListenTCP, listenOperator: socket.Listen,
+		listenTCP: settings.ListenTCP, listenOperator: socket.Listen, joinToken: sync.OnceValues(cfg.JoinToken),
 	}
 	for _, option := range options {
 		option(n)

@@ -161,7 +161,7 @@ func (n *Node) awaitVoucher(ctx context.Context, folder *datafolder.Folder, comm
 
 // tokenName names the configured join token; empty for none.
 func (n *Node) tokenName() string {
-	token, err := n.cfg.JoinToken()
+	token, err := n.joinToken()
 	if err != nil || token == nil || n.cfg.Cluster.FromFiles() {
 		return ""
 	}

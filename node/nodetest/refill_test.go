@@ -270,7 +270,12 @@ func testRemovedNodeReturnsWithItsShards(t *testing.T) {
 	n3.Start()
 	n3.wantRemovedEnd()
 
-	n3.Config.Token = c.Token(1)
+	pipe, feed, err := os.Pipe() // As with --token-file <(COMMAND), it can be read only once.
+	c.must(err)
+	defer pipe.Close()
+	_, err = feed.WriteString(c.Token(1))
+	c.must(err, feed.Close())
+	n3.Config.Token, n3.Config.TokenFile = "", fmt.Sprint("/dev/fd/", pipe.Fd())
 	n3.Start()
 	n3.WaitReady()
 	if n3.running().ID() == former {
