@@ -20,9 +20,11 @@ const nameOmitted = " (unknown name omitted: it may be a password)"
 // loginSignature is the login method of a pull by signed URL.
 const loginSignature = "signature"
 
-// checkAudit refuses writes and token requests while the audit log is unavailable. Reads go on.
+// checkAudit refuses changes while the audit log is unavailable. Pulls and the logins for them go on, unless pulls must be recorded.
 func (g *gateway) checkAudit(x *exchange) error {
-	if g.cfg.Audit == nil || isReading(x.r.Method) && x.operation != opToken {
+	isChange := !isReading(x.r.Method) && x.operation != opToken
+	isPull := x.operation == opToken || x.operation == opManifest || x.operation == opBlob
+	if g.cfg.Audit == nil || !isChange && (!isPull || !g.cfg.AuditPulls) {
 		return nil
 	}
 	if err := g.cfg.Audit.Ready(g.now()); err != nil {

@@ -52,7 +52,7 @@ func (p *parts) openAuth() (*gateway.AuthConfig, error) {
 	p.logins.sources = append(p.logins.sources, operator.LoginSource{Fault: func() string { return "" }, Findings: p.logins.recorder.Findings})
 	if cfg.Htpasswd != "" {
 		users, err := gateway.OpenHtpasswd(cfg.Htpasswd, p.component("gateway"))
-		if err != nil {
+		if p.unlessMember(err) != nil {
 			return nil, fmt.Errorf("auth.htpasswd: %w", err)
 		}
 		auth.Htpasswd = users
@@ -60,7 +60,7 @@ func (p *parts) openAuth() (*gateway.AuthConfig, error) {
 		p.followed["auth.htpasswd"] = users
 	}
 	directory, err := cfg.LDAP.OpenOn(p.network, p.component("gateway"))
-	if err != nil {
+	if err != nil && (directory == nil || p.unlessMember(err) != nil) {
 		return nil, err
 	}
 	if directory != nil {
@@ -72,7 +72,7 @@ func (p *parts) openAuth() (*gateway.AuthConfig, error) {
 	auth.Browsers = &login.Browsers{Log: p.component("gateway")}
 	for i, issuer := range cfg.Issuers {
 		opened, err := issuer.Open()
-		if err != nil {
+		if p.unlessMember(err) != nil {
 			return nil, fmt.Errorf("auth.issuers: number %d: %w", i+1, err)
 		}
 		opened.Network = p.network
@@ -105,10 +105,15 @@ func (p *parts) openAudit() (*gateway.AuditLog, error) {
 		return nil, nil
 	}
 	log, err := gateway.OpenAuditLog(p.cfg.Audit.File, p.cfg.Name, p.component("audit"))
-	if err != nil {
+	if p.unlessMember(err) != nil {
 		return nil, fmt.Errorf("audit.file: %w", err)
 	}
-	p.closers = append(p.closers, log.Close)
+	p.closers = append(p.closers, func() error {
+		if err := log.Close(); err != nil {
+			p.log.Warn().Err(err).Msg("stopping without closing the audit log")
+		}
+		return nil
+	})
 	return log, nil
 }
 

@@ -42,6 +42,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		distrustCapability(p.credentials.TLS()),
 		addressCapability(c, p.floating),
 		shortageCapability(p.shortages),
+		p.optionalCapability(),
 		stateFileCapability(c, p.compactor),
 		backupCapability,
 		standbyCapability(c, refiller, p.issuer),

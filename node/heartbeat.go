@@ -22,7 +22,7 @@ func (p *parts) heartbeat() *atoll.HeartbeatResponse {
 		NodeId: p.self.Id, AppliedIndex: applied,
 		FreeBytes: own.FreeBytes, CapacityBytes: own.CapacityBytes, ReturningBytes: own.ReturningBytes, OverdrawnBytes: own.OverdrawnBytes,
 		CheckpointIndex: checkpoint, CheckpointHash: hash,
-		Closing: p.ready.closing.Load(), Ready: p.ready.forWrites() == nil, Full: p.fullness.now(),
+		Closing: p.ready.closing.Load(), Ready: p.ready.forWrites() == nil, Full: p.fullness.refuses() != nil,
 		Repair: operator.RepairProgress(p.blobs), Disks: diskReports(p.blobs),
 		Release: upgrade.Release(), Levels: upgrade.KnownLevels(), RunningMs: time.Since(p.began).Milliseconds(), UpgradeHold: p.upgrades.Hold.Latest(), ClockUnixMs: time.Now().UnixMilli(),
 		UnrecordedShards: unrecorded, UnrecordedBytes: unrecordedBytes, Collect: tellCollect(p.store.Ages()),
@@ -37,7 +37,7 @@ func (p *parts) heartbeat() *atoll.HeartbeatResponse {
 	stats.ProcessorWaitUs = p.replica.ProcessorWait().Microseconds()
 	stats.Apply = p.machine.ApplyReport()
 	stats.LogDiskFull = p.shortages.logSpace.IsFull()
-	stats.Problems = slices.Concat(stats.Problems, p.shortages.problems(), p.scrubProblems())
+	stats.Problems = slices.Concat(stats.Problems, p.shortages.problems(), operator.Told(p.optionals.problems()), p.scrubProblems())
 	_, issuerNotes := p.logins.issuerKeys.Findings()
 	stats.Notes = slices.Concat(p.notes, p.logins.stale.Notes(time.Now()), issuerNotes, p.pressure.Notes(), p.operations.Space.EvictionNotes())
 	return stats

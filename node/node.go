@@ -16,9 +16,11 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/dial"
+	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/debug"
 	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/internal/hostbook"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	"github.com/atollregistry/atoll/node/settings"
@@ -35,6 +37,11 @@ type Node struct {
 	dial    transport.Dialer
 	// listenTCP opens a port, and listenOperator the operator's socket of a data folder.
 	listenTCP, listenOperator listenFunc
+
+	// hostBook finds the other nodes for dial.
+	hostBook *hostbook.Book
+	// logQueue passes the log's lines on; nil if that is not known.
+	logQueue *outside.Log
 
 	// fatal receives the error after which the node must not go on.
 	fatal chan error
@@ -107,9 +114,6 @@ func New(cfg settings.Config, log zerolog.Logger, options ...Option) (*Node, err
 	for _, option := range options {
 		option(n)
 	}
-	if n.dial == nil {
-		n.dial = n.network.With(&net.Dialer{Timeout: 3 * time.Second, KeepAlive: 15 * time.Second})
-	}
 	return n, nil
 }
 
@@ -142,8 +146,7 @@ func (n *Node) Run(ctx context.Context) error {
 // serve opens the node and runs it until ctx ends. After a fatal error it may never return.
 func (n *Node) serve(ctx context.Context) error {
 	n.log.Info().Str("release", upgrade.Release()).Msg("atoll starts")
-	n.cfg.LogWarnings(n.log)
-	n.token = n.tokenName()
+	n.prepare()
 	err := n.serveOnce(ctx)
 	if !errors.Is(err, ErrRemoved) || n.rescuing {
 		return err
@@ -152,6 +155,21 @@ func (n *Node) serve(ctx context.Context) error {
 		return errors.Join(err, failure)
 	}
 	return n.serveOnce(ctx)
+}
+
+// prepare reads what the node needs before it is opened.
+func (n *Node) prepare() {
+	if err := n.cfg.SilentFiles(); err != nil {
+		n.log.Error().Err(err).Msg("files that the settings name don't answer")
+	}
+	if file, read := n.cfg.TokenFile, n.joinToken; n.cfg.IsMember() {
+		n.joinToken = func() (*identity.Token, error) {
+			return outside.Read(file, func(string) (*identity.Token, error) { return read() })
+		}
+	}
+	n.cfg.LogWarnings(n.log)
+	n.token = n.tokenName()
+	n.openHostBook()
 }
 
 func (n *Node) serveOnce(ctx context.Context) error {

@@ -18,6 +18,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/flow"
+	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/datafolder"
@@ -27,6 +28,7 @@ import (
 	"github.com/atollregistry/atoll/node/internal/floating"
 	"github.com/atollregistry/atoll/node/internal/halt"
 	"github.com/atollregistry/atoll/node/internal/health"
+	"github.com/atollregistry/atoll/node/internal/hostbook"
 	"github.com/atollregistry/atoll/node/internal/scrape"
 	"github.com/atollregistry/atoll/node/internal/statefile"
 	"github.com/atollregistry/atoll/node/internal/upkeepmetrics"
@@ -70,6 +72,7 @@ type parts struct {
 	ready     *readiness
 	upgrades  *upgrade.Tracker
 	shortages shortages
+	optionals *optionals
 	backups   *backup.Schedule
 	floating  *floating.Service
 	compactor *statefile.Compactor
@@ -79,6 +82,8 @@ type parts struct {
 	// These are the Node's.
 	lifetime    time.Duration
 	token       string
+	logQueue    *outside.Log
+	hostBook    *hostbook.Book
 	notes       []string
 	layerReader []string
 	configFault *operator.ConfigFault
@@ -110,6 +115,7 @@ func (n *Node) open(ctx context.Context) (p *parts, err error) {
 		clusterPort: clusterPort{published: make(chan struct{}, 1)},
 		began:       time.Now(), metrics: prometheus.NewRegistry(), followed: make(map[string]operator.Follower),
 		lifetime: n.lifetime, token: n.token, notes: n.notes, layerReader: n.layerReader, configFault: n.configFault, shown: &n.shown,
+		logQueue: n.logQueue, hostBook: n.hostBook,
 	}
 	defer func() {
 		if err != nil {
@@ -139,6 +145,9 @@ func (n *Node) open(ctx context.Context) (p *parts, err error) {
 	}
 	if p.self, err = n.describe(p.folder); err != nil {
 		return p, err
+	}
+	if _, err := settings.OpenAuthorities(n.cfg.Tracing.CA); n.cfg.Tracing.Endpoint != "" && p.unlessMember(err) != nil {
+		return p, fmt.Errorf("tracing.ca: %w", err)
 	}
 	if p.tracing, err = tracing.Open(ctx, n.cfg.Tracing, p.self, p.metrics, p.component("tracing")); err != nil {
 		return p, err
@@ -191,7 +200,9 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 	cfg.Whereabouts, cfg.Places, cfg.KeepVoters = p.addresses.AddressesOf, p.nodePlaces, p.keepsVoters
 	cfg.WholeBlocks = func() bool { return p.machine.Level() >= wholeBlocksLevel }
 	cfg.GuardRollbacks, cfg.CaughtUp = func() bool { return p.machine.Level() >= guardLevel }, p.noteCaughtUp
-	cfg.Impaired = func(id string) bool { return p.isImpaired(id) || p.yieldsForMaintenance(id) }
+	cfg.Impaired = func(id string) bool {
+		return p.isImpaired(id) || p.yieldsForMaintenance(id) || id == p.self.Id && p.isStuck()
+	}
 	cfg.Streamer = p.machine
 	cfg.TrailingBytes = p.stateRoom.LogBytes
 	cfg.ScaleTimeouts(cmp.Or(p.cfg.Cluster.ElectionTimeout, settings.DefaultElectionTimeout))
@@ -279,8 +290,8 @@ type raftNetwork struct {
 
 // openServices opens the blob store and the servers on top of everything.
 func (p *parts) openServices(n *Node) (err error) {
-	p.fullness = &fullness{taken: p.places.Taken, elsewhere: func() bool { return p.peers.HavePlaces() }}
-	p.ready = &readiness{readIndex: p.replica.ReadIndex, lag: p.replica.Lag, crowded: p.fullness.isCrowded, witness: p.cfg.Witness, halted: p.machine.Halted}
+	p.fullness = &fullness{taken: p.places.Taken, refusal: p.auditFault, elsewhere: func() bool { return p.peers.HavePlaces() }}
+	p.ready = &readiness{readIndex: p.replica.ReadIndex, lag: p.replica.Lag, crowded: p.fullness.crowded, witness: p.cfg.Witness, halted: p.machine.Halted}
 	p.peers = peers.New(p.self.Id, p.pool, p.members, p.component("peers"))
 	p.peers.OwnHeartbeat, p.peers.OwnInfo, p.peers.Lineage, p.peers.OnAnswer = p.heartbeat, p.ownInfo, p.lineage, p.hear
 	p.openHealth(n.dial)
@@ -291,6 +302,7 @@ func (p *parts) openServices(n *Node) (err error) {
 	}
 	p.upgrades = &upgrade.Tracker{Store: p.store, Peers: p.peers, Hold: hold}
 	p.openBackups()
+	p.openOptionals()
 
 	cfg := blobstore.DefaultConfig()
 	cfg.Dir, cfg.Logger = filepath.Join(p.folder.Path, datafolder.ShardsDir), p.component("blobstore")

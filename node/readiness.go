@@ -25,6 +25,8 @@ const (
 	readinessGrace = 12 * time.Second
 	// cutOffAfter is how long such reads may go unanswered because of an election.
 	cutOffAfter = 3 * time.Second
+	// stuckAfter is how long they may wait for the node's own state before another node should lead.
+	stuckAfter = 10 * time.Second
 )
 
 // readiness knows what this node can serve at the moment.
@@ -32,8 +34,8 @@ type readiness struct {
 	readIndex func(context.Context) error
 	// lag returns how many log entries such a read waits for; nil for none.
 	lag func() uint64
-	// crowded reports whether clients are better off on another node; nil for never.
-	crowded func() bool
+	// crowded says why clients are better off on another node; nil for never.
+	crowded func() error
 	// impaired returns what is wrong with this node's network; nil for never.
 	impaired func() error
 	// halted returns at which log entry this node has halted; nil for never.
@@ -95,9 +97,19 @@ func (p *parts) isCutOff() bool {
 	return leader == "" && p.ready.isUnanswered() || p.machine.Halted() != nil
 }
 
-func (r *readiness) isUnanswered() bool {
-	since := r.asking.Load()
-	return since != nil && time.Since(*since) > cutOffAfter
+func (r *readiness) isUnanswered() bool { return r.unansweredFor() > cutOffAfter }
+
+func (r *readiness) unansweredFor() time.Duration {
+	if since := r.asking.Load(); since != nil {
+		return time.Since(*since)
+	}
+	return 0
+}
+
+// isStuck reports whether the node has not applied what was committed some time ago, whatever the cause. As a leader, it would answer
+// no write of any node.
+func (p *parts) isStuck() bool {
+	return p.ready != nil && p.ready.unansweredFor() > stuckAfter && p.replica.Lag() > 0
 }
 
 // forReads returns an error if the node can't serve reads by digest, which need no quorum.
@@ -199,13 +211,18 @@ const (
 	fullFrom, roomFrom = 0.95, 0.75
 )
 
-// errFull says why a node that can serve everything wants no new clients.
-var errFull = errors.New("no room for more connections or uploads, and another node has some")
+// These say why a node with a quorum wants no new clients.
+var (
+	errFull    = errors.New("no room for more connections or uploads, and another node has some")
+	errNoAudit = errors.New("the audit log can't be written, and another node can take the clients")
+)
 
 // fullness knows whether this node has free places for clients.
 type fullness struct {
 	// taken returns the share of places in use.
 	taken func() float64
+	// refusal returns the fault of the audit log, without which changes are refused; nil for never.
+	refusal func() error
 	// elsewhere reports whether another node has free places.
 	elsewhere func() bool
 	full      atomic.Bool
@@ -228,11 +245,28 @@ func (r *readiness) forClients() error {
 	if err == nil && r.impaired != nil {
 		err = r.impaired()
 	}
-	if err == nil && r.crowded != nil && r.crowded() {
-		err = errFull
+	if err == nil && r.crowded != nil {
+		err = r.crowded()
 	}
 	return err
 }
 
-// isCrowded reports whether this node is full and another one is not.
-func (f *fullness) isCrowded() bool { return f.now() && f.elsewhere() }
+// refuses returns why this node can't take every client; nil if it can.
+func (f *fullness) refuses() error {
+	switch {
+	case f.refusal != nil && f.refusal() != nil:
+		return errNoAudit
+	case f.now():
+		return errFull
+	default:
+		return nil
+	}
+}
+
+// crowded is refuses while another node can take them.
+func (f *fullness) crowded() error {
+	if err := f.refuses(); err != nil && f.elsewhere() {
+		return err
+	}
+	return nil
+}

@@ -12,7 +12,7 @@ func TestFullNodes(t *testing.T) {
 	var taken float64
 	var elsewhere bool
 	f := &fullness{taken: func() float64 { return taken }, elsewhere: func() bool { return elsewhere }}
-	ready := &readiness{crowded: f.isCrowded}
+	ready := &readiness{crowded: f.crowded}
 	ready.joined.Store(true)
 	ready.lastRead.Store(&now)
 	for i, step := range []struct {

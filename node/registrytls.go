@@ -7,6 +7,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/node/internal/registryca"
 	"github.com/atollregistry/atoll/node/settings"
 )
@@ -35,7 +36,7 @@ func (p *parts) clientTLS(logger zerolog.Logger) (_ *tls.Config, err error) {
 		p.certificates, p.followed["registry.tls.cert"] = certificate, certificate
 	}
 	if settings.ClientCA != "" {
-		if p.clientAuthority, err = gateway.OpenClientAuthority(settings.ClientCA, logger); err != nil {
+		if p.clientAuthority, err = gateway.OpenClientAuthority(settings.ClientCA, logger); p.unlessMember(err) != nil {
 			return nil, err
 		}
 		p.followed["registry.tls.client-ca"] = p.clientAuthority
@@ -43,12 +44,12 @@ func (p *parts) clientTLS(logger zerolog.Logger) (_ *tls.Config, err error) {
 	return gateway.TLSConfig(p.certificates, p.clientAuthority), nil
 }
 
-func (c *core) openACME(cfg settings.ACMEConfig, logger zerolog.Logger) (*gateway.ACME, error) {
-	roots, err := settings.OpenAuthorities(cfg.CA)
-	if err != nil {
+func (p *parts) openACME(cfg settings.ACMEConfig, logger zerolog.Logger) (*gateway.ACME, error) {
+	ca := textfile.AuthoritiesIn(cfg.CA)
+	if _, err := ca.Pool(nil); p.unlessMember(err) != nil {
 		return nil, fmt.Errorf("acme.ca: %w", err)
 	}
 	return gateway.NewACME(gateway.ACMEConfig{
-		Directory: cfg.Directory, Roots: roots, Domains: cfg.Domains, Email: cfg.Email, Logger: logger, Network: c.network,
-	}, c.store), nil
+		Directory: cfg.Directory, CA: ca, Domains: cfg.Domains, Email: cfg.Email, Logger: logger, Network: p.network,
+	}, p.store), nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -208,7 +209,9 @@ func (p *parts) keepMembership(ctx context.Context) error {
 				now.Addresses = append(now.Addresses, member.ClusterAddress)
 			}
 		}
-		if !isSaved || !slices.Equal(now.Addresses, saved.Addresses) {
+		p.hostBook.Keep(now.Addresses)
+		now.Hosts = p.hostBook.Addresses()
+		if !isSaved || !slices.Equal(now.Addresses, saved.Addresses) || !maps.EqualFunc(now.Hosts, saved.Hosts, slices.Equal) {
 			saved, isSaved = now, p.folder.SaveMembership(now) == nil // A disk that is full or has failed is reported elsewhere.
 		}
 		if loop.Sleep(ctx, membershipInterval) != nil {

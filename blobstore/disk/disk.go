@@ -23,6 +23,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus/durable"
 	"github.com/atollregistry/atoll/consensus/linux"
+	"github.com/atollregistry/atoll/consensus/outside"
 )
 
 const (
@@ -62,6 +63,8 @@ type Disk struct {
 	promised atomic.Int64
 	// writing is what they have written.
 	writing atomic.Int64
+	// fileSystem is asked for its space.
+	fileSystem outside.Resource
 	// device identifies the file system, and pool is the same for all that share their free space.
 	device uint64
 	pool   string
@@ -118,6 +121,7 @@ func newDisk(cfg Config) *Disk {
 		endRoom:     endRoomBytes,
 		writers:     make(chan struct{}, cfg.MaxShardWriters),
 		opened:      time.Now(),
+		fileSystem:  outside.Resource{Patience: time.Second},
 
 		probeInterval: cfg.ProbeInterval,
 		grace:         cfg.Grace,
@@ -134,8 +138,8 @@ func (d *Disk) prepare() error {
 	if err := d.dropUnfinished(); err != nil {
 		return fmt.Errorf("open shard folder %s: %w: %w", d.dir, ErrDisk, err)
 	}
-	if _, _, err := d.Space(); err != nil {
-		return fmt.Errorf("open shard folder %s: %w", d.dir, err)
+	if _, _, _, err := d.measure(); err != nil {
+		return fmt.Errorf("open shard folder %s: read free disk space: %w", d.dir, err)
 	}
 	info, err := os.Stat(d.dir)
 	if err != nil {

@@ -9,17 +9,23 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus/durable"
 	"github.com/atollregistry/atoll/consensus/linux"
+	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/proto"
 )
 
 // disksFile, in the first folder, records which disk belongs to each of the other folders.
 const disksFile = "disks.json"
+
+// openPatience is what one of the other folders gets to be opened. Its drive may have to spin up.
+const openPatience = 30 * time.Second
 
 // Disks are the folders with this node's shards, each on a disk of its own. A disk that fails is taken out of service, and its shards
 // are rebuilt. An extent has at most one shard on a node, so losing a disk costs it no more than that. Safe for concurrent
@@ -62,9 +68,9 @@ func OpenAll(cfg Config, node string) (*Disks, error) {
 		return nil, errors.Join(err, s.Close())
 	}
 	cfg.StateBytes = nil
-	for _, dir := range more {
-		cfg.Dir = dir
-		d, err := openClaimed(cfg, node, known[dir])
+	opened, faults := openFurther(cfg, more, node, known)
+	for i, dir := range more {
+		d, err := opened[i], faults[i]
 		if err != nil {
 			s.missing = append(s.missing, DiskStatus{Dir: dir, Fault: err.Error()})
 			s.logger.Error().Err(err).Str("folder", dir).Msg("disk is out of service; its shards are out of reach")
@@ -77,6 +83,24 @@ func OpenAll(cfg Config, node string) (*Disks, error) {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
+}
+
+// openFurther opens folders side by side, and gives up on those that don't answer. A Disk that is opened too late holds nothing.
+func openFurther(cfg Config, dirs []string, node string, known map[string]string) (opened []*Disk, faults []error) {
+	opened, faults = make([]*Disk, len(dirs)), make([]error, len(dirs))
+	var opening sync.WaitGroup
+	for i, dir := range dirs {
+		own, id := cfg, known[dir]
+		own.Dir = dir
+		opening.Go(func() {
+			opened[i], faults[i] = outside.Get(&outside.Resource{Patience: openPatience}, func() (*Disk, error) { return openClaimed(own, node, id) })
+			if errors.Is(faults[i], outside.ErrSilent) {
+				faults[i] = fmt.Errorf("open shard folder %s: it %w: %w", dir, outside.ErrSilent, ErrDisk)
+			}
+		})
+	}
+	opening.Wait()
+	return opened, faults
 }
 
 // openClaimed opens a folder. One that belongs to another node stays out of service and as it is, unless Adopt takes it over.

@@ -1,12 +1,14 @@
 package disk
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/outside"
 )
 
 // This file measures the space of disks, and divides what is left among the shards that are being written.
@@ -21,10 +23,11 @@ const (
 // Space returns the bytes free for new shards, without the reserve and endRoomBytes, and the capacity. While the disk rests after an
 // error, nothing is free. Error: ErrDisk.
 func (d *Disk) Space() (free, capacity uint64, err error) {
-	free, total, reserve, err := d.room()
+	free, total, reserve, err := d.measureInTime()
 	if err != nil {
 		return 0, 0, fmt.Errorf("read free disk space: %w", err)
 	}
+	free -= min(free, reserve)
 	capacity = total - min(total, reserve)
 	if d.capacityBytes > 0 {
 		capacity = d.capacityBytes
@@ -82,6 +85,18 @@ func (d *Disk) measure() (free, total, reserve uint64, err error) {
 	return free, total, Reserve(total, d.reserveBytes, state), nil
 }
 
+// measureInTime is measure for heartbeats, which must not wait for a file server.
+func (d *Disk) measureInTime() (free, total, reserve uint64, err error) {
+	sizes, err := outside.Get(&d.fileSystem, func() (sizes [3]uint64, err error) {
+		sizes[0], sizes[1], sizes[2], err = d.measure()
+		return sizes, err
+	})
+	if errors.Is(err, outside.ErrSilent) {
+		err = fmt.Errorf("%s %w: %w", d.dir, err, ErrDisk)
+	}
+	return sizes[0], sizes[1], sizes[2], err
+}
+
 // Promise returns how large a shard of unknown size may become, or 0 if any fits. The writer ends its extent there, since the bytes
 // of a push are gone once they are sent, and can't be placed again if the disks fill up under it. Errors: ErrNoSpace, ErrDisk.
 func (w *ShardWriter) Promise() (uint64, error) {
@@ -117,7 +132,9 @@ func (s *Disks) Space() (free, capacity uint64) {
 	for _, d := range s.Serving() {
 		f, c, err := d.Space()
 		if err != nil {
-			s.logger.Error().Err(err).Str("folder", d.dir).Msg("cannot read free disk space")
+			if !errors.Is(err, outside.ErrSilent) { // Watch tells of that once.
+				s.logger.Error().Err(err).Str("folder", d.dir).Msg("cannot read free disk space")
+			}
 			continue
 		}
 		switch {
@@ -135,7 +152,7 @@ func (s *Disks) Space() (free, capacity uint64) {
 func (s *Disks) Overdrawn() uint64 {
 	least := uint64(math.MaxInt64 / 2) // Deleting does not help a node without a working disk.
 	for _, d := range s.Serving() {
-		if free, _, reserve, err := d.measure(); err == nil && !d.resting() {
+		if free, _, reserve, err := d.measureInTime(); err == nil && !d.resting() {
 			least = min(least, reserve+d.endRoom-min(free, reserve+d.endRoom))
 		}
 	}

@@ -19,13 +19,13 @@ type importRule struct {
 const (
 	anything = `.*`
 	// shared know nothing of Raft or registries, and every layer may use them.
-	shared = `consensus/(brief|dial|durable|flow|linux|loop|share)|proto`
+	shared = `consensus/(brief|dial|durable|flow|linux|loop|outside|share)|proto`
 	// harnesses exist for tests.
 	harnesses = `.*test$|node/ramdisk`
 )
 
 var importRules = []importRule{
-	{from: `proto|consensus/(brief|dial|durable|flow|linux|loop|share)`, to: anything, except: `proto|consensus/(linux|loop|share)`, reason: "every layer uses these, so they can use no layer"},
+	{from: `proto|consensus/(brief|dial|durable|flow|linux|loop|outside|share)`, to: anything, except: `proto|consensus/(linux|loop|share)`, reason: "every layer uses these, so they can use no layer"},
 	{from: `consensus`, to: anything, except: `consensus|proto|` + harnesses, tests: true, reason: "consensus replicates commands, and knows nothing of registries"},
 	{from: `metadata`, to: anything, except: `metadata|consensus|proto|` + harnesses, tests: true, reason: "the state machine decides from its records alone"},
 	{from: `blobstore`, to: anything, except: `blobstore|` + shared + `|` + harnesses, tests: true, reason: "shards must be readable and repairable without the metadata or Raft"},

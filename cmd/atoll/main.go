@@ -16,6 +16,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cluster"
 	"github.com/atollregistry/atoll/cmd/atoll/serve/systemd"
+	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/edge"
 )
@@ -25,11 +26,18 @@ func main() {
 	// A second signal ends the process at once.
 	context.AfterFunc(ctx, stop)
 	if err := runProcess(ctx, os.Args[1:]); err != nil {
-		for line := range strings.SplitSeq(node.WithoutSecrets(err.Error()), "\n") {
-			fmt.Fprintln(systemd.WithPriorities(os.Stderr), "atoll:", line)
-		}
+		_ = new(outside.Resource).Do(func() error { return printError(err) }) // If nobody reads it, the process must end all the same.
 		os.Exit(exitCode(err))
 	}
+}
+
+func printError(failure error) error {
+	for line := range strings.SplitSeq(node.WithoutSecrets(failure.Error()), "\n") {
+		if _, err := fmt.Fprintln(systemd.WithPriorities(os.Stderr), "atoll:", line); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 const (

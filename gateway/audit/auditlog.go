@@ -12,17 +12,12 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/metadata"
 )
 
 // Stdout is the file name that stands for standard output.
 const Stdout = "-"
-
-// auditPatience is how long writing a line may take before the log counts as hanging, because of its disk or of a pipe
-// that nobody reads.
-const auditPatience = 5 * time.Second
-
-var errAuditHangs = errors.New("audit log hangs: disk not responding")
 
 // AuditLog is a file with one JSON object per line. Each line is written before the response ends, but not synced: a
 // power failure can lose the last ones. If the file was renamed or deleted, as logrotate does, it is created again.
@@ -31,74 +26,70 @@ type AuditLog struct {
 	node string
 	log  zerolog.Logger
 
-	// patience is auditPatience, shorter in tests.
-	patience time.Duration
-	// hangs says that a write has taken longer than that.
-	hangs atomic.Bool
-	// turn is a lock with a time-out: whoever is in it may use the fields below.
+	// disk is the file's, or a pipe that nobody may read.
+	disk outside.Resource
+	// turn is a lock: whoever is in it may use the fields below, and change failure.
 	turn chan struct{}
 	out  io.Writer
 	file *os.File // nil for standard output
 	// failure is why the last line could not be written; nil if it was.
-	failure error
+	failure atomic.Pointer[error]
 }
 
-// Open opens the file, or creates it, readable by its owner only. Each line names the node.
+// Open opens the file, or creates it, readable by its owner only. Each line names the node. The result can be used despite an error:
+// it tries again with each line.
 func Open(path, node string, logger zerolog.Logger) (*AuditLog, error) {
 	l := New(os.Stdout, node, logger)
 	if path == Stdout {
 		return l, nil
 	}
 	l.path = path
-	if err := l.open(); err != nil {
-		return nil, err
-	}
-	return l, nil
+	return l, l.Reopen()
 }
 
 // New returns an audit log that writes to out.
 func New(out io.Writer, node string, logger zerolog.Logger) *AuditLog {
-	return &AuditLog{path: Stdout, node: node, log: logger, patience: auditPatience, turn: make(chan struct{}, 1), out: out}
+	return &AuditLog{path: Stdout, node: node, log: logger, turn: make(chan struct{}, 1), out: out}
 }
 
-// inTurn runs do alone. It fails if that takes too long, and at once while an earlier call hangs, so that only one
-// goroutine waits for a hanging disk, and no request.
+// inTurn runs do alone.
 func (l *AuditLog) inTurn(do func() error) error {
-	if l.hangs.Load() {
-		return errAuditHangs
-	}
-	timer := time.NewTimer(l.patience)
-	defer timer.Stop()
-	select {
-	case l.turn <- struct{}{}:
-	case <-timer.C:
-		return errAuditHangs
-	}
-	done := make(chan error, 1)
-	go func() {
+	err := l.disk.Do(func() error {
+		l.turn <- struct{}{}
 		defer func() { <-l.turn }()
-		done <- do()
-		l.hangs.Store(false)
-	}()
-	select {
-	case err := <-done:
-		return err
-	case <-timer.C:
-	}
-	l.hangs.Store(true)
-	select {
-	case err := <-done: // finished just now, perhaps before hangs was set
-		l.hangs.Store(false)
-		return err
-	default:
+		return do()
+	})
+	if errors.Is(err, outside.ErrSilent) {
 		return errAuditHangs
 	}
+	return err
+}
+
+var errAuditHangs = fmt.Errorf("audit log hangs: its disk or reader %w", outside.ErrSilent)
+
+// Fault returns why the last line could not be written; nil if it was. It does not wait.
+func (l *AuditLog) Fault() error {
+	if l.disk.IsSilent() {
+		return errAuditHangs
+	}
+	return l.lastFailure()
+}
+
+func (l *AuditLog) lastFailure() error {
+	if failure := l.failure.Load(); failure != nil {
+		return *failure
+	}
+	return nil
 }
 
 func (l *AuditLog) open() error {
 	file, err := os.OpenFile(l.path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
-		return fmt.Errorf("open audit log: %w", err)
+		err = fmt.Errorf("open audit log: %w", err)
+		if l.file == nil {
+			l.failure.Store(&err)
+		}
+		return err
 	}
 	if l.file != nil {
 		_ = l.file.Close() // every line was written before
@@ -133,13 +124,13 @@ func (l *AuditLog) Write(record AuditRecord) error {
 
 // write writes a line to the file. The caller is in turn.
 func (l *AuditLog) write(line []byte) (err error) {
-	defer func() { l.failure = err }()
-	if l.file != nil {
+	defer func() { l.failure.Store(&err) }()
+	if l.path != Stdout {
 		if err := l.follow(); err != nil {
 			return err
 		}
 	}
-	if l.failure != nil {
+	if l.lastFailure() != nil {
 		line = append([]byte{'\n'}, line...) // the last line may be incomplete
 	}
 	if _, err := l.out.Write(append(line, '\n')); err != nil {
@@ -154,7 +145,7 @@ func (l *AuditLog) follow() error {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("look for audit log: %w", err)
 	}
-	opened, openedErr := l.file.Stat()
+	opened, openedErr := l.file.Stat() // This fails for nil.
 	if err == nil && openedErr == nil && os.SameFile(named, opened) {
 		return nil
 	}
@@ -167,7 +158,7 @@ func (l *AuditLog) Ready(now time.Time) error {
 }
 
 func (l *AuditLog) ready(now time.Time) error {
-	if l.failure == nil {
+	if l.lastFailure() == nil {
 		return nil
 	}
 	line, err := json.Marshal(AuditRecord{Time: now, Event: "audit log", Result: "ok", Reason: "recovered", Node: l.node})

@@ -85,11 +85,11 @@ func TestAuditLogHangs(t *testing.T) {
 	var log gatewaytest.Buffer
 	disk := &hungDisk{hung: make(chan struct{})}
 	audit := New(disk, "n1", zerolog.New(&log))
-	audit.patience = 50 * time.Millisecond
+	audit.disk.Patience = 50 * time.Millisecond
 	if err := audit.Write(AuditRecord{Event: "first"}); !errors.Is(err, errAuditHangs) {
 		t.Errorf("a write to a disk that hangs: %v", err)
 	}
-	audit.patience = time.Hour // from now on nobody may wait
+	audit.disk.Patience = time.Hour // from now on nobody may wait
 	if err := audit.Ready(time.Now()); !errors.Is(err, errAuditHangs) {
 		t.Errorf("it is ready: %v", err)
 	}

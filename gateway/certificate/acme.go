@@ -19,6 +19,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/gateway/follow"
+	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -47,6 +48,8 @@ type ACMEConfig struct {
 	Directory string
 	// Roots verify the directory's server; nil for the system's.
 	Roots *x509.CertPool
+	// CA is their file, for when Roots is nil.
+	CA *textfile.Authorities
 	// Domains are the host names that clients use; at least one.
 	Domains []string
 	// Email is the contact for the authority; may be empty.

@@ -102,9 +102,13 @@ func (a *ACME) order(ctx context.Context, record *proto.RegistryCertificate) err
 	if err != nil {
 		return fmt.Errorf("use the account's key: %w", err)
 	}
+	roots, err := a.cfg.CA.Pool(a.cfg.Roots)
+	if err != nil {
+		return fmt.Errorf("read registry.tls.acme.ca: %w", err)
+	}
 	transport := &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DialContext: a.cfg.Network.Within(orderRequestTimeout), ForceAttemptHTTP2: true,
-		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: a.cfg.Roots},
+		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots},
 	}
 	defer transport.CloseIdleConnections()
 	client := &acme.Client{

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/gateway/follow"
 	"github.com/atollregistry/atoll/gateway/textfile"
 )
@@ -51,11 +52,11 @@ func (c *Certificate) NotAfter() time.Time { return *c.ends.Load() }
 
 // load reads the files and uses what is new in them. It returns an error each time, not once.
 func (c *Certificate) load() (changed bool, err error) {
-	cert, err := textfile.Read(c.certFile)
+	cert, err := outside.Read(c.certFile, textfile.Read)
 	if err != nil {
 		return false, fmt.Errorf("read certificate: %w", err)
 	}
-	key, err := textfile.Read(c.keyFile)
+	key, err := outside.Read(c.keyFile, textfile.Read)
 	if err != nil {
 		return false, fmt.Errorf("read certificate's key: %w", err)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/gateway/follow"
 	"github.com/atollregistry/atoll/gateway/textfile"
 )
@@ -29,20 +30,18 @@ type ClientAuthority struct {
 }
 
 // OpenClientAuthority reads the CA certificates (PEM) for client certificates. It fails if there are none, or if one is
-// not a CA's.
+// not a CA's. The result can be used even then: it trusts nobody until it has followed a sound file.
 func OpenClientAuthority(file string, logger zerolog.Logger) (*ClientAuthority, error) {
 	a := &ClientAuthority{file: file}
 	a.Files = follow.New("client CA", logger, a.load, func(e *zerolog.Event) {
 		e.Str("file", a.file)
 	})
-	if _, err := a.load(); err != nil {
-		return nil, err
-	}
-	return a, nil
+	a.current.Store(x509.NewCertPool()) // Nil would mean the system's CAs.
+	return a, a.Open()
 }
 
 func (a *ClientAuthority) load() (changed bool, err error) {
-	content, err := textfile.Read(a.file)
+	content, err := outside.Read(a.file, textfile.Read)
 	if err != nil {
 		return false, fmt.Errorf("read client CA: %w", err)
 	}

@@ -43,6 +43,12 @@ type handshakeError struct{ error }
 
 // open connects, and begins TLS unless the settings forgo it.
 func (d *Directory) open(s *server, secure *tls.Config) (*ldap.Conn, error) {
+	roots, err := d.cfg.CA.Pool(d.cfg.Roots)
+	if err != nil {
+		return nil, mistake("read the CAs", err, "correct auth.ldap.ca")
+	}
+	secure = secure.Clone()
+	secure.RootCAs = roots
 	plain, err := d.cfg.Network.Within(dialTimeout)(context.Background(), "tcp", s.address.Host)
 	if err != nil {
 		return nil, unavailable("connect", err)

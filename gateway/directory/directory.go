@@ -19,6 +19,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/consensus/dial"
+	"github.com/atollregistry/atoll/gateway/textfile"
 )
 
 // Config says how to ask. Zero fields take the defaults.
@@ -31,6 +32,8 @@ type Config struct {
 	OldTLS bool
 	// Roots verify the servers; nil for the system's.
 	Roots *x509.CertPool
+	// CA is their file, for when Roots is nil.
+	CA *textfile.Authorities
 	// BindDN is the entry that searches for people and groups, and BindPassword returns its password. Without one, searches are anonymous.
 	BindDN       string
 	BindPassword func() (string, error)
@@ -117,7 +120,7 @@ func New(cfg Config) (*Directory, error) {
 		if err != nil {
 			return nil, err
 		}
-		secure := &tls.Config{ServerName: address.Hostname(), RootCAs: cfg.Roots, MinVersion: tls.VersionTLS12}
+		secure := &tls.Config{ServerName: address.Hostname(), MinVersion: tls.VersionTLS12}
 		if cfg.OldTLS {
 			secure = withOldTLS(secure)
 		}

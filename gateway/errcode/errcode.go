@@ -105,7 +105,7 @@ var replies = []Reply{
 	{Err: login.ErrDirectoryUnavailable, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "cannot ask the directory for this name: try again, or tell an operator", RetryAfter: retryElection},
 	{Err: login.ErrNoTokenKey, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "the cluster has no token signing key yet: try again", RetryAfter: retrySoon},
 	{Err: refusal.ErrTokenRequest, Status: http.StatusBadRequest, Code: Unsupported, Message: "malformed token request"},
-	{Err: refusal.ErrAudit, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "audit log unavailable; writes and logins refused: tell an operator", RetryAfter: retryOperator},
+	{Err: refusal.ErrAudit, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "audit log unavailable, so this request is refused: tell an operator", RetryAfter: retryOperator},
 	{Err: refusal.ErrHostInvalid, Status: http.StatusBadRequest, Code: Unsupported, Message: "invalid host"},
 	{Err: refusal.ErrUpstream, Status: http.StatusBadGateway, Code: Unavailable, Message: "not in the cache, and the upstream has failed: try again"},
 	{Err: refusal.ErrUpstreamLimit, Status: http.StatusTooManyRequests, Code: TooManyRequests, Message: "not in the cache, and the upstream's rate limit is used up", RetryAfter: retryOperator},

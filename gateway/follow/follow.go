@@ -35,6 +35,15 @@ func New(what string, log zerolog.Logger, load func() (changed bool, err error),
 	return &Files{what: what, log: log, load: load, describe: describe, interval: Interval}
 }
 
+// Open reads the files for the first time. Problem tells of a failure, too.
+func (f *Files) Open() error {
+	_, err := f.load()
+	if err != nil {
+		f.problem.Store(new(err.Error()))
+	}
+	return err
+}
+
 // Run checks the files until ctx ends. It compares their content, not their times: Kubernetes swaps mounted secrets by
 // a symbolic link.
 func (f *Files) Run(ctx context.Context) error { return Every(ctx, f.interval, f.Reload) }

@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/gateway/follow"
 	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -33,20 +34,19 @@ type Htpasswd struct {
 // maxHtpasswdCost limits the work for one login, which doubles with each step.
 const maxHtpasswdCost = 14
 
-// OpenHtpasswd reads the file. It fails if the file cannot be read or has an invalid line.
+// OpenHtpasswd reads the file. It fails if the file cannot be read or has an invalid line. The result can be used even then: it has no
+// users until it has followed a sound file.
 func OpenHtpasswd(file string, logger zerolog.Logger) (*Htpasswd, error) {
 	h := &Htpasswd{file: file}
 	h.Files = follow.New("password file", logger, h.load, func(e *zerolog.Event) {
 		e.Str("file", h.file).Int("users", len(*h.users.Load()))
 	})
-	if _, err := h.load(); err != nil {
-		return nil, err
-	}
-	return h, nil
+	h.users.Store(&map[string][]byte{})
+	return h, h.Open()
 }
 
 func (h *Htpasswd) load() (changed bool, err error) {
-	content, err := textfile.Read(h.file)
+	content, err := outside.Read(h.file, textfile.Read)
 	if err != nil {
 		return false, fmt.Errorf("read password file: %w", err)
 	}

@@ -21,6 +21,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/gateway/refusal"
+	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
 
@@ -40,6 +41,8 @@ type Issuer struct {
 	Prefix string
 	// Roots verify the issuer's server; nil for the system's.
 	Roots *x509.CertPool
+	// CA is their file, for when Roots is nil.
+	CA *textfile.Authorities
 	// ClientID is what the issuer calls this registry, so that people can log in there with browsers; empty if they can't.
 	ClientID string
 	// ClientSecretFile has the client's secret; empty for a public client. It is read at each login.

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/gateway/textfile"
 )
 
@@ -130,7 +131,7 @@ func (i *issuer) clientSecret() (string, error) {
 	if i.ClientSecretFile == "" {
 		return "", nil
 	}
-	secret, err := textfile.ReadSecret(i.ClientSecretFile)
+	secret, err := outside.Read(i.ClientSecretFile, textfile.ReadSecret)
 	if err != nil {
 		return "", mistakef("its client-secret-file in auth.issuers can't be read: %v", err)
 	}

@@ -2,7 +2,6 @@ package login
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -166,9 +165,7 @@ func (k reportingKeys) VerifySignature(ctx context.Context, token string) ([]byt
 
 // newIssuerClient returns a client for requests to an issuer, perSecond of them and burst at once.
 func newIssuerClient(cfg Issuer, perSecond float64, burst int) *http.Client {
-	next := http.DefaultTransport.(*http.Transport).Clone()
-	next.DialContext = cfg.Network.Within(issuerTimeout)
-	next.TLSClientConfig = &tls.Config{RootCAs: cfg.Roots}
+	next := cfg.CA.Transport(cfg.Roots, cfg.Network.Within(issuerTimeout))
 	transport := &boundedTransport{rate: rate.NewLimiter(rate.Limit(perSecond), burst), next: next, health: cfg.Health}
 	return &http.Client{Timeout: issuerTimeout, Transport: transport}
 }

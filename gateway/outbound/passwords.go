@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/gateway/textfile"
 )
 
@@ -36,7 +37,7 @@ func (f PasswordFolder) File(name string) func() (string, error) {
 	}
 	var last atomic.Pointer[string]
 	return func() (string, error) {
-		password, err := f.read(name)
+		password, err := outside.Read(f.Path, func(string) (string, error) { return f.read(name) })
 		if earlier := last.Load(); errors.Is(err, errRewritten) && earlier != nil {
 			return *earlier, nil
 		}
@@ -61,7 +62,7 @@ func (f PasswordFolder) Describe(user, name string) string {
 	if f.Check(name) != nil || name == "" {
 		return user
 	}
-	info, err := os.Stat(filepath.Join(f.Path, name))
+	info, err := outside.Read(f.Path, func(folder string) (fs.FileInfo, error) { return os.Stat(filepath.Join(folder, name)) })
 	if err != nil {
 		return user
 	}

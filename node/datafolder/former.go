@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/netip"
 	"os"
 	"path/filepath"
 
@@ -27,6 +28,8 @@ const (
 type Membership struct {
 	// Addresses are the cluster addresses of the other nodes.
 	Addresses []string `json:"addresses"`
+	// Hosts has the last IP addresses of the names in them.
+	Hosts map[string][]netip.Addr `json:"hosts,omitempty"`
 	// Tokens name the join tokens with which the node has run.
 	Tokens []string `json:"tokens"`
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/gateway/textfile"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -26,8 +27,8 @@ func LoadFiles(files Files, name string) (*TLS, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cluster.ca: %s: %w", files.CA, err)
 	}
-	cert, certErr := textfile.Read(files.Cert)
-	key, keyErr := textfile.Read(files.Key)
+	cert, certErr := outside.Read(files.Cert, textfile.Read)
+	key, keyErr := outside.Read(files.Key, textfile.Read)
 	if err := errors.Join(certErr, keyErr); err != nil {
 		return nil, fmt.Errorf("cluster.cert and cluster.key: %w", err)
 	}
@@ -53,7 +54,7 @@ func LoadFiles(files Files, name string) (*TLS, error) {
 
 // ReadPEM reads a file with certificates.
 func ReadPEM(file string) ([]byte, error) {
-	content, err := textfile.Read(file)
+	content, err := outside.Read(file, textfile.Read)
 	if err != nil {
 		return nil, err
 	}

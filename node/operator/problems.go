@@ -49,12 +49,17 @@ func (s *Status) noteAlone(records []*atoll.Node, join []string) {
 }
 
 // OwnProblems returns this node's own problems, shortened for its heartbeats.
-func OwnProblems(configFault *ConfigFault, doubts []error, followed map[string]Follower, certificates gateway.Certificates, logins []LoginSource) (told []string) {
+func OwnProblems(configFault *ConfigFault, doubts []error, followed map[string]Follower, certificates gateway.Certificates, logins []LoginSource) []string {
 	own := &Status{Health: HealthOK}
 	own.judgeConfig(configFault)
 	own.judgeOwn(doubts, followed, certificates, nil)
 	own.judgeLogins(logins)
-	for _, problem := range own.Problems {
+	return Told(own.Problems)
+}
+
+// Told shortens a node's own problems for its heartbeats.
+func Told(problems []string) (told []string) {
+	for _, problem := range problems {
 		told = append(told, cite.Shorten(problem, maxToldBytes))
 	}
 	return brief.List(told, maxTold, "%d more problems: run 'atoll status' there")
@@ -128,7 +133,7 @@ func (s *Status) judgeOthers(heartbeats map[string]*atoll.HeartbeatResponse) {
 func (s *Status) judgeFiles(followed map[string]Follower) {
 	for _, setting := range slices.Sorted(maps.Keys(followed)) {
 		if problem := followed[setting].Problem(); problem != "" {
-			s.worsen(HealthDegraded, seeSettings, "this node can't use the new file of %s and keeps using the old one: replace it, or the node won't start again: %s",
+			s.worsen(HealthDegraded, seeSettings, "this node can't use the file of %s, and keeps what it has last read there since its start: replace the file: %s",
 				setting, problem)
 		}
 	}

@@ -27,8 +27,11 @@ const lookupTimeout = 5 * time.Second
 
 // Check returns all that would keep a node with this configuration, completed by Validate,
 // from working on this machine, joined: in files, folders, ports and names. It changes
-// nothing, and works while the node runs.
+// nothing, and works while the node runs. A file that does not answer ends it with outside.ErrSilent.
 func (c *Config) Check(ctx context.Context) error {
+	if err := c.SilentFiles(); err != nil {
+		return err // The other checks would hang.
+	}
 	return errors.Join(c.checkFiles(), c.Auth.checkIssuers(ctx), c.checkFolders(), c.checkIdentity(), c.checkPorts(ctx),
 		c.checkNames(ctx, net.DefaultResolver))
 }

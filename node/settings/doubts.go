@@ -9,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/metadata/yamltext"
@@ -60,7 +61,7 @@ func (c *Config) doubtLogins() (warnings []string) {
 		}
 	}
 	for _, file := range secretFiles {
-		if secret, err := textfile.ReadSecret(file); err == nil { // Check reports the error.
+		if secret, err := outside.Read(file, textfile.ReadSecret); err == nil { // Check reports the error.
 			warnings = append(warnings, yamltext.DoubtValue("the secret in "+file, secret)...)
 		}
 	}
@@ -86,10 +87,16 @@ func (c *Config) recorded() datafolder.Identity {
 	if c.Home() == "" {
 		return datafolder.Identity{}
 	}
-	folder := &datafolder.Folder{Path: c.Home()}
-	_ = folder.ReadIdentity(c.Name) // errors are reported when the folder is opened
-	return folder.Identity
+	recorded, _ := outside.Read(c.Home(), func(home string) (datafolder.Identity, error) { // errors are reported when the folder is opened
+		folder := &datafolder.Folder{Path: home}
+		err := folder.ReadIdentity(c.Name)
+		return folder.Identity, err
+	})
+	return recorded
 }
+
+// IsMember reports whether the node's data folder belongs to a cluster.
+func (c *Config) IsMember() bool { return c.recorded().ClusterID != "" }
 
 // keepName keeps the name of a node whose name is a number without quotes: the first
 // release used the value that YAML gave it, such as 8 for 010.
@@ -133,7 +140,7 @@ func (c *Config) damagedFiles() (found []error) {
 		if file[1] == "" {
 			continue
 		}
-		content, err := textfile.Read(file[1])
+		content, err := outside.Read(file[1], textfile.Read)
 		if err != nil {
 			continue
 		}

@@ -5,21 +5,23 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/textfile"
 )
 
-// Open returns the issuer, which is not asked yet.
+// Open returns the issuer, which is not asked yet. It can be used despite an error: it reads its file again when it needs it.
 func (c *IssuerConfig) Open() (gateway.Issuer, error) {
-	roots, err := OpenAuthorities(c.CA)
-	if err != nil {
-		return gateway.Issuer{}, fmt.Errorf("ca: %w", err)
-	}
-	return gateway.Issuer{
+	issuer := gateway.Issuer{
 		URL: c.Issuer, Audience: c.Audience, UsernameClaim: c.UsernameClaim, GroupsClaim: c.GroupsClaim, RequiredClaim: c.RequiredClaim,
-		Prefix: c.Prefix, Roots: roots, ClientID: c.ClientID, ClientSecretFile: c.ClientSecretFile, Scopes: c.Scopes, Name: c.Name,
-	}, nil
+		Prefix: c.Prefix, CA: textfile.AuthoritiesIn(c.CA), ClientID: c.ClientID, ClientSecretFile: c.ClientSecretFile, Scopes: c.Scopes, Name: c.Name,
+	}
+	var err error
+	if issuer.Roots, err = issuer.CA.Pool(nil); err != nil {
+		return issuer, fmt.Errorf("ca: %w", err)
+	}
+	return issuer, nil
 }
 
 // checkIssuers reads the files of each issuer, and asks it as a login would. An outage is no fault here, since each reload runs this
@@ -36,7 +38,7 @@ func (c *AuthConfig) checkIssuers(ctx context.Context) error {
 		opened, err := issuer.Open()
 		fault(issuer.Issuer, err)
 		if issuer.ClientSecretFile != "" {
-			_, err := textfile.ReadSecret(issuer.ClientSecretFile)
+			_, err := outside.Read(issuer.ClientSecretFile, textfile.ReadSecret)
 			fault("client-secret-file of "+issuer.Issuer, err)
 		}
 		if c.Enabled && len(faults) == before && len(issuer.validate()) == 0 {

@@ -10,6 +10,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/consensus/dial"
+	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/gateway/directory"
 	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -88,7 +89,7 @@ var personInFilter = regexp.MustCompile(`\{(dn|name|uid)\}`)
 func (c *LDAPConfig) config() directory.Config {
 	return directory.Config{
 		Servers: c.URL, Plain: c.NoTLS, OldTLS: c.OldTLS,
-		BindDN: c.BindDN, BindPassword: func() (string, error) { return textfile.ReadSecret(c.BindPasswordFile) },
+		BindDN: c.BindDN, BindPassword: func() (string, error) { return outside.Read(c.BindPasswordFile, textfile.ReadSecret) },
 		UserBase: c.UserBase, UserAttribute: c.UserAttribute, UserFilter: c.UserFilter,
 		GroupBase: c.GroupBase, GroupAttribute: c.GroupAttribute, GroupFilter: c.GroupFilter, Prefix: c.Prefix,
 	}
@@ -99,7 +100,8 @@ func (c *LDAPConfig) Open(log zerolog.Logger) (*directory.Directory, error) {
 	return c.OpenOn(dial.Network{}, log)
 }
 
-// OpenOn is Open for a directory that is reached on this network.
+// OpenOn is Open for a directory that is reached on this network. If only files can't be read, it returns the directory with the error,
+// and that reads them again when it needs them.
 func (c *LDAPConfig) OpenOn(network dial.Network, log zerolog.Logger) (*directory.Directory, error) {
 	if len(c.URL) == 0 {
 		return nil, nil
@@ -107,18 +109,18 @@ func (c *LDAPConfig) OpenOn(network dial.Network, log zerolog.Logger) (*director
 	cfg := c.config()
 	cfg.Log = log
 	cfg.Network = network
-	var err error
-	if cfg.Roots, err = OpenAuthorities(c.CA); err != nil {
-		return nil, fmt.Errorf("auth.ldap.ca: %w", err)
-	}
-	if c.BindPasswordFile != "" {
-		if _, err := cfg.BindPassword(); err != nil {
-			return nil, fmt.Errorf("auth.ldap.bind-password-file: %w", err)
-		}
-	}
+	cfg.CA = textfile.AuthoritiesIn(c.CA)
 	opened, err := directory.New(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("auth.ldap: %w", err)
+	}
+	if _, err := cfg.CA.Pool(nil); err != nil {
+		return opened, fmt.Errorf("auth.ldap.ca: %w", err)
+	}
+	if c.BindPasswordFile != "" {
+		if _, err := cfg.BindPassword(); err != nil {
+			return opened, fmt.Errorf("auth.ldap.bind-password-file: %w", err)
+		}
 	}
 	return opened, nil
 }

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/node/identity"
 )
 
@@ -130,16 +131,5 @@ func (c *RegistryConfig) scheme() string {
 // OpenAuthorities reads the authorities for the certificate of a server that this node calls; nil, for the system's, without a
 // file.
 func OpenAuthorities(file string) (*x509.CertPool, error) {
-	if file == "" {
-		return nil, nil
-	}
-	content, err := identity.ReadPEM(file)
-	if err != nil {
-		return nil, err
-	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(content) {
-		return nil, fmt.Errorf("%s holds no certificate in PEM form", file)
-	}
-	return roots, nil
+	return textfile.AuthoritiesIn(file).Pool(nil)
 }

@@ -4,8 +4,8 @@ package tracing
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
+	"net/http"
 	"sync/atomic"
 	"time"
 
@@ -17,6 +17,8 @@ import (
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/atollregistry/atoll/consensus/dial"
+	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/node/settings"
 	"github.com/atollregistry/atoll/node/upgrade"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -40,7 +42,7 @@ type Tracing struct {
 	exporter *exporter
 }
 
-// Open returns nil if no collector is set. It does not use the network.
+// Open returns nil if no collector is set. It uses neither the network nor a file.
 func Open(ctx context.Context, cfg settings.TracingConfig, self *atoll.Node, metrics prometheus.Registerer, log zerolog.Logger) (*Tracing, error) {
 	endpoint, err := cfg.URL()
 	if endpoint == nil {
@@ -48,11 +50,8 @@ func Open(ctx context.Context, cfg settings.TracingConfig, self *atoll.Node, met
 	}
 	options := []otlptracehttp.Option{otlptracehttp.WithEndpointURL(endpoint.String())}
 	if cfg.CA != "" {
-		roots, err := settings.OpenAuthorities(cfg.CA)
-		if err != nil {
-			return nil, fmt.Errorf("tracing.ca: %w", err)
-		}
-		options = append(options, otlptracehttp.WithTLSClientConfig(&tls.Config{RootCAs: roots}))
+		client := &http.Client{Transport: textfile.AuthoritiesIn(cfg.CA).Transport(nil, dial.Within(sendTimeout)), Timeout: sendTimeout}
+		options = append(options, otlptracehttp.WithHTTPClient(client))
 	}
 	otlp, err := otlptracehttp.New(ctx, options...)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -15,10 +16,24 @@ const LogTimeFormat = "2006-01-02T15:04:05.000Z07:00"
 // NewLogger returns the logger of the process.
 func NewLogger(cfg node.LogConfig, w io.Writer) zerolog.Logger {
 	SetLogLevel(cfg.Level)
+	return zerolog.New(zerolog.SyncWriter(formatted(cfg, w))).Hook(timestamp{})
+}
+
+// NewServerLogger is NewLogger for a server, which must never wait for w. Flush the queue before the process ends.
+func NewServerLogger(cfg node.LogConfig, w io.Writer) (log zerolog.Logger, queue *outside.Log) {
+	SetLogLevel(cfg.Level)
+	queue = outside.NewLog(formatted(cfg, w), func(lines uint64) {
+		log.Error().Uint64("lines", lines).Msg("earlier lines were dropped, since the log's reader or disk was too slow")
+	})
+	log = zerolog.New(queue).Hook(timestamp{})
+	return log, queue
+}
+
+func formatted(cfg node.LogConfig, w io.Writer) io.Writer {
 	if cfg.Format == "console" {
 		w = zerolog.ConsoleWriter{Out: w, TimeFormat: time.TimeOnly}
 	}
-	return zerolog.New(zerolog.SyncWriter(node.VisibleLog(w))).Hook(timestamp{})
+	return node.VisibleLog(w)
 }
 
 // SetLogLevel sets the level of every logger of the process. An unknown level counts as info.

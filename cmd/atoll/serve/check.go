@@ -37,6 +37,12 @@ there are errors. Without any file, variable or flag, /etc/atoll.yaml is checked
 				return err
 			}
 			cfg, loadErr := config.Load(cmd.Flags(), os.Environ())
+			if err := cfg.SilentFiles(); err != nil && reload { // The node goes on without them, and must get its signal.
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", err)
+				return errors.Join(loadErr, cfg.Validate())
+			} else if err != nil {
+				return errors.Join(loadErr, err)
+			}
 			cli.PrintWarnings(cmd.ErrOrStderr(), cfg.DoubtValues()) // They may explain an error.
 			if err := config.Check(cmd.Context(), cmd.Flags(), os.Environ()); reload && isOnlyBackupFolder(err) {
 				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", err)
@@ -59,7 +65,7 @@ there are errors. Without any file, variable or flag, /etc/atoll.yaml is checked
 		},
 	}
 	config.AddFlags(cmd.Flags())
-	cmd.Flags().BoolVar(&reload, "reload", false, "check for a reload: only warn if the folder of backup.to is missing or can't be written")
+	cmd.Flags().BoolVar(&reload, "reload", false, "check for a reload: only warn of files that don't answer, and if the folder of backup.to is missing or can't be written")
 	return cmd
 }
 

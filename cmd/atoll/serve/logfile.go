@@ -1,10 +1,13 @@
 package serve
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/outside"
 )
 
 // rotationDelay is for how long lines may still go to a log file that was moved away.
@@ -21,12 +24,24 @@ type logFile struct {
 	failing  bool
 }
 
+// openLogFile returns a file that can be used despite an error: it tries again with each line.
 func openLogFile(path string, fallback io.Writer) (*logFile, error) {
 	l := &logFile{path: path, fallback: fallback}
-	if err := l.follow(); err != nil {
-		return nil, fmt.Errorf("log.file: %w: name a file in a folder that the node's user may write", err)
+	err := outside.Check(path, func(string) error {
+		first := &logFile{path: path}
+		return errors.Join(first.follow(), first.close())
+	})
+	if err != nil {
+		err = fmt.Errorf("log.file: %w: name a file in a folder that the node's user may write", err)
 	}
-	return l, nil
+	return l, err
+}
+
+func (l *logFile) close() error {
+	if l.file == nil {
+		return nil
+	}
+	return l.file.Close()
 }
 
 // follow opens the file that has the name now, unless it has just done so.
@@ -38,14 +53,12 @@ func (l *logFile) follow() error {
 	if err != nil {
 		return err
 	}
-	if l.file != nil {
-		l.file.Close()
-	}
+	_ = l.close() // All lines were written.
 	l.file, l.opened = file, time.Now()
 	return nil
 }
 
-// Write implements io.Writer.
+// Write implements io.Writer. It returns the file's error also if the fallback has taken the line.
 func (l *logFile) Write(line []byte) (int, error) {
 	err := l.follow()
 	if err == nil {
@@ -55,7 +68,8 @@ func (l *logFile) Write(line []byte) (int, error) {
 		fmt.Fprintf(l.fallback, "atoll: log.file: %v; logging here until it can be written again\n", err)
 	}
 	if l.failing = err != nil; l.failing {
-		return l.fallback.Write(line)
+		_, _ = l.fallback.Write(line) // There is no third place.
+		return 0, fmt.Errorf("log.file: %w; its lines go to standard error", err)
 	}
 	return len(line), nil
 }

@@ -4,9 +4,12 @@ package serve
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/signal"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -14,6 +17,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/config"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/serve/systemd"
+	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -41,9 +45,32 @@ which changed settings need a restart.`,
 	return cmd
 }
 
+// stopMargin is what a stop may take beside waiting for clients and for the disk.
+const stopMargin = 15 * time.Second
+
+// serve ends after a signal, whatever hangs. A node that is cut off loses nothing.
 func serve(cmd *cobra.Command, _ []string) error {
 	hangups := catchHangups()
 	defer signal.Stop(hangups)
+	var stopTime atomic.Int64
+	done := make(chan error, 1)
+	go func() { done <- runNode(cmd, hangups, &stopTime) }() // ends with the process
+	select {
+	case err := <-done:
+		return err
+	case <-cmd.Context().Done():
+	}
+	limit := max(time.Duration(stopTime.Load()), outside.Patience)
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(limit):
+		return fmt.Errorf("the node has not stopped within %s, and is cut off: check the disks and file servers that its settings name", limit)
+	}
+}
+
+// runNode sets stopTime once there is a node to stop.
+func runNode(cmd *cobra.Command, hangups <-chan os.Signal, stopTime *atomic.Int64) error {
 	cfg, sources, err := config.LoadWithSources(cmd.Flags(), os.Environ())
 	if err != nil {
 		return err
@@ -54,13 +81,14 @@ func serve(cmd *cobra.Command, _ []string) error {
 	out := systemd.WithPriorities(cmd.ErrOrStderr())
 	if cfg.Log.File != "" {
 		// It stays open: after a fatal error, parts of the node log until the process ends.
-		if out, err = openLogFile(cfg.Log.File, out); err != nil {
+		if out, err = openLogFile(cfg.Log.File, out); err != nil && !cfg.IsMember() {
 			return err
 		}
 	}
 	// New reports wrong log settings with all others.
-	log := cli.NewLogger(cfg.Log, out)
-	n, err := node.New(cfg, log, nodeOptions(cmd.Context())...)
+	log, queue := cli.NewServerLogger(cfg.Log, out)
+	defer queue.Flush()
+	n, err := node.New(cfg, log, append(nodeOptions(cmd.Context()), node.WithLog(queue))...)
 	if err != nil {
 		return err
 	}
@@ -73,6 +101,7 @@ func serve(cmd *cobra.Command, _ []string) error {
 	r := &reloader{node: n, flags: cmd.Flags(), running: cfg, sources: sources, service: service, log: log}
 	go service.Run(ctx)    // ends with ctx
 	go r.Run(ctx, hangups) // too
+	stopTime.Store(int64(2*cfg.ShutdownTimeout + stopMargin))
 	return n.Run(ctx)
 }
 

@@ -83,7 +83,9 @@ func newServeCommand() *cobra.Command {
 				}
 				allowed = append(allowed, subnet.Masked())
 			}
-			return helper.Run(cmd.Context(), data, allowed, cli.NewLogger(node.DefaultConfig().Log, cmd.ErrOrStderr()))
+			log, queue := cli.NewServerLogger(node.DefaultConfig().Log, cmd.ErrOrStderr())
+			defer queue.Flush()
+			return helper.Run(cmd.Context(), data, allowed, log)
 		},
 	}
 	cmd.Flags().StringVar(&data, "data", "/var/lib/atoll", "the node's data `folder`")

@@ -90,7 +90,9 @@ func (f *serveFlags) run(cmd *cobra.Command) error {
 	if f.PeerListen == "off" {
 		f.PeerListen = ""
 	}
-	f.MaxBytes, f.Log = uint64(size), cli.NewLogger(node.LogConfig{Level: f.level}, systemd.WithPriorities(cmd.ErrOrStderr()))
+	log, queue := cli.NewServerLogger(node.LogConfig{Level: f.level}, systemd.WithPriorities(cmd.ErrOrStderr()))
+	defer queue.Flush()
+	f.MaxBytes, f.Log = uint64(size), log
 	f.Listening = func(net.Addr) {
 		if _, err := daemon.SdNotify(false, daemon.SdNotifyReady); err != nil {
 			f.Log.Warn().Err(err).Msg("systemd can't be told that the edge is ready")
