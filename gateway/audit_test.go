@@ -314,7 +314,7 @@ func TestNothingIsWrittenUnrecorded(t *testing.T) {
 	if got := s.metadata.count("NewUpload"); got != uploads {
 		t.Error("an upload was begun")
 	}
-	s.want(http.StatusServiceUnavailable, http.MethodGet, "/token", "", user("alice"))
+	s.want(http.StatusOK, http.MethodGet, "/token", "", user("alice"))
 	s.want(http.StatusOK, http.MethodGet, "/v2/a/app/blobs/"+digest, "", token)
 	disk.full.Store(false)
 	s.want(http.StatusAccepted, http.MethodPost, "/v2/a/app/blobs/uploads/", "", token)
@@ -322,6 +322,18 @@ func TestNothingIsWrittenUnrecorded(t *testing.T) {
 	if !strings.Contains(disk.String(), `"event":"audit log"`) {
 		t.Errorf("it is not said that it goes on: %s", disk.String())
 	}
+}
+
+func TestNothingIsPulledUnrecordedWithAuditPulls(t *testing.T) {
+	disk := &fullDisk{}
+	s := startAuth(t, func(cfg *Config) { cfg.Audit, cfg.AuditPulls = audit.New(disk, "n1", zerolog.Nop()), true })
+	blob := "/v2/a/app/blobs/" + s.push(user("alice"), "a/app", "blob")
+	token := bearer(s.token(user("alice"), "repository:a/app:pull"))
+	disk.full.Store(true)
+	gatewaytest.Eventually(t, gatewaytest.Patience, func() bool { return s.do(http.MethodGet, blob, "", token).StatusCode == http.StatusServiceUnavailable })
+	s.want(http.StatusServiceUnavailable, http.MethodGet, "/token", "", user("alice"))
+	disk.full.Store(false)
+	s.want(http.StatusOK, http.MethodGet, blob, "", token)
 }
 
 // TestAuditTellsWhatWasMounted: clients claim a wrong source of a blob.

@@ -89,6 +89,8 @@ type Config struct {
 	Edges Edges
 	// EdgeCluster returns the name by which edges tell this cluster from others; nil for none.
 	EdgeCluster func() string
+	// Want is told of a tag or digest that a client lacks with metadata.ErrAwaited; nil for nobody.
+	Want func(ctx context.Context, repository, reference string) error
 	// Usage counts pulls; nil for not.
 	Usage Usage
 	// Audit is the audit log; nil for none. AuditPulls records pulls too.

@@ -3,6 +3,7 @@ package gateway
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -26,6 +27,9 @@ import (
 func (g *gateway) getManifest(ctx context.Context, x *exchange) error {
 	watched, stale := metadata.WatchStale(ctx)
 	manifest, err := g.lookUpManifest(watched, x)
+	if errors.Is(err, metadata.ErrAwaited) && g.cfg.Want != nil {
+		_ = g.cfg.Want(ctx, x.repository, x.reference) // The client asks again.
+	}
 	if err != nil {
 		return fmt.Errorf("look up manifest %s: %w", x.reference, err)
 	}

@@ -32,6 +32,10 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Command.refill_source":      LossLevel,
 	"atoll.v1.CHANGE_ACTION_IMAGE_BROKEN": LossLevel,
 
+	"atoll.v1.StrandedRecord.account":              RemovalsLevel,
+	"atoll.v1.CHANGE_ACTION_STANDBY_TOKEN_ADDED":   RemovalsLevel,
+	"atoll.v1.CHANGE_ACTION_STANDBY_TOKEN_DELETED": RemovalsLevel,
+
 	"atoll.v1.Node.maintenance_until_unix_ms": maintenanceLevel,
 
 	"atoll.v1.Settings.max_repositories":    sharesLevel,

@@ -42,7 +42,7 @@ func (s *Store) heldFrom() int64 {
 func (s *Store) NoteRestore(ctx context.Context, cluster string, logIndex uint64, complete bool) error {
 	// Records are dated by the state's clock, which is never behind the time of a command.
 	now := s.commandTime().UnixMilli()
-	return s.ChangeSettings(ctx, func(settings *proto.Settings) {
+	err := s.ChangeSettings(ctx, func(settings *proto.Settings) {
 		next := &proto.Restore{ClusterId: cluster, LogIndex: logIndex, Complete: complete}
 		if s.Level() >= restoreHoldLevel {
 			next.BeganUnixMs = now
@@ -52,6 +52,10 @@ func (s *Store) NoteRestore(ctx context.Context, cluster string, logIndex uint64
 		}
 		settings.Restore = next
 	})
+	if err != nil || !complete || s.Level() < AwaitedLevel {
+		return err
+	}
+	return s.ClearAwaited(ctx)
 }
 
 // AbandonRestore ends an unfinished restore, and keeps what it has brought. Errors: ErrNoRestore, and those of ChangeSettings.

@@ -29,7 +29,7 @@ func (c *commandTx) link(repository, digest string) error {
 	if linked {
 		return errors.Join(c.renewLink(repository, digest), c.claimLink(repository, digest, true))
 	}
-	if err := c.put(bucketLinks, key, &proto.Link{CreatedUnixMs: c.now}); err != nil {
+	if err := errors.Join(c.put(bucketLinks, key, &proto.Link{CreatedUnixMs: c.now}), c.noteArrival(repository, digest, AwaitedBlob)); err != nil {
 		return err
 	}
 	if err := c.PutValue(bucketRepositoriesByBlob, keyOf(digest, repository), nil); err != nil {

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -23,9 +24,9 @@ func init() {
 func (c *commandTx) deleteRepository(command *proto.DeleteRepository) error {
 	repository := command.GetRepository()
 	if err := c.requireRepository(repository); err != nil {
-		return err
+		return cmp.Or(c.checkArrived(repository, "", ""), err)
 	}
-	if err := c.spareFeed(repository, ""); err != nil {
+	if err := cmp.Or(c.spareFeed(repository, ""), c.noteArrival(repository, "", AwaitedRepository)); err != nil {
 		return err
 	}
 	c.cause = proto.ChangeCause_CHANGE_CAUSE_REPOSITORY

@@ -30,6 +30,8 @@ var (
 	ErrManifestUnknown = errors.New("manifest unknown")
 	// ErrTagUnknown: the repository has no such tag.
 	ErrTagUnknown = errors.New("tag unknown")
+	// ErrAwaited says that a name may still arrive. Reads return it together with the error for a name that is unknown.
+	ErrAwaited = errors.New("it has not arrived yet, since a restore or a standby's first copy is unfinished")
 	// ErrReferenceUnknown: the manifest references blobs or manifests that the repository does not have. The error is a
 	// *ReferenceUnknownError.
 	ErrReferenceUnknown = errors.New("manifest references unknown content")
@@ -200,6 +202,8 @@ func refusalSentinel(refusal proto.Refusal) error {
 		return ErrFeedInUse
 	case proto.Refusal_REFUSAL_STANDBY:
 		return ErrStandby
+	case proto.Refusal_REFUSAL_AWAITED:
+		return ErrAwaited
 	case proto.Refusal_REFUSAL_CACHED:
 		return ErrCached
 	case proto.Refusal_REFUSAL_JOIN_TOKEN:

@@ -24,6 +24,9 @@ const (
 
 // recordChange records a change. The caller has set its action, names and digests.
 func (c *commandTx) recordChange(what *proto.Change) error {
+	if err := c.noteRuleChange(what); err != nil {
+		return err
+	}
 	if c.level < changesLevel || c.command.GetFromBackup() {
 		return nil
 	}

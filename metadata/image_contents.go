@@ -128,7 +128,7 @@ func (s *Store) ImageRecords(ctx context.Context, repository, reference string) 
 		image, err = r.image(digest, true)
 		return err
 	})
-	return image, tag, err
+	return image, tag, s.explainAbsence(repository, reference, err)
 }
 
 // imageReader reads images of a repository until it has read enough.

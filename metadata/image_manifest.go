@@ -30,7 +30,7 @@ func (c *commandTx) putManifest(command *proto.PutManifest) error {
 	if err := checkManifest(command); err != nil {
 		return err
 	}
-	if err := c.checkPut(command); err != nil {
+	if err := cmp.Or(c.checkPut(command), c.checkListed(command)); err != nil {
 		return err
 	}
 	if err := c.checkTagMoves(repository, command.GetTags(), manifest.GetDigest()); err != nil {
@@ -104,7 +104,8 @@ func (c *commandTx) putManifest(command *proto.PutManifest) error {
 // enterManifest indexes and counts a manifest that is new in the repository.
 func (c *commandTx) enterManifest(repository string, manifest *proto.Manifest) error {
 	digest := manifest.GetDigest()
-	return errors.Join(c.setUntagged(repository, digest, 0), c.indexDigest(repository, digest), c.countManifest(repository, manifest, 1))
+	return errors.Join(c.setUntagged(repository, digest, 0), c.indexDigest(repository, digest), c.countManifest(repository, manifest, 1),
+		c.noteArrival(repository, digest, AwaitedManifest, AwaitedDeleted))
 }
 
 // checkPut refuses a manifest if the command's precondition does not hold.
@@ -243,7 +244,7 @@ func (c *commandTx) storeManifest(command *proto.PutManifest, asBlob, known bool
 
 func (c *commandTx) deleteManifest(command *proto.DeleteManifest) error {
 	repository, digest := command.GetRepository(), command.GetDigest()
-	if err := c.requireRepository(repository); err != nil {
+	if err := cmp.Or(c.checkArrived(repository, digest, ""), c.requireRepository(repository)); err != nil {
 		return err
 	}
 	if err := c.checkManifestPrecondition(command.GetPrecondition(), repository, digest); err != nil {
@@ -342,7 +343,7 @@ func (s *Store) Manifest(ctx context.Context, repository, digest string) (manife
 		manifest, err = v.manifest(repository, digest)
 		return err
 	})
-	return manifest, err
+	return manifest, s.explainAbsence(repository, digest, err)
 }
 
 // Manifests returns at most limit digests of the repository's manifests, after the given one in byte order, and whether
@@ -366,7 +367,7 @@ func (s *Store) ManifestByTag(ctx context.Context, repository, tag string) (mani
 		manifest, err = v.manifest(repository, target.GetDigest())
 		return err
 	})
-	return manifest, err
+	return manifest, s.explainAbsence(repository, tag, err)
 }
 
 // ManifestBlob returns the blob that has a manifest's bytes. Errors: ErrManifestUnknown, also for a manifest that is
@@ -403,7 +404,7 @@ func (s *Store) RetainManifest(ctx context.Context, repository, digest string) (
 		return err
 	})
 	if err != nil {
-		return nil, err
+		return nil, s.explainAbsence(repository, digest, err)
 	}
 	age := s.Ages().Untagged
 	if age == 0 {

@@ -36,6 +36,9 @@ func (s *Store) DescribeOwn(ctx context.Context, keys []*proto.FollowedKey) (rec
 	})
 	for _, record := range records {
 		past.date(record)
+		if s.Level() >= RemovalsLevel {
+			record.Account = past.newest(pastName(record.GetKey())).account
+		}
 		err = errors.Join(err, s.noteReported(record))
 	}
 	return records, err
@@ -163,11 +166,22 @@ func (s *Store) fateOf(v view, past pasts, theirs *proto.StrandedRecord) (*proto
 	_, removal := past.lastOf(name, theirs.GetDigest())
 	fate := &proto.RecordFate{
 		Exists: !own.GetRemoved(), Digest: own.GetDigest(), Same: isSameValue(own, theirs), Deleted: removal.unixMS > theirs.GetUnixMs(),
-		OnTrail: slices.ContainsFunc(past[name], func(step pastStep) bool { return step.unixMS == theirs.GetUnixMs() }),
+		OnTrail: slices.ContainsFunc(past[name], func(step pastStep) bool {
+			return step.unixMS == theirs.GetUnixMs() && step.removes == theirs.GetRemoved()
+		}),
 	}
 	isLater := func(step pastStep) bool { return step.removes && step.unixMS > theirs.GetUnixMs() }
 	if theirs.GetKey().GetKind() == string(bucketDeleted) && isLater(past.newest(nameOfKey(theirs.GetKey()))) {
 		fate.Deleted = true
+	}
+	if theirs.GetForever() && name.bucket == string(bucketManifests) { // History must lack it too.
+		kept, _, err := v.anyManifest(splitRepositoryKey(name.key))
+		if fate.Same, fate.Deleted = kept == nil, false; err != nil {
+			return nil, err
+		}
+	}
+	if fate.Unchanged, err = v.isUnchanged(s.LocalSite().GetPromotion(), past[name], theirs); err != nil {
+		return nil, err
 	}
 	fate.TagDeleted = name.bucket == string(bucketTags) && own.GetRemoved() && isLater(past.newest(name)) && !past.newest(name).expires
 	if repository := repositoryOf(theirs); name.isImage() && isLater(past.newest(repositoryName(repository))) {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sort"
 	"sync"
 
@@ -178,8 +179,11 @@ func (r *recordsReader) readWanted() error {
 	return nil
 }
 
-// unfollowedAction tells of one site's shards, so standbys don't get it.
-const unfollowedAction = proto.ChangeAction_CHANGE_ACTION_IMAGE_BROKEN
+// unfollowedActions are kept from standbys. They tell of one site's shards, or only the site that has written them needs them.
+var unfollowedActions = []proto.ChangeAction{
+	proto.ChangeAction_CHANGE_ACTION_IMAGE_BROKEN,
+	proto.ChangeAction_CHANGE_ACTION_STANDBY_TOKEN_ADDED, proto.ChangeAction_CHANGE_ACTION_STANDBY_TOKEN_DELETED,
+}
 
 func (r *recordsReader) readTrail() error {
 	r.answer.TrailPlace = r.query.GetTrailAfter()
@@ -192,7 +196,7 @@ func (r *recordsReader) readTrail() error {
 			r.answer.MoreTrail = true
 			return errStop
 		}
-		if change.GetAction() != unfollowedAction {
+		if !slices.Contains(unfollowedActions, change.GetAction()) {
 			r.answer.Trail = append(r.answer.Trail, change)
 		}
 		r.answer.TrailPlace = bytes.Clone(key)

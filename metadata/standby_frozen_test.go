@@ -18,6 +18,9 @@ const followedAtRelease = "testdata/followed-at-release"
 
 var freezeFollowed = flag.Bool("freeze-followed", false, "at a release, write "+followedAtRelease+" anew")
 
+// A rescue uses optionalFields only if the other site has shown that it knows them, or they are merely for people.
+var optionalFields = []protoreflect.FullName{"atoll.v1.RecordFate.unchanged", "atoll.v1.RescueOffer.replaces", "atoll.v1.StrandedRecord.account"}
+
 func describeFollowed() string {
 	lines := map[string]protoreflect.FullName{}
 	collectFields((&proto.SiteRequest{}).ProtoReflect().Descriptor(), lines, nil)
@@ -28,7 +31,10 @@ func describeFollowed() string {
 			collectFields(kind.Message.ProtoReflect().Descriptor(), lines, nil)
 		}
 	}
-	maps.DeleteFunc(lines, func(_ string, name protoreflect.FullName) bool { return name == actionName(unfollowedAction) })
+	maps.DeleteFunc(lines, func(_ string, name protoreflect.FullName) bool {
+		isUnfollowed := func(action proto.ChangeAction) bool { return name == actionName(action) }
+		return slices.ContainsFunc(unfollowedActions, isUnfollowed) || slices.Contains(optionalFields, name)
+	})
 	return strings.Join(slices.Sorted(maps.Keys(lines)), "\n") + "\n"
 }
 

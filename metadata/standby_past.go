@@ -19,6 +19,7 @@ type pastStep struct {
 	// expires marks a removal that nobody has asked for.
 	expires           bool
 	imported, forever bool
+	account           string
 }
 
 // pasts has the steps of some records, in the order of the trail.
@@ -83,7 +84,7 @@ func (p pasts) add(change *proto.Change) {
 	expires := change.GetAction() == proto.ChangeAction_CHANGE_ACTION_MANIFEST_EXPIRED || change.GetCause() == proto.ChangeCause_CHANGE_CAUSE_RETENTION
 	note := func(name recordName, digest string, removes bool) {
 		if steps, wanted := p[name]; wanted && name.isImage() == (digest != "") {
-			p[name] = append(steps, pastStep{change.GetTimeUnixMs(), digest, removes, expires, change.GetImported(), change.GetForever()})
+			p[name] = append(steps, pastStep{change.GetTimeUnixMs(), digest, removes, expires, change.GetImported(), change.GetForever(), change.GetAccount()})
 		}
 	}
 	repository, old, next := change.GetRepository(), change.GetOldDigest(), change.GetNewDigest()

@@ -180,4 +180,7 @@ func (s *Store) LocalChangesSince(logIndex uint64) (first []*proto.Change, count
 
 // FollowedLevel returns the level that sites tell each other. A cluster can follow another whose FollowedLevel is not above its own,
 // so a level that changes nothing for standbys stops none.
-func (s *Store) FollowedLevel() uint32 { return min(s.Level(), followedLevel) }
+func (s *Store) FollowedLevel() uint32 { return FollowedAt(s.Level()) }
+
+// FollowedAt returns the FollowedLevel of a cluster at a level.
+func FollowedAt(level uint32) uint32 { return min(level, followedLevel) }

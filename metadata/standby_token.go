@@ -36,7 +36,16 @@ func init() {
 	declareCommand((*commandTx).deleteStandbyToken, commandKind{level: StandbyLevel})
 	declareCommand((*commandTx).putStandbyReport, commandKind{level: StandbyLevel, atStandby: true})
 	// A token stays valid at whichever site is promoted.
-	declareFollowing(standbyTokenTable.bucket, following[*proto.StandbyToken]{unsurveyed: notOnTrail})
+	declareFollowing(standbyTokenTable.bucket, following[*proto.StandbyToken]{})
+	declareRuleActions(standbyTokenTable.bucket, proto.ChangeAction_CHANGE_ACTION_STANDBY_TOKEN_ADDED, proto.ChangeAction_CHANGE_ACTION_STANDBY_TOKEN_DELETED)
+}
+
+// recordToken puts a token on the trail, by which a failback finds that it was revoked.
+func (c *commandTx) recordToken(action proto.ChangeAction, name string) error {
+	if c.level < RemovalsLevel {
+		return nil
+	}
+	return c.recordAction(action, name)
 }
 
 func (c *commandTx) putStandbyToken(command *proto.PutStandbyToken) error {
@@ -50,7 +59,7 @@ func (c *commandTx) putStandbyToken(command *proto.PutStandbyToken) error {
 	next.Revision = c.At.LogIndex
 	next.CreatedUnixMs = c.now
 	next.CreatedBy = c.tokenCreator()
-	return standbyTokenTable.put(c, next)
+	return cmp.Or(standbyTokenTable.put(c, next), c.recordToken(proto.ChangeAction_CHANGE_ACTION_STANDBY_TOKEN_ADDED, next.GetName()))
 }
 
 func (c *commandTx) deleteStandbyToken(command *proto.DeleteStandbyToken) error {
@@ -63,7 +72,7 @@ func (c *commandTx) deleteStandbyToken(command *proto.DeleteStandbyToken) error 
 			err = cmp.Or(err, standbyReportTable.remove(c, report.GetName()))
 		}
 	}
-	return cmp.Or(err, standbyTokenTable.remove(c, command.GetName()))
+	return cmp.Or(err, standbyTokenTable.remove(c, command.GetName()), c.recordToken(proto.ChangeAction_CHANGE_ACTION_STANDBY_TOKEN_DELETED, command.GetName()))
 }
 
 func (c *commandTx) putStandbyReport(command *proto.PutStandbyReport) error {

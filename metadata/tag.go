@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -24,7 +25,10 @@ func (c *commandTx) putTag(repository, tag string, pushed *proto.Tag) error {
 		return err
 	}
 	if !found {
-		if err := c.countTag(repository, tag, 1); err != nil {
+		if err := c.checkArrived(repository, tag, digest); err != nil {
+			return err
+		}
+		if err := errors.Join(c.noteArrival(repository, tag, AwaitedTag), c.countTag(repository, tag, 1)); err != nil {
 			return err
 		}
 	}
@@ -58,7 +62,7 @@ func (c *commandTx) putTag(repository, tag string, pushed *proto.Tag) error {
 }
 
 func (c *commandTx) deleteTag(command *proto.DeleteTag) error {
-	if err := c.requireRepository(command.GetRepository()); err != nil {
+	if err := cmp.Or(c.checkArrived(command.GetRepository(), command.GetTag(), ""), c.requireRepository(command.GetRepository())); err != nil {
 		return err
 	}
 	if err := c.checkTagPreconditions(command.GetPrecondition(), command.GetRepository(), []string{command.GetTag()}); err != nil {
@@ -158,7 +162,7 @@ func (s *Store) Tags(ctx context.Context, repository, after string, limit int) (
 		}
 		return err
 	})
-	return tags, more, err
+	return tags, more, s.explainAbsence(repository, "", err)
 }
 
 // DeleteTag deletes a tag but not its manifest, if the precondition holds for the tag; nil means no precondition.

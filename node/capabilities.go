@@ -45,7 +45,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		p.optionalCapability(),
 		stateFileCapability(c, p.compactor),
 		backupCapability,
-		standbyCapability(c, refiller, p.issuer),
+		standbyCapability(c, refiller, p.issuer, &p.upgrades.Standbys),
 		clientPathCapability(c, p.prober),
 		retentionCapability,
 		shareCapability(c, &p.pressure),

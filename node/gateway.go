@@ -83,7 +83,7 @@ func (p *parts) openGateway(seam func(http.Handler) http.Handler) (err error) {
 		pages.LogInBy(auth.Browsers)
 	}
 	cfg := gateway.Config{
-		API: a, Pages: pages, Usage: p.store, Logger: logger, Metrics: p.metrics,
+		API: a, Pages: pages, Usage: p.store, Want: p.store.Want, Logger: logger, Metrics: p.metrics,
 		MaxConcurrentUploads: p.cfg.Limits.Uploads, MaxConcurrentPulls: p.cfg.Limits.Pulls, Places: &p.places,
 		Homes:   homes{p.self.Id, p.peers.Nodes, p.members, p.takesRedirects, p.blobs.AtHand, p.blobs.Keeps, p.peers.Conn, p.cfg.Registry.RedirectAcrossZones},
 		Backlog: &p.backlog, Redirect: gateway.RedirectMode(p.cfg.Registry.Redirect),

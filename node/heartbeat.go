@@ -33,6 +33,7 @@ func (p *parts) heartbeat() *atoll.HeartbeatResponse {
 	stats.StateFile = p.compactor.Report()
 	stats.Addresses = p.floating.Report()
 	stats.WritingBytes = own.WritingBytes
+	stats.StandbyLevel = p.upgrades.Standbys.Lowest()
 	stats.Pushing = p.blobs.IsPushedTo()
 	stats.ProcessorWaitUs = p.replica.ProcessorWait().Microseconds()
 	stats.Apply = p.machine.ApplyReport()

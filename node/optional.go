@@ -40,8 +40,7 @@ type optionals struct {
 }
 
 func (p *parts) openOptionals() {
-	// Disks have their own watch, and members don't need their token.
-	files := slices.DeleteFunc(p.cfg.Files(), func(f settings.File) bool { return f.Key == "data" || f.Key == "token-file" })
+	files := slices.DeleteFunc(p.cfg.Files(), func(f settings.File) bool { return f.Key == "token-file" }) // Members need none.
 	p.optionals = &optionals{files: files, faults: make([]atomic.Pointer[error], len(files))}
 	p.optionals.others = []func() string{p.logProblem, p.auditProblem, p.resolverProblem}
 }

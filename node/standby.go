@@ -26,6 +26,7 @@ import (
 	"github.com/atollregistry/atoll/node/internal/registryca"
 	"github.com/atollregistry/atoll/node/internal/scrape"
 	"github.com/atollregistry/atoll/node/internal/standby"
+	"github.com/atollregistry/atoll/node/upgrade"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -33,7 +34,7 @@ import (
 const siteStall = 10 * time.Second
 
 // standbyCapability follows a primary, and serves standbys. issuer is nil unless registry.tls.issue is set.
-func standbyCapability(c *core, refiller *refill.Refiller, issuer *registryca.Issuer) capability {
+func standbyCapability(c *core, refiller *refill.Refiller, issuer *registryca.Issuer, levels *upgrade.StandbyLevels) capability {
 	guard := &outbound.Guard{Own: c.guard.Own, Network: c.network} // The registry's public name may lead to either site.
 	site := &standby.Site{
 		Store: c.store, Blobs: newSiteBlobs(c), Logins: c.cfg.Auth.Enabled, Log: c.component("standby"),
@@ -47,7 +48,7 @@ func standbyCapability(c *core, refiller *refill.Refiller, issuer *registryca.Is
 			}
 			return issuer.Follow(ctx, ca)
 		},
-		Audit: c.trail.Audit, Refills: refiller,
+		Audit: c.trail.Audit, Refills: refiller, NoteLevel: levels.Note,
 	}
 	refiller.Add(
 		refill.Source{Name: refill.Primary, IsAsked: func() bool { return c.store.LocalSite().GetRole() == atoll.SiteRole_SITE_ROLE_STANDBY }},

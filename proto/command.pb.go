@@ -86,6 +86,8 @@ const (
 	Refusal_REFUSAL_STANDBY Refusal = 320
 	// A project has as many repositories or tags as it may.
 	Refusal_REFUSAL_PROJECT_LIMIT Refusal = 380
+	// An unfinished restore has yet to bring the name.
+	Refusal_REFUSAL_AWAITED Refusal = 430
 )
 
 // Enum value maps for Refusal.
@@ -126,6 +128,7 @@ var (
 		115: "REFUSAL_CACHED",
 		320: "REFUSAL_STANDBY",
 		380: "REFUSAL_PROJECT_LIMIT",
+		430: "REFUSAL_AWAITED",
 	}
 	Refusal_value = map[string]int32{
 		"REFUSAL_UNSPECIFIED":        0,
@@ -163,6 +166,7 @@ var (
 		"REFUSAL_CACHED":             115,
 		"REFUSAL_STANDBY":            320,
 		"REFUSAL_PROJECT_LIMIT":      380,
+		"REFUSAL_AWAITED":            430,
 	}
 )
 
@@ -255,6 +259,9 @@ const (
 	ChangeAction_CHANGE_ACTION_PROJECT_DELETED    ChangeAction = 131
 	ChangeAction_CHANGE_ACTION_ISSUER_CHANGED     ChangeAction = 400
 	ChangeAction_CHANGE_ACTION_ISSUER_DELETED     ChangeAction = 401
+	// The subject is the token's name. From level 6 on.
+	ChangeAction_CHANGE_ACTION_STANDBY_TOKEN_ADDED   ChangeAction = 430
+	ChangeAction_CHANGE_ACTION_STANDBY_TOKEN_DELETED ChangeAction = 431
 )
 
 // Enum value maps for ChangeAction.
@@ -302,6 +309,8 @@ var (
 		131: "CHANGE_ACTION_PROJECT_DELETED",
 		400: "CHANGE_ACTION_ISSUER_CHANGED",
 		401: "CHANGE_ACTION_ISSUER_DELETED",
+		430: "CHANGE_ACTION_STANDBY_TOKEN_ADDED",
+		431: "CHANGE_ACTION_STANDBY_TOKEN_DELETED",
 	}
 	ChangeAction_value = map[string]int32{
 		"CHANGE_ACTION_UNSPECIFIED":           0,
@@ -346,6 +355,8 @@ var (
 		"CHANGE_ACTION_PROJECT_DELETED":       131,
 		"CHANGE_ACTION_ISSUER_CHANGED":        400,
 		"CHANGE_ACTION_ISSUER_DELETED":        401,
+		"CHANGE_ACTION_STANDBY_TOKEN_ADDED":   430,
+		"CHANGE_ACTION_STANDBY_TOKEN_DELETED": 431,
 	}
 )
 
@@ -561,6 +572,7 @@ type Command struct {
 	//	*Command_DeleteIssuer
 	//	*Command_ReviewLosses
 	//	*Command_NoteFailedRefill
+	//	*Command_AwaitNames
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1540,6 +1552,15 @@ func (x *Command) GetNoteFailedRefill() *NoteFailedRefill {
 	return nil
 }
 
+func (x *Command) GetAwaitNames() *AwaitNames {
+	if x != nil {
+		if x, ok := x.Body.(*Command_AwaitNames); ok {
+			return x.AwaitNames
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -1920,6 +1941,10 @@ type Command_NoteFailedRefill struct {
 	NoteFailedRefill *NoteFailedRefill `protobuf:"bytes,422,opt,name=note_failed_refill,json=noteFailedRefill,proto3,oneof"`
 }
 
+type Command_AwaitNames struct {
+	AwaitNames *AwaitNames `protobuf:"bytes,430,opt,name=await_names,json=awaitNames,proto3,oneof"`
+}
+
 func (*Command_InitCluster) isCommand_Body() {}
 
 func (*Command_PutNode) isCommand_Body() {}
@@ -2107,6 +2132,8 @@ func (*Command_DeleteIssuer) isCommand_Body() {}
 func (*Command_ReviewLosses) isCommand_Body() {}
 
 func (*Command_NoteFailedRefill) isCommand_Body() {}
+
+func (*Command_AwaitNames) isCommand_Body() {}
 
 // InitCluster gives the cluster its id. It is refused if the cluster has another one.
 type InitCluster struct {
@@ -4477,6 +4504,157 @@ func (x *ImportedRecord) GetDeleted() *DeletedManifest {
 	return nil
 }
 
+// AwaitedName is something that a restore has yet to bring.
+type AwaitedName struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Kind  string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	// Empty for a rule.
+	Repository string `protobuf:"bytes,2,opt,name=repository,proto3" json:"repository,omitempty"`
+	Name       string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// That of a tag's manifest. In the list's own entry, it names the backup.
+	Digest string `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`
+	// Somebody has removed this rule since the restore began.
+	Removed bool `protobuf:"varint,5,opt,name=removed,proto3" json:"removed,omitempty"`
+	// In the list's own entry: all names have been added.
+	Whole         bool `protobuf:"varint,6,opt,name=whole,proto3" json:"whole,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AwaitedName) Reset() {
+	*x = AwaitedName{}
+	mi := &file_command_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AwaitedName) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AwaitedName) ProtoMessage() {}
+
+func (x *AwaitedName) ProtoReflect() protoreflect.Message {
+	mi := &file_command_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AwaitedName.ProtoReflect.Descriptor instead.
+func (*AwaitedName) Descriptor() ([]byte, []int) {
+	return file_command_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *AwaitedName) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *AwaitedName) GetRepository() string {
+	if x != nil {
+		return x.Repository
+	}
+	return ""
+}
+
+func (x *AwaitedName) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *AwaitedName) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *AwaitedName) GetRemoved() bool {
+	if x != nil {
+		return x.Removed
+	}
+	return false
+}
+
+func (x *AwaitedName) GetWhole() bool {
+	if x != nil {
+		return x.Whole
+	}
+	return false
+}
+
+// AwaitNames changes the list of those.
+type AwaitNames struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Add   []*AwaitedName         `protobuf:"bytes,1,rep,name=add,proto3" json:"add,omitempty"`
+	Drop  []*AwaitedName         `protobuf:"bytes,2,rep,name=drop,proto3" json:"drop,omitempty"`
+	// Deletes the list first. The result says if that is unfinished.
+	Clear         bool `protobuf:"varint,3,opt,name=clear,proto3" json:"clear,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AwaitNames) Reset() {
+	*x = AwaitNames{}
+	mi := &file_command_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AwaitNames) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AwaitNames) ProtoMessage() {}
+
+func (x *AwaitNames) ProtoReflect() protoreflect.Message {
+	mi := &file_command_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AwaitNames.ProtoReflect.Descriptor instead.
+func (*AwaitNames) Descriptor() ([]byte, []int) {
+	return file_command_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *AwaitNames) GetAdd() []*AwaitedName {
+	if x != nil {
+		return x.Add
+	}
+	return nil
+}
+
+func (x *AwaitNames) GetDrop() []*AwaitedName {
+	if x != nil {
+		return x.Drop
+	}
+	return nil
+}
+
+func (x *AwaitNames) GetClear() bool {
+	if x != nil {
+		return x.Clear
+	}
+	return false
+}
+
 // ImportedUsage has the pushes and pulls of a scope.
 type ImportedUsage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4488,7 +4666,7 @@ type ImportedUsage struct {
 
 func (x *ImportedUsage) Reset() {
 	*x = ImportedUsage{}
-	mi := &file_command_proto_msgTypes[36]
+	mi := &file_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4500,7 +4678,7 @@ func (x *ImportedUsage) String() string {
 func (*ImportedUsage) ProtoMessage() {}
 
 func (x *ImportedUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[36]
+	mi := &file_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4513,7 +4691,7 @@ func (x *ImportedUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedUsage.ProtoReflect.Descriptor instead.
 func (*ImportedUsage) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{36}
+	return file_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ImportedUsage) GetScope() string {
@@ -4540,7 +4718,7 @@ type PutSigningKey struct {
 
 func (x *PutSigningKey) Reset() {
 	*x = PutSigningKey{}
-	mi := &file_command_proto_msgTypes[37]
+	mi := &file_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4552,7 +4730,7 @@ func (x *PutSigningKey) String() string {
 func (*PutSigningKey) ProtoMessage() {}
 
 func (x *PutSigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[37]
+	mi := &file_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4565,7 +4743,7 @@ func (x *PutSigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSigningKey.ProtoReflect.Descriptor instead.
 func (*PutSigningKey) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{37}
+	return file_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *PutSigningKey) GetKey() *SigningKey {
@@ -4586,7 +4764,7 @@ type MoveShards struct {
 
 func (x *MoveShards) Reset() {
 	*x = MoveShards{}
-	mi := &file_command_proto_msgTypes[38]
+	mi := &file_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4598,7 +4776,7 @@ func (x *MoveShards) String() string {
 func (*MoveShards) ProtoMessage() {}
 
 func (x *MoveShards) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[38]
+	mi := &file_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4611,7 +4789,7 @@ func (x *MoveShards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveShards.ProtoReflect.Descriptor instead.
 func (*MoveShards) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{38}
+	return file_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *MoveShards) GetMoves() []*ShardMove {
@@ -4637,7 +4815,7 @@ type ShardMove struct {
 
 func (x *ShardMove) Reset() {
 	*x = ShardMove{}
-	mi := &file_command_proto_msgTypes[39]
+	mi := &file_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4649,7 +4827,7 @@ func (x *ShardMove) String() string {
 func (*ShardMove) ProtoMessage() {}
 
 func (x *ShardMove) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[39]
+	mi := &file_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4662,7 +4840,7 @@ func (x *ShardMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardMove.ProtoReflect.Descriptor instead.
 func (*ShardMove) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{39}
+	return file_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ShardMove) GetExtentId() []byte {
@@ -4711,7 +4889,7 @@ type ReplaceExtent struct {
 
 func (x *ReplaceExtent) Reset() {
 	*x = ReplaceExtent{}
-	mi := &file_command_proto_msgTypes[40]
+	mi := &file_command_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4723,7 +4901,7 @@ func (x *ReplaceExtent) String() string {
 func (*ReplaceExtent) ProtoMessage() {}
 
 func (x *ReplaceExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[40]
+	mi := &file_command_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4736,7 +4914,7 @@ func (x *ReplaceExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceExtent.ProtoReflect.Descriptor instead.
 func (*ReplaceExtent) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{40}
+	return file_command_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ReplaceExtent) GetExtentId() []byte {
@@ -4763,7 +4941,7 @@ type ReportShards struct {
 
 func (x *ReportShards) Reset() {
 	*x = ReportShards{}
-	mi := &file_command_proto_msgTypes[41]
+	mi := &file_command_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4775,7 +4953,7 @@ func (x *ReportShards) String() string {
 func (*ReportShards) ProtoMessage() {}
 
 func (x *ReportShards) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[41]
+	mi := &file_command_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4788,7 +4966,7 @@ func (x *ReportShards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportShards.ProtoReflect.Descriptor instead.
 func (*ReportShards) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{41}
+	return file_command_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ReportShards) GetShards() []*ShardRef {
@@ -4811,7 +4989,7 @@ type SetLiveness struct {
 
 func (x *SetLiveness) Reset() {
 	*x = SetLiveness{}
-	mi := &file_command_proto_msgTypes[42]
+	mi := &file_command_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4823,7 +5001,7 @@ func (x *SetLiveness) String() string {
 func (*SetLiveness) ProtoMessage() {}
 
 func (x *SetLiveness) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[42]
+	mi := &file_command_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4836,7 +5014,7 @@ func (x *SetLiveness) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLiveness.ProtoReflect.Descriptor instead.
 func (*SetLiveness) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{42}
+	return file_command_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SetLiveness) GetId() string {
@@ -4871,7 +5049,7 @@ type SetLostWrites struct {
 
 func (x *SetLostWrites) Reset() {
 	*x = SetLostWrites{}
-	mi := &file_command_proto_msgTypes[43]
+	mi := &file_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4883,7 +5061,7 @@ func (x *SetLostWrites) String() string {
 func (*SetLostWrites) ProtoMessage() {}
 
 func (x *SetLostWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[43]
+	mi := &file_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4896,7 +5074,7 @@ func (x *SetLostWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLostWrites.ProtoReflect.Descriptor instead.
 func (*SetLostWrites) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{43}
+	return file_command_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SetLostWrites) GetId() string {
@@ -4925,7 +5103,7 @@ type SetMaintenance struct {
 
 func (x *SetMaintenance) Reset() {
 	*x = SetMaintenance{}
-	mi := &file_command_proto_msgTypes[44]
+	mi := &file_command_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4937,7 +5115,7 @@ func (x *SetMaintenance) String() string {
 func (*SetMaintenance) ProtoMessage() {}
 
 func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[44]
+	mi := &file_command_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4950,7 +5128,7 @@ func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenance.ProtoReflect.Descriptor instead.
 func (*SetMaintenance) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{44}
+	return file_command_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SetMaintenance) GetId() string {
@@ -4978,7 +5156,7 @@ type PutSettings struct {
 
 func (x *PutSettings) Reset() {
 	*x = PutSettings{}
-	mi := &file_command_proto_msgTypes[45]
+	mi := &file_command_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4990,7 +5168,7 @@ func (x *PutSettings) String() string {
 func (*PutSettings) ProtoMessage() {}
 
 func (x *PutSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[45]
+	mi := &file_command_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5003,7 +5181,7 @@ func (x *PutSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSettings.ProtoReflect.Descriptor instead.
 func (*PutSettings) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{45}
+	return file_command_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *PutSettings) GetSettings() *Settings {
@@ -5030,7 +5208,7 @@ type AdvanceEra struct {
 
 func (x *AdvanceEra) Reset() {
 	*x = AdvanceEra{}
-	mi := &file_command_proto_msgTypes[46]
+	mi := &file_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5042,7 +5220,7 @@ func (x *AdvanceEra) String() string {
 func (*AdvanceEra) ProtoMessage() {}
 
 func (x *AdvanceEra) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[46]
+	mi := &file_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5055,7 +5233,7 @@ func (x *AdvanceEra) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceEra.ProtoReflect.Descriptor instead.
 func (*AdvanceEra) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{46}
+	return file_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *AdvanceEra) GetFrom() uint64 {
@@ -5081,7 +5259,7 @@ type PutAccount struct {
 
 func (x *PutAccount) Reset() {
 	*x = PutAccount{}
-	mi := &file_command_proto_msgTypes[47]
+	mi := &file_command_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5093,7 +5271,7 @@ func (x *PutAccount) String() string {
 func (*PutAccount) ProtoMessage() {}
 
 func (x *PutAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[47]
+	mi := &file_command_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5106,7 +5284,7 @@ func (x *PutAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAccount.ProtoReflect.Descriptor instead.
 func (*PutAccount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{47}
+	return file_command_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *PutAccount) GetAccount() *Account {
@@ -5150,7 +5328,7 @@ type DeleteAccount struct {
 
 func (x *DeleteAccount) Reset() {
 	*x = DeleteAccount{}
-	mi := &file_command_proto_msgTypes[48]
+	mi := &file_command_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5162,7 +5340,7 @@ func (x *DeleteAccount) String() string {
 func (*DeleteAccount) ProtoMessage() {}
 
 func (x *DeleteAccount) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[48]
+	mi := &file_command_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5175,7 +5353,7 @@ func (x *DeleteAccount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteAccount.ProtoReflect.Descriptor instead.
 func (*DeleteAccount) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{48}
+	return file_command_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DeleteAccount) GetName() string {
@@ -5216,7 +5394,7 @@ type RecordAccountUse struct {
 
 func (x *RecordAccountUse) Reset() {
 	*x = RecordAccountUse{}
-	mi := &file_command_proto_msgTypes[49]
+	mi := &file_command_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5228,7 +5406,7 @@ func (x *RecordAccountUse) String() string {
 func (*RecordAccountUse) ProtoMessage() {}
 
 func (x *RecordAccountUse) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[49]
+	mi := &file_command_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5241,7 +5419,7 @@ func (x *RecordAccountUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordAccountUse.ProtoReflect.Descriptor instead.
 func (*RecordAccountUse) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{49}
+	return file_command_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *RecordAccountUse) GetUses() []*AccountUse {
@@ -5262,7 +5440,7 @@ type PutPolicy struct {
 
 func (x *PutPolicy) Reset() {
 	*x = PutPolicy{}
-	mi := &file_command_proto_msgTypes[50]
+	mi := &file_command_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5274,7 +5452,7 @@ func (x *PutPolicy) String() string {
 func (*PutPolicy) ProtoMessage() {}
 
 func (x *PutPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[50]
+	mi := &file_command_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5287,7 +5465,7 @@ func (x *PutPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPolicy.ProtoReflect.Descriptor instead.
 func (*PutPolicy) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{50}
+	return file_command_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *PutPolicy) GetPolicy() *Policy {
@@ -5314,7 +5492,7 @@ type PutSession struct {
 
 func (x *PutSession) Reset() {
 	*x = PutSession{}
-	mi := &file_command_proto_msgTypes[51]
+	mi := &file_command_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5326,7 +5504,7 @@ func (x *PutSession) String() string {
 func (*PutSession) ProtoMessage() {}
 
 func (x *PutSession) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[51]
+	mi := &file_command_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5339,7 +5517,7 @@ func (x *PutSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSession.ProtoReflect.Descriptor instead.
 func (*PutSession) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{51}
+	return file_command_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *PutSession) GetSession() *Session {
@@ -5359,7 +5537,7 @@ type DeleteSession struct {
 
 func (x *DeleteSession) Reset() {
 	*x = DeleteSession{}
-	mi := &file_command_proto_msgTypes[52]
+	mi := &file_command_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5371,7 +5549,7 @@ func (x *DeleteSession) String() string {
 func (*DeleteSession) ProtoMessage() {}
 
 func (x *DeleteSession) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[52]
+	mi := &file_command_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5384,7 +5562,7 @@ func (x *DeleteSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSession.ProtoReflect.Descriptor instead.
 func (*DeleteSession) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{52}
+	return file_command_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DeleteSession) GetSha256() []byte {
@@ -5404,7 +5582,7 @@ type PutLogin struct {
 
 func (x *PutLogin) Reset() {
 	*x = PutLogin{}
-	mi := &file_command_proto_msgTypes[53]
+	mi := &file_command_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5416,7 +5594,7 @@ func (x *PutLogin) String() string {
 func (*PutLogin) ProtoMessage() {}
 
 func (x *PutLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[53]
+	mi := &file_command_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5429,7 +5607,7 @@ func (x *PutLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutLogin.ProtoReflect.Descriptor instead.
 func (*PutLogin) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{53}
+	return file_command_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *PutLogin) GetLogin() *LoginRecord {
@@ -5449,7 +5627,7 @@ type PutTokenKey struct {
 
 func (x *PutTokenKey) Reset() {
 	*x = PutTokenKey{}
-	mi := &file_command_proto_msgTypes[54]
+	mi := &file_command_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5461,7 +5639,7 @@ func (x *PutTokenKey) String() string {
 func (*PutTokenKey) ProtoMessage() {}
 
 func (x *PutTokenKey) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[54]
+	mi := &file_command_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5474,7 +5652,7 @@ func (x *PutTokenKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutTokenKey.ProtoReflect.Descriptor instead.
 func (*PutTokenKey) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{54}
+	return file_command_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *PutTokenKey) GetKey() *TokenKey {
@@ -5495,7 +5673,7 @@ type PutAuthority struct {
 
 func (x *PutAuthority) Reset() {
 	*x = PutAuthority{}
-	mi := &file_command_proto_msgTypes[55]
+	mi := &file_command_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5507,7 +5685,7 @@ func (x *PutAuthority) String() string {
 func (*PutAuthority) ProtoMessage() {}
 
 func (x *PutAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[55]
+	mi := &file_command_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5520,7 +5698,7 @@ func (x *PutAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAuthority.ProtoReflect.Descriptor instead.
 func (*PutAuthority) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{55}
+	return file_command_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *PutAuthority) GetAuthority() *ClusterAuthority {
@@ -5546,7 +5724,7 @@ type PutJoinToken struct {
 
 func (x *PutJoinToken) Reset() {
 	*x = PutJoinToken{}
-	mi := &file_command_proto_msgTypes[56]
+	mi := &file_command_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5558,7 +5736,7 @@ func (x *PutJoinToken) String() string {
 func (*PutJoinToken) ProtoMessage() {}
 
 func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[56]
+	mi := &file_command_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5571,7 +5749,7 @@ func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutJoinToken.ProtoReflect.Descriptor instead.
 func (*PutJoinToken) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{56}
+	return file_command_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *PutJoinToken) GetToken() *JoinToken {
@@ -5594,7 +5772,7 @@ type RedeemJoinToken struct {
 
 func (x *RedeemJoinToken) Reset() {
 	*x = RedeemJoinToken{}
-	mi := &file_command_proto_msgTypes[57]
+	mi := &file_command_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5606,7 +5784,7 @@ func (x *RedeemJoinToken) String() string {
 func (*RedeemJoinToken) ProtoMessage() {}
 
 func (x *RedeemJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[57]
+	mi := &file_command_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5619,7 +5797,7 @@ func (x *RedeemJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedeemJoinToken.ProtoReflect.Descriptor instead.
 func (*RedeemJoinToken) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{57}
+	return file_command_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RedeemJoinToken) GetId() string {
@@ -5652,7 +5830,7 @@ type DeleteJoinToken struct {
 
 func (x *DeleteJoinToken) Reset() {
 	*x = DeleteJoinToken{}
-	mi := &file_command_proto_msgTypes[58]
+	mi := &file_command_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5664,7 +5842,7 @@ func (x *DeleteJoinToken) String() string {
 func (*DeleteJoinToken) ProtoMessage() {}
 
 func (x *DeleteJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[58]
+	mi := &file_command_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5677,7 +5855,7 @@ func (x *DeleteJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteJoinToken.ProtoReflect.Descriptor instead.
 func (*DeleteJoinToken) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{58}
+	return file_command_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *DeleteJoinToken) GetId() string {
@@ -5698,7 +5876,7 @@ type PutRegistryCertificate struct {
 
 func (x *PutRegistryCertificate) Reset() {
 	*x = PutRegistryCertificate{}
-	mi := &file_command_proto_msgTypes[59]
+	mi := &file_command_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5710,7 +5888,7 @@ func (x *PutRegistryCertificate) String() string {
 func (*PutRegistryCertificate) ProtoMessage() {}
 
 func (x *PutRegistryCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[59]
+	mi := &file_command_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5723,7 +5901,7 @@ func (x *PutRegistryCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRegistryCertificate.ProtoReflect.Descriptor instead.
 func (*PutRegistryCertificate) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{59}
+	return file_command_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *PutRegistryCertificate) GetCertificate() *RegistryCertificate {
@@ -5770,7 +5948,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_command_proto_msgTypes[60]
+	mi := &file_command_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5782,7 +5960,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[60]
+	mi := &file_command_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5795,7 +5973,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{60}
+	return file_command_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Expire) GetUploadsBeforeUnixMs() int64 {
@@ -5887,7 +6065,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_command_proto_msgTypes[61]
+	mi := &file_command_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5899,7 +6077,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[61]
+	mi := &file_command_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5912,7 +6090,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{61}
+	return file_command_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Checkpoint) GetPreviousIndex() uint64 {
@@ -5960,7 +6138,7 @@ type QuotaExcess struct {
 
 func (x *QuotaExcess) Reset() {
 	*x = QuotaExcess{}
-	mi := &file_command_proto_msgTypes[62]
+	mi := &file_command_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5972,7 +6150,7 @@ func (x *QuotaExcess) String() string {
 func (*QuotaExcess) ProtoMessage() {}
 
 func (x *QuotaExcess) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[62]
+	mi := &file_command_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5985,7 +6163,7 @@ func (x *QuotaExcess) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaExcess.ProtoReflect.Descriptor instead.
 func (*QuotaExcess) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{62}
+	return file_command_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *QuotaExcess) GetScope() string {
@@ -6072,7 +6250,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_command_proto_msgTypes[63]
+	mi := &file_command_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6084,7 +6262,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[63]
+	mi := &file_command_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6097,7 +6275,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{63}
+	return file_command_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Result) GetRefusal() Refusal {
@@ -6285,7 +6463,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_command_proto_msgTypes[64]
+	mi := &file_command_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6297,7 +6475,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[64]
+	mi := &file_command_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6310,7 +6488,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{64}
+	return file_command_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Change) GetSerial() uint64 {
@@ -6511,7 +6689,7 @@ type RefusedEvent struct {
 
 func (x *RefusedEvent) Reset() {
 	*x = RefusedEvent{}
-	mi := &file_command_proto_msgTypes[65]
+	mi := &file_command_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6523,7 +6701,7 @@ func (x *RefusedEvent) String() string {
 func (*RefusedEvent) ProtoMessage() {}
 
 func (x *RefusedEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[65]
+	mi := &file_command_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6536,7 +6714,7 @@ func (x *RefusedEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefusedEvent.ProtoReflect.Descriptor instead.
 func (*RefusedEvent) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{65}
+	return file_command_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RefusedEvent) GetLogIndex() uint64 {
@@ -6589,7 +6767,7 @@ type SetEventAside struct {
 
 func (x *SetEventAside) Reset() {
 	*x = SetEventAside{}
-	mi := &file_command_proto_msgTypes[66]
+	mi := &file_command_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6601,7 +6779,7 @@ func (x *SetEventAside) String() string {
 func (*SetEventAside) ProtoMessage() {}
 
 func (x *SetEventAside) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[66]
+	mi := &file_command_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6614,7 +6792,7 @@ func (x *SetEventAside) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetEventAside.ProtoReflect.Descriptor instead.
 func (*SetEventAside) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{66}
+	return file_command_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SetEventAside) GetName() string {
@@ -6659,7 +6837,7 @@ type AdoptRecords struct {
 
 func (x *AdoptRecords) Reset() {
 	*x = AdoptRecords{}
-	mi := &file_command_proto_msgTypes[67]
+	mi := &file_command_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6671,7 +6849,7 @@ func (x *AdoptRecords) String() string {
 func (*AdoptRecords) ProtoMessage() {}
 
 func (x *AdoptRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_command_proto_msgTypes[67]
+	mi := &file_command_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6684,7 +6862,7 @@ func (x *AdoptRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptRecords.ProtoReflect.Descriptor instead.
 func (*AdoptRecords) Descriptor() ([]byte, []int) {
-	return file_command_proto_rawDescGZIP(), []int{67}
+	return file_command_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *AdoptRecords) GetSiteRevision() uint64 {
@@ -6723,7 +6901,7 @@ const file_command_proto_rawDesc = "" +
 	"edge.proto\x1a\vflood.proto\x1a\n" +
 	"gate.proto\x1a\rlisting.proto\x1a\n" +
 	"days.proto\x1a\x0finventory.proto\x1a\fissuer.proto\x1a\n" +
-	"loss.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\x10provenance.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0estranded.proto\x1a\x0etimeline.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xac2\n" +
+	"loss.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\x10provenance.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0estranded.proto\x1a\x0etimeline.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xe62\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\fR\trequestId\x12 \n" +
@@ -6860,7 +7038,9 @@ const file_command_proto_rawDesc = "" +
 	"put_issuer\x18\x90\x03 \x01(\v2\x13.atoll.v1.PutIssuerH\x00R\tputIssuer\x12>\n" +
 	"\rdelete_issuer\x18\x91\x03 \x01(\v2\x16.atoll.v1.DeleteIssuerH\x00R\fdeleteIssuer\x12>\n" +
 	"\rreview_losses\x18\xa5\x03 \x01(\v2\x16.atoll.v1.ReviewLossesH\x00R\freviewLosses\x12K\n" +
-	"\x12note_failed_refill\x18\xa6\x03 \x01(\v2\x1a.atoll.v1.NoteFailedRefillH\x00R\x10noteFailedRefillB\x06\n" +
+	"\x12note_failed_refill\x18\xa6\x03 \x01(\v2\x1a.atoll.v1.NoteFailedRefillH\x00R\x10noteFailedRefill\x128\n" +
+	"\vawait_names\x18\xae\x03 \x01(\v2\x14.atoll.v1.AwaitNamesH\x00R\n" +
+	"awaitNamesB\x06\n" +
 	"\x04bodyJ\x04\b\x14\x10\x15\"\x8c\x01\n" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
@@ -7080,7 +7260,21 @@ const file_command_proto_rawDesc = "" +
 	"\x06target\x18\x02 \x01(\v2\x10.atoll.v1.TargetR\x06target\x12\x18\n" +
 	"\aaccount\x18\x03 \x01(\tR\aaccount\x12.\n" +
 	"\bactivity\x18\x04 \x01(\v2\x12.atoll.v1.ActivityR\bactivity\x123\n" +
-	"\adeleted\x18\x05 \x01(\v2\x19.atoll.v1.DeletedManifestR\adeleted\"L\n" +
+	"\adeleted\x18\x05 \x01(\v2\x19.atoll.v1.DeletedManifestR\adeleted\"\x9d\x01\n" +
+	"\vAwaitedName\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1e\n" +
+	"\n" +
+	"repository\x18\x02 \x01(\tR\n" +
+	"repository\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x16\n" +
+	"\x06digest\x18\x04 \x01(\tR\x06digest\x12\x18\n" +
+	"\aremoved\x18\x05 \x01(\bR\aremoved\x12\x14\n" +
+	"\x05whole\x18\x06 \x01(\bR\x05whole\"v\n" +
+	"\n" +
+	"AwaitNames\x12'\n" +
+	"\x03add\x18\x01 \x03(\v2\x15.atoll.v1.AwaitedNameR\x03add\x12)\n" +
+	"\x04drop\x18\x02 \x03(\v2\x15.atoll.v1.AwaitedNameR\x04drop\x12\x14\n" +
+	"\x05clear\x18\x03 \x01(\bR\x05clear\"L\n" +
 	"\rImportedUsage\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12%\n" +
 	"\x05usage\x18\x02 \x01(\v2\x0f.atoll.v1.UsageR\x05usage\"7\n" +
@@ -7257,7 +7451,7 @@ const file_command_proto_rawDesc = "" +
 	"\rsite_revision\x18\x01 \x01(\x04R\fsiteRevision\x122\n" +
 	"\arecords\x18\x02 \x03(\v2\x18.atoll.v1.FollowedRecordR\arecords\x12&\n" +
 	"\x05trail\x18\x03 \x03(\v2\x10.atoll.v1.ChangeR\x05trail\x125\n" +
-	"\bprogress\x18\x04 \x01(\v2\x19.atoll.v1.StandbyProgressR\bprogress*\x91\a\n" +
+	"\bprogress\x18\x04 \x01(\v2\x19.atoll.v1.StandbyProgressR\bprogress*\xa7\a\n" +
 	"\aRefusal\x12\x17\n" +
 	"\x13REFUSAL_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aREFUSAL_REPOSITORY_UNKNOWN\x10\x01\x12\x18\n" +
@@ -7294,7 +7488,8 @@ const file_command_proto_rawDesc = "" +
 	"\x13REFUSAL_FEED_IN_USE\x10\xd2\x01\x12\x12\n" +
 	"\x0eREFUSAL_CACHED\x10s\x12\x14\n" +
 	"\x0fREFUSAL_STANDBY\x10\xc0\x02\x12\x1a\n" +
-	"\x15REFUSAL_PROJECT_LIMIT\x10\xfc\x02*\xc7\v\n" +
+	"\x15REFUSAL_PROJECT_LIMIT\x10\xfc\x02\x12\x14\n" +
+	"\x0fREFUSAL_AWAITED\x10\xae\x03*\x99\f\n" +
 	"\fChangeAction\x12\x1d\n" +
 	"\x19CHANGE_ACTION_UNSPECIFIED\x10\x00\x12$\n" +
 	" CHANGE_ACTION_REPOSITORY_CREATED\x10\x01\x12!\n" +
@@ -7338,7 +7533,9 @@ const file_command_proto_rawDesc = "" +
 	"\x1dCHANGE_ACTION_PROJECT_CHANGED\x10\x82\x01\x12\"\n" +
 	"\x1dCHANGE_ACTION_PROJECT_DELETED\x10\x83\x01\x12!\n" +
 	"\x1cCHANGE_ACTION_ISSUER_CHANGED\x10\x90\x03\x12!\n" +
-	"\x1cCHANGE_ACTION_ISSUER_DELETED\x10\x91\x03*~\n" +
+	"\x1cCHANGE_ACTION_ISSUER_DELETED\x10\x91\x03\x12&\n" +
+	"!CHANGE_ACTION_STANDBY_TOKEN_ADDED\x10\xae\x03\x12(\n" +
+	"#CHANGE_ACTION_STANDBY_TOKEN_DELETED\x10\xaf\x03*~\n" +
 	"\vChangeCause\x12\x1c\n" +
 	"\x18CHANGE_CAUSE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14CHANGE_CAUSE_RESTORE\x10\x01\x12\x1a\n" +
@@ -7358,7 +7555,7 @@ func file_command_proto_rawDescGZIP() []byte {
 }
 
 var file_command_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_command_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
+var file_command_proto_msgTypes = make([]protoimpl.MessageInfo, 70)
 var file_command_proto_goTypes = []any{
 	(Refusal)(0),                   // 0: atoll.v1.Refusal
 	(ChangeAction)(0),              // 1: atoll.v1.ChangeAction
@@ -7399,117 +7596,119 @@ var file_command_proto_goTypes = []any{
 	(*PullCount)(nil),              // 36: atoll.v1.PullCount
 	(*Import)(nil),                 // 37: atoll.v1.Import
 	(*ImportedRecord)(nil),         // 38: atoll.v1.ImportedRecord
-	(*ImportedUsage)(nil),          // 39: atoll.v1.ImportedUsage
-	(*PutSigningKey)(nil),          // 40: atoll.v1.PutSigningKey
-	(*MoveShards)(nil),             // 41: atoll.v1.MoveShards
-	(*ShardMove)(nil),              // 42: atoll.v1.ShardMove
-	(*ReplaceExtent)(nil),          // 43: atoll.v1.ReplaceExtent
-	(*ReportShards)(nil),           // 44: atoll.v1.ReportShards
-	(*SetLiveness)(nil),            // 45: atoll.v1.SetLiveness
-	(*SetLostWrites)(nil),          // 46: atoll.v1.SetLostWrites
-	(*SetMaintenance)(nil),         // 47: atoll.v1.SetMaintenance
-	(*PutSettings)(nil),            // 48: atoll.v1.PutSettings
-	(*AdvanceEra)(nil),             // 49: atoll.v1.AdvanceEra
-	(*PutAccount)(nil),             // 50: atoll.v1.PutAccount
-	(*DeleteAccount)(nil),          // 51: atoll.v1.DeleteAccount
-	(*RecordAccountUse)(nil),       // 52: atoll.v1.RecordAccountUse
-	(*PutPolicy)(nil),              // 53: atoll.v1.PutPolicy
-	(*PutSession)(nil),             // 54: atoll.v1.PutSession
-	(*DeleteSession)(nil),          // 55: atoll.v1.DeleteSession
-	(*PutLogin)(nil),               // 56: atoll.v1.PutLogin
-	(*PutTokenKey)(nil),            // 57: atoll.v1.PutTokenKey
-	(*PutAuthority)(nil),           // 58: atoll.v1.PutAuthority
-	(*PutJoinToken)(nil),           // 59: atoll.v1.PutJoinToken
-	(*RedeemJoinToken)(nil),        // 60: atoll.v1.RedeemJoinToken
-	(*DeleteJoinToken)(nil),        // 61: atoll.v1.DeleteJoinToken
-	(*PutRegistryCertificate)(nil), // 62: atoll.v1.PutRegistryCertificate
-	(*Expire)(nil),                 // 63: atoll.v1.Expire
-	(*Checkpoint)(nil),             // 64: atoll.v1.Checkpoint
-	(*QuotaExcess)(nil),            // 65: atoll.v1.QuotaExcess
-	(*Result)(nil),                 // 66: atoll.v1.Result
-	(*Change)(nil),                 // 67: atoll.v1.Change
-	(*RefusedEvent)(nil),           // 68: atoll.v1.RefusedEvent
-	(*SetEventAside)(nil),          // 69: atoll.v1.SetEventAside
-	(*AdoptRecords)(nil),           // 70: atoll.v1.AdoptRecords
-	(*ClientRequest)(nil),          // 71: atoll.v1.ClientRequest
-	(*DescribeRepository)(nil),     // 72: atoll.v1.DescribeRepository
-	(*PutSummaries)(nil),           // 73: atoll.v1.PutSummaries
-	(*PutLayerState)(nil),          // 74: atoll.v1.PutLayerState
-	(*PutLayerStates)(nil),         // 75: atoll.v1.PutLayerStates
-	(*RetryLayers)(nil),            // 76: atoll.v1.RetryLayers
-	(*QueueOldLayers)(nil),         // 77: atoll.v1.QueueOldLayers
-	(*PutSigner)(nil),              // 78: atoll.v1.PutSigner
-	(*DeleteSigner)(nil),           // 79: atoll.v1.DeleteSigner
-	(*PutEdgeGroup)(nil),           // 80: atoll.v1.PutEdgeGroup
-	(*DeleteEdgeGroup)(nil),        // 81: atoll.v1.DeleteEdgeGroup
-	(*ActivateFeed)(nil),           // 82: atoll.v1.ActivateFeed
-	(*NoteFeedRefresh)(nil),        // 83: atoll.v1.NoteFeedRefresh
-	(*AnnounceFindings)(nil),       // 84: atoll.v1.AnnounceFindings
-	(*Admit)(nil),                  // 85: atoll.v1.Admit
-	(*NoteExemptRead)(nil),         // 86: atoll.v1.NoteExemptRead
-	(*PutRuling)(nil),              // 87: atoll.v1.PutRuling
-	(*DeleteRuling)(nil),           // 88: atoll.v1.DeleteRuling
-	(*PutMirror)(nil),              // 89: atoll.v1.PutMirror
-	(*DeleteMirror)(nil),           // 90: atoll.v1.DeleteMirror
-	(*AdvanceMirror)(nil),          // 91: atoll.v1.AdvanceMirror
-	(*PutWebhook)(nil),             // 92: atoll.v1.PutWebhook
-	(*DeleteWebhook)(nil),          // 93: atoll.v1.DeleteWebhook
-	(*AdvanceWebhooks)(nil),        // 94: atoll.v1.AdvanceWebhooks
-	(*PutUpstream)(nil),            // 95: atoll.v1.PutUpstream
-	(*DeleteUpstream)(nil),         // 96: atoll.v1.DeleteUpstream
-	(*PutProject)(nil),             // 97: atoll.v1.PutProject
-	(*DeleteProject)(nil),          // 98: atoll.v1.DeleteProject
-	(*PutFloatingAddresses)(nil),   // 99: atoll.v1.PutFloatingAddresses
-	(*PutSite)(nil),                // 100: atoll.v1.PutSite
-	(*PutStandbyToken)(nil),        // 101: atoll.v1.PutStandbyToken
-	(*DeleteStandbyToken)(nil),     // 102: atoll.v1.DeleteStandbyToken
-	(*PutStandbyReport)(nil),       // 103: atoll.v1.PutStandbyReport
-	(*PutStranded)(nil),            // 104: atoll.v1.PutStranded
-	(*ForgetSite)(nil),             // 105: atoll.v1.ForgetSite
-	(*PutProvenance)(nil),          // 106: atoll.v1.PutProvenance
-	(*PutTimeline)(nil),            // 107: atoll.v1.PutTimeline
-	(*EvictChanges)(nil),           // 108: atoll.v1.EvictChanges
-	(*PutIssuer)(nil),              // 109: atoll.v1.PutIssuer
-	(*DeleteIssuer)(nil),           // 110: atoll.v1.DeleteIssuer
-	(*ReviewLosses)(nil),           // 111: atoll.v1.ReviewLosses
-	(*NoteFailedRefill)(nil),       // 112: atoll.v1.NoteFailedRefill
-	(*Policy)(nil),                 // 113: atoll.v1.Policy
-	(*Recovery)(nil),               // 114: atoll.v1.Recovery
-	(*Node)(nil),                   // 115: atoll.v1.Node
-	(NodeState)(0),                 // 116: atoll.v1.NodeState
-	(*Extent)(nil),                 // 117: atoll.v1.Extent
-	(*HashState)(nil),              // 118: atoll.v1.HashState
-	(*Manifest)(nil),               // 119: atoll.v1.Manifest
-	(*TagOrigin)(nil),              // 120: atoll.v1.TagOrigin
-	(*NameCheck)(nil),              // 121: atoll.v1.NameCheck
-	(*Tag)(nil),                    // 122: atoll.v1.Tag
-	(*Settings)(nil),               // 123: atoll.v1.Settings
-	(*ImportedDescription)(nil),    // 124: atoll.v1.ImportedDescription
-	(*ImportedDay)(nil),            // 125: atoll.v1.ImportedDay
-	(*Outage)(nil),                 // 126: atoll.v1.Outage
-	(*Activity)(nil),               // 127: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 128: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 129: atoll.v1.Usage
-	(*SigningKey)(nil),             // 130: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 131: atoll.v1.ShardRef
-	(Liveness)(0),                  // 132: atoll.v1.Liveness
-	(*Account)(nil),                // 133: atoll.v1.Account
-	(*AccountUse)(nil),             // 134: atoll.v1.AccountUse
-	(*Session)(nil),                // 135: atoll.v1.Session
-	(*LoginRecord)(nil),            // 136: atoll.v1.LoginRecord
-	(*TokenKey)(nil),               // 137: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),       // 138: atoll.v1.ClusterAuthority
-	(*JoinToken)(nil),              // 139: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),           // 140: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),    // 141: atoll.v1.RegistryCertificate
-	(*NewFindings)(nil),            // 142: atoll.v1.NewFindings
-	(*Ruling)(nil),                 // 143: atoll.v1.Ruling
-	(*WebhookAnswer)(nil),          // 144: atoll.v1.WebhookAnswer
-	(*FollowedRecord)(nil),         // 145: atoll.v1.FollowedRecord
-	(*StandbyProgress)(nil),        // 146: atoll.v1.StandbyProgress
+	(*AwaitedName)(nil),            // 39: atoll.v1.AwaitedName
+	(*AwaitNames)(nil),             // 40: atoll.v1.AwaitNames
+	(*ImportedUsage)(nil),          // 41: atoll.v1.ImportedUsage
+	(*PutSigningKey)(nil),          // 42: atoll.v1.PutSigningKey
+	(*MoveShards)(nil),             // 43: atoll.v1.MoveShards
+	(*ShardMove)(nil),              // 44: atoll.v1.ShardMove
+	(*ReplaceExtent)(nil),          // 45: atoll.v1.ReplaceExtent
+	(*ReportShards)(nil),           // 46: atoll.v1.ReportShards
+	(*SetLiveness)(nil),            // 47: atoll.v1.SetLiveness
+	(*SetLostWrites)(nil),          // 48: atoll.v1.SetLostWrites
+	(*SetMaintenance)(nil),         // 49: atoll.v1.SetMaintenance
+	(*PutSettings)(nil),            // 50: atoll.v1.PutSettings
+	(*AdvanceEra)(nil),             // 51: atoll.v1.AdvanceEra
+	(*PutAccount)(nil),             // 52: atoll.v1.PutAccount
+	(*DeleteAccount)(nil),          // 53: atoll.v1.DeleteAccount
+	(*RecordAccountUse)(nil),       // 54: atoll.v1.RecordAccountUse
+	(*PutPolicy)(nil),              // 55: atoll.v1.PutPolicy
+	(*PutSession)(nil),             // 56: atoll.v1.PutSession
+	(*DeleteSession)(nil),          // 57: atoll.v1.DeleteSession
+	(*PutLogin)(nil),               // 58: atoll.v1.PutLogin
+	(*PutTokenKey)(nil),            // 59: atoll.v1.PutTokenKey
+	(*PutAuthority)(nil),           // 60: atoll.v1.PutAuthority
+	(*PutJoinToken)(nil),           // 61: atoll.v1.PutJoinToken
+	(*RedeemJoinToken)(nil),        // 62: atoll.v1.RedeemJoinToken
+	(*DeleteJoinToken)(nil),        // 63: atoll.v1.DeleteJoinToken
+	(*PutRegistryCertificate)(nil), // 64: atoll.v1.PutRegistryCertificate
+	(*Expire)(nil),                 // 65: atoll.v1.Expire
+	(*Checkpoint)(nil),             // 66: atoll.v1.Checkpoint
+	(*QuotaExcess)(nil),            // 67: atoll.v1.QuotaExcess
+	(*Result)(nil),                 // 68: atoll.v1.Result
+	(*Change)(nil),                 // 69: atoll.v1.Change
+	(*RefusedEvent)(nil),           // 70: atoll.v1.RefusedEvent
+	(*SetEventAside)(nil),          // 71: atoll.v1.SetEventAside
+	(*AdoptRecords)(nil),           // 72: atoll.v1.AdoptRecords
+	(*ClientRequest)(nil),          // 73: atoll.v1.ClientRequest
+	(*DescribeRepository)(nil),     // 74: atoll.v1.DescribeRepository
+	(*PutSummaries)(nil),           // 75: atoll.v1.PutSummaries
+	(*PutLayerState)(nil),          // 76: atoll.v1.PutLayerState
+	(*PutLayerStates)(nil),         // 77: atoll.v1.PutLayerStates
+	(*RetryLayers)(nil),            // 78: atoll.v1.RetryLayers
+	(*QueueOldLayers)(nil),         // 79: atoll.v1.QueueOldLayers
+	(*PutSigner)(nil),              // 80: atoll.v1.PutSigner
+	(*DeleteSigner)(nil),           // 81: atoll.v1.DeleteSigner
+	(*PutEdgeGroup)(nil),           // 82: atoll.v1.PutEdgeGroup
+	(*DeleteEdgeGroup)(nil),        // 83: atoll.v1.DeleteEdgeGroup
+	(*ActivateFeed)(nil),           // 84: atoll.v1.ActivateFeed
+	(*NoteFeedRefresh)(nil),        // 85: atoll.v1.NoteFeedRefresh
+	(*AnnounceFindings)(nil),       // 86: atoll.v1.AnnounceFindings
+	(*Admit)(nil),                  // 87: atoll.v1.Admit
+	(*NoteExemptRead)(nil),         // 88: atoll.v1.NoteExemptRead
+	(*PutRuling)(nil),              // 89: atoll.v1.PutRuling
+	(*DeleteRuling)(nil),           // 90: atoll.v1.DeleteRuling
+	(*PutMirror)(nil),              // 91: atoll.v1.PutMirror
+	(*DeleteMirror)(nil),           // 92: atoll.v1.DeleteMirror
+	(*AdvanceMirror)(nil),          // 93: atoll.v1.AdvanceMirror
+	(*PutWebhook)(nil),             // 94: atoll.v1.PutWebhook
+	(*DeleteWebhook)(nil),          // 95: atoll.v1.DeleteWebhook
+	(*AdvanceWebhooks)(nil),        // 96: atoll.v1.AdvanceWebhooks
+	(*PutUpstream)(nil),            // 97: atoll.v1.PutUpstream
+	(*DeleteUpstream)(nil),         // 98: atoll.v1.DeleteUpstream
+	(*PutProject)(nil),             // 99: atoll.v1.PutProject
+	(*DeleteProject)(nil),          // 100: atoll.v1.DeleteProject
+	(*PutFloatingAddresses)(nil),   // 101: atoll.v1.PutFloatingAddresses
+	(*PutSite)(nil),                // 102: atoll.v1.PutSite
+	(*PutStandbyToken)(nil),        // 103: atoll.v1.PutStandbyToken
+	(*DeleteStandbyToken)(nil),     // 104: atoll.v1.DeleteStandbyToken
+	(*PutStandbyReport)(nil),       // 105: atoll.v1.PutStandbyReport
+	(*PutStranded)(nil),            // 106: atoll.v1.PutStranded
+	(*ForgetSite)(nil),             // 107: atoll.v1.ForgetSite
+	(*PutProvenance)(nil),          // 108: atoll.v1.PutProvenance
+	(*PutTimeline)(nil),            // 109: atoll.v1.PutTimeline
+	(*EvictChanges)(nil),           // 110: atoll.v1.EvictChanges
+	(*PutIssuer)(nil),              // 111: atoll.v1.PutIssuer
+	(*DeleteIssuer)(nil),           // 112: atoll.v1.DeleteIssuer
+	(*ReviewLosses)(nil),           // 113: atoll.v1.ReviewLosses
+	(*NoteFailedRefill)(nil),       // 114: atoll.v1.NoteFailedRefill
+	(*Policy)(nil),                 // 115: atoll.v1.Policy
+	(*Recovery)(nil),               // 116: atoll.v1.Recovery
+	(*Node)(nil),                   // 117: atoll.v1.Node
+	(NodeState)(0),                 // 118: atoll.v1.NodeState
+	(*Extent)(nil),                 // 119: atoll.v1.Extent
+	(*HashState)(nil),              // 120: atoll.v1.HashState
+	(*Manifest)(nil),               // 121: atoll.v1.Manifest
+	(*TagOrigin)(nil),              // 122: atoll.v1.TagOrigin
+	(*NameCheck)(nil),              // 123: atoll.v1.NameCheck
+	(*Tag)(nil),                    // 124: atoll.v1.Tag
+	(*Settings)(nil),               // 125: atoll.v1.Settings
+	(*ImportedDescription)(nil),    // 126: atoll.v1.ImportedDescription
+	(*ImportedDay)(nil),            // 127: atoll.v1.ImportedDay
+	(*Outage)(nil),                 // 128: atoll.v1.Outage
+	(*Activity)(nil),               // 129: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 130: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 131: atoll.v1.Usage
+	(*SigningKey)(nil),             // 132: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 133: atoll.v1.ShardRef
+	(Liveness)(0),                  // 134: atoll.v1.Liveness
+	(*Account)(nil),                // 135: atoll.v1.Account
+	(*AccountUse)(nil),             // 136: atoll.v1.AccountUse
+	(*Session)(nil),                // 137: atoll.v1.Session
+	(*LoginRecord)(nil),            // 138: atoll.v1.LoginRecord
+	(*TokenKey)(nil),               // 139: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),       // 140: atoll.v1.ClusterAuthority
+	(*JoinToken)(nil),              // 141: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),           // 142: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),    // 143: atoll.v1.RegistryCertificate
+	(*NewFindings)(nil),            // 144: atoll.v1.NewFindings
+	(*Ruling)(nil),                 // 145: atoll.v1.Ruling
+	(*WebhookAnswer)(nil),          // 146: atoll.v1.WebhookAnswer
+	(*FollowedRecord)(nil),         // 147: atoll.v1.FollowedRecord
+	(*StandbyProgress)(nil),        // 148: atoll.v1.StandbyProgress
 }
 var file_command_proto_depIdxs = []int32{
-	71,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
+	73,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
 	4,   // 1: atoll.v1.Command.init_cluster:type_name -> atoll.v1.InitCluster
 	7,   // 2: atoll.v1.Command.put_node:type_name -> atoll.v1.PutNode
 	8,   // 3: atoll.v1.Command.set_node_state:type_name -> atoll.v1.SetNodeState
@@ -7526,160 +7725,163 @@ var file_command_proto_depIdxs = []int32{
 	25,  // 14: atoll.v1.Command.renew_manifest:type_name -> atoll.v1.RenewManifest
 	22,  // 15: atoll.v1.Command.delete_tags_of:type_name -> atoll.v1.DeleteTagsOf
 	23,  // 16: atoll.v1.Command.delete_repository:type_name -> atoll.v1.DeleteRepository
-	72,  // 17: atoll.v1.Command.describe_repository:type_name -> atoll.v1.DescribeRepository
-	73,  // 18: atoll.v1.Command.put_summaries:type_name -> atoll.v1.PutSummaries
+	74,  // 17: atoll.v1.Command.describe_repository:type_name -> atoll.v1.DescribeRepository
+	75,  // 18: atoll.v1.Command.put_summaries:type_name -> atoll.v1.PutSummaries
 	26,  // 19: atoll.v1.Command.restore_tag:type_name -> atoll.v1.RestoreTag
 	28,  // 20: atoll.v1.Command.restore_missing:type_name -> atoll.v1.RestoreMissing
 	29,  // 21: atoll.v1.Command.prune:type_name -> atoll.v1.Prune
 	32,  // 22: atoll.v1.Command.forget_tag:type_name -> atoll.v1.ForgetTag
-	63,  // 23: atoll.v1.Command.expire:type_name -> atoll.v1.Expire
-	64,  // 24: atoll.v1.Command.checkpoint:type_name -> atoll.v1.Checkpoint
-	40,  // 25: atoll.v1.Command.put_signing_key:type_name -> atoll.v1.PutSigningKey
+	65,  // 23: atoll.v1.Command.expire:type_name -> atoll.v1.Expire
+	66,  // 24: atoll.v1.Command.checkpoint:type_name -> atoll.v1.Checkpoint
+	42,  // 25: atoll.v1.Command.put_signing_key:type_name -> atoll.v1.PutSigningKey
 	31,  // 26: atoll.v1.Command.drop_history:type_name -> atoll.v1.DropHistory
 	33,  // 27: atoll.v1.Command.collect_now:type_name -> atoll.v1.CollectNow
 	35,  // 28: atoll.v1.Command.count_pulls:type_name -> atoll.v1.CountPulls
 	37,  // 29: atoll.v1.Command.import:type_name -> atoll.v1.Import
 	34,  // 30: atoll.v1.Command.drop_unfinished:type_name -> atoll.v1.DropUnfinished
-	41,  // 31: atoll.v1.Command.move_shards:type_name -> atoll.v1.MoveShards
-	43,  // 32: atoll.v1.Command.replace_extent:type_name -> atoll.v1.ReplaceExtent
-	44,  // 33: atoll.v1.Command.report_shards:type_name -> atoll.v1.ReportShards
-	45,  // 34: atoll.v1.Command.set_liveness:type_name -> atoll.v1.SetLiveness
-	48,  // 35: atoll.v1.Command.put_settings:type_name -> atoll.v1.PutSettings
-	49,  // 36: atoll.v1.Command.advance_era:type_name -> atoll.v1.AdvanceEra
-	46,  // 37: atoll.v1.Command.set_lost_writes:type_name -> atoll.v1.SetLostWrites
-	47,  // 38: atoll.v1.Command.set_maintenance:type_name -> atoll.v1.SetMaintenance
-	74,  // 39: atoll.v1.Command.put_layer_state:type_name -> atoll.v1.PutLayerState
-	75,  // 40: atoll.v1.Command.put_layer_states:type_name -> atoll.v1.PutLayerStates
-	76,  // 41: atoll.v1.Command.retry_layers:type_name -> atoll.v1.RetryLayers
-	77,  // 42: atoll.v1.Command.queue_old_layers:type_name -> atoll.v1.QueueOldLayers
-	50,  // 43: atoll.v1.Command.put_account:type_name -> atoll.v1.PutAccount
-	51,  // 44: atoll.v1.Command.delete_account:type_name -> atoll.v1.DeleteAccount
-	53,  // 45: atoll.v1.Command.put_policy:type_name -> atoll.v1.PutPolicy
-	57,  // 46: atoll.v1.Command.put_token_key:type_name -> atoll.v1.PutTokenKey
-	54,  // 47: atoll.v1.Command.put_session:type_name -> atoll.v1.PutSession
-	55,  // 48: atoll.v1.Command.delete_session:type_name -> atoll.v1.DeleteSession
-	56,  // 49: atoll.v1.Command.put_login:type_name -> atoll.v1.PutLogin
-	78,  // 50: atoll.v1.Command.put_signer:type_name -> atoll.v1.PutSigner
-	79,  // 51: atoll.v1.Command.delete_signer:type_name -> atoll.v1.DeleteSigner
-	80,  // 52: atoll.v1.Command.put_edge_group:type_name -> atoll.v1.PutEdgeGroup
-	81,  // 53: atoll.v1.Command.delete_edge_group:type_name -> atoll.v1.DeleteEdgeGroup
-	58,  // 54: atoll.v1.Command.put_authority:type_name -> atoll.v1.PutAuthority
-	59,  // 55: atoll.v1.Command.put_join_token:type_name -> atoll.v1.PutJoinToken
-	60,  // 56: atoll.v1.Command.redeem_join_token:type_name -> atoll.v1.RedeemJoinToken
-	61,  // 57: atoll.v1.Command.delete_join_token:type_name -> atoll.v1.DeleteJoinToken
-	62,  // 58: atoll.v1.Command.put_registry_certificate:type_name -> atoll.v1.PutRegistryCertificate
+	43,  // 31: atoll.v1.Command.move_shards:type_name -> atoll.v1.MoveShards
+	45,  // 32: atoll.v1.Command.replace_extent:type_name -> atoll.v1.ReplaceExtent
+	46,  // 33: atoll.v1.Command.report_shards:type_name -> atoll.v1.ReportShards
+	47,  // 34: atoll.v1.Command.set_liveness:type_name -> atoll.v1.SetLiveness
+	50,  // 35: atoll.v1.Command.put_settings:type_name -> atoll.v1.PutSettings
+	51,  // 36: atoll.v1.Command.advance_era:type_name -> atoll.v1.AdvanceEra
+	48,  // 37: atoll.v1.Command.set_lost_writes:type_name -> atoll.v1.SetLostWrites
+	49,  // 38: atoll.v1.Command.set_maintenance:type_name -> atoll.v1.SetMaintenance
+	76,  // 39: atoll.v1.Command.put_layer_state:type_name -> atoll.v1.PutLayerState
+	77,  // 40: atoll.v1.Command.put_layer_states:type_name -> atoll.v1.PutLayerStates
+	78,  // 41: atoll.v1.Command.retry_layers:type_name -> atoll.v1.RetryLayers
+	79,  // 42: atoll.v1.Command.queue_old_layers:type_name -> atoll.v1.QueueOldLayers
+	52,  // 43: atoll.v1.Command.put_account:type_name -> atoll.v1.PutAccount
+	53,  // 44: atoll.v1.Command.delete_account:type_name -> atoll.v1.DeleteAccount
+	55,  // 45: atoll.v1.Command.put_policy:type_name -> atoll.v1.PutPolicy
+	59,  // 46: atoll.v1.Command.put_token_key:type_name -> atoll.v1.PutTokenKey
+	56,  // 47: atoll.v1.Command.put_session:type_name -> atoll.v1.PutSession
+	57,  // 48: atoll.v1.Command.delete_session:type_name -> atoll.v1.DeleteSession
+	58,  // 49: atoll.v1.Command.put_login:type_name -> atoll.v1.PutLogin
+	80,  // 50: atoll.v1.Command.put_signer:type_name -> atoll.v1.PutSigner
+	81,  // 51: atoll.v1.Command.delete_signer:type_name -> atoll.v1.DeleteSigner
+	82,  // 52: atoll.v1.Command.put_edge_group:type_name -> atoll.v1.PutEdgeGroup
+	83,  // 53: atoll.v1.Command.delete_edge_group:type_name -> atoll.v1.DeleteEdgeGroup
+	60,  // 54: atoll.v1.Command.put_authority:type_name -> atoll.v1.PutAuthority
+	61,  // 55: atoll.v1.Command.put_join_token:type_name -> atoll.v1.PutJoinToken
+	62,  // 56: atoll.v1.Command.redeem_join_token:type_name -> atoll.v1.RedeemJoinToken
+	63,  // 57: atoll.v1.Command.delete_join_token:type_name -> atoll.v1.DeleteJoinToken
+	64,  // 58: atoll.v1.Command.put_registry_certificate:type_name -> atoll.v1.PutRegistryCertificate
 	5,   // 59: atoll.v1.Command.raise_level:type_name -> atoll.v1.RaiseLevel
-	82,  // 60: atoll.v1.Command.activate_feed:type_name -> atoll.v1.ActivateFeed
-	83,  // 61: atoll.v1.Command.note_feed_refresh:type_name -> atoll.v1.NoteFeedRefresh
-	84,  // 62: atoll.v1.Command.announce_findings:type_name -> atoll.v1.AnnounceFindings
-	85,  // 63: atoll.v1.Command.admit:type_name -> atoll.v1.Admit
-	86,  // 64: atoll.v1.Command.note_exempt_read:type_name -> atoll.v1.NoteExemptRead
-	87,  // 65: atoll.v1.Command.put_ruling:type_name -> atoll.v1.PutRuling
-	88,  // 66: atoll.v1.Command.delete_ruling:type_name -> atoll.v1.DeleteRuling
-	89,  // 67: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
-	90,  // 68: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
-	91,  // 69: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
-	92,  // 70: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
-	93,  // 71: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
-	94,  // 72: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
-	69,  // 73: atoll.v1.Command.set_event_aside:type_name -> atoll.v1.SetEventAside
-	95,  // 74: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
-	96,  // 75: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
+	84,  // 60: atoll.v1.Command.activate_feed:type_name -> atoll.v1.ActivateFeed
+	85,  // 61: atoll.v1.Command.note_feed_refresh:type_name -> atoll.v1.NoteFeedRefresh
+	86,  // 62: atoll.v1.Command.announce_findings:type_name -> atoll.v1.AnnounceFindings
+	87,  // 63: atoll.v1.Command.admit:type_name -> atoll.v1.Admit
+	88,  // 64: atoll.v1.Command.note_exempt_read:type_name -> atoll.v1.NoteExemptRead
+	89,  // 65: atoll.v1.Command.put_ruling:type_name -> atoll.v1.PutRuling
+	90,  // 66: atoll.v1.Command.delete_ruling:type_name -> atoll.v1.DeleteRuling
+	91,  // 67: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
+	92,  // 68: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
+	93,  // 69: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
+	94,  // 70: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
+	95,  // 71: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
+	96,  // 72: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
+	71,  // 73: atoll.v1.Command.set_event_aside:type_name -> atoll.v1.SetEventAside
+	97,  // 74: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
+	98,  // 75: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
 	19,  // 76: atoll.v1.Command.put_name_check:type_name -> atoll.v1.PutNameCheck
-	97,  // 77: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
-	98,  // 78: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
-	52,  // 79: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
-	99,  // 80: atoll.v1.Command.put_floating_addresses:type_name -> atoll.v1.PutFloatingAddresses
-	100, // 81: atoll.v1.Command.put_site:type_name -> atoll.v1.PutSite
-	101, // 82: atoll.v1.Command.put_standby_token:type_name -> atoll.v1.PutStandbyToken
-	102, // 83: atoll.v1.Command.delete_standby_token:type_name -> atoll.v1.DeleteStandbyToken
-	103, // 84: atoll.v1.Command.put_standby_report:type_name -> atoll.v1.PutStandbyReport
-	70,  // 85: atoll.v1.Command.adopt_records:type_name -> atoll.v1.AdoptRecords
-	104, // 86: atoll.v1.Command.put_stranded:type_name -> atoll.v1.PutStranded
-	105, // 87: atoll.v1.Command.forget_site:type_name -> atoll.v1.ForgetSite
-	106, // 88: atoll.v1.Command.put_provenance:type_name -> atoll.v1.PutProvenance
-	107, // 89: atoll.v1.Command.put_timeline:type_name -> atoll.v1.PutTimeline
-	108, // 90: atoll.v1.Command.evict_changes:type_name -> atoll.v1.EvictChanges
-	109, // 91: atoll.v1.Command.put_issuer:type_name -> atoll.v1.PutIssuer
-	110, // 92: atoll.v1.Command.delete_issuer:type_name -> atoll.v1.DeleteIssuer
-	111, // 93: atoll.v1.Command.review_losses:type_name -> atoll.v1.ReviewLosses
-	112, // 94: atoll.v1.Command.note_failed_refill:type_name -> atoll.v1.NoteFailedRefill
-	113, // 95: atoll.v1.InitCluster.policy:type_name -> atoll.v1.Policy
-	114, // 96: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
-	115, // 97: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
-	116, // 98: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
-	117, // 99: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
-	118, // 100: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
-	9,   // 101: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
-	117, // 102: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
-	9,   // 103: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
-	119, // 104: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
-	117, // 105: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
-	16,  // 106: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
-	20,  // 107: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
-	120, // 108: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
-	18,  // 109: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
-	121, // 110: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
-	16,  // 111: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
-	16,  // 112: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
-	16,  // 113: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
-	16,  // 114: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
-	122, // 115: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
-	122, // 116: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
-	27,  // 117: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
-	27,  // 118: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
-	30,  // 119: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
-	36,  // 120: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
-	67,  // 121: atoll.v1.Import.changes:type_name -> atoll.v1.Change
-	38,  // 122: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
-	39,  // 123: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
-	123, // 124: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
-	124, // 125: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
-	125, // 126: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
-	126, // 127: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
-	27,  // 128: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	127, // 129: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	128, // 130: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	129, // 131: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	130, // 132: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	42,  // 133: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	117, // 134: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	131, // 135: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	132, // 136: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	123, // 137: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	123, // 138: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	133, // 139: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	133, // 140: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	133, // 141: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	134, // 142: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	113, // 143: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	135, // 144: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	136, // 145: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	137, // 146: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	138, // 147: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	139, // 148: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	140, // 149: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	141, // 150: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
-	126, // 151: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
-	0,   // 152: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	65,  // 153: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	1,   // 154: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
-	2,   // 155: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
-	122, // 156: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
-	142, // 157: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
-	71,  // 158: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
-	143, // 159: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
-	67,  // 160: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
-	144, // 161: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
-	68,  // 162: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
-	145, // 163: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
-	67,  // 164: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
-	146, // 165: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
-	166, // [166:166] is the sub-list for method output_type
-	166, // [166:166] is the sub-list for method input_type
-	166, // [166:166] is the sub-list for extension type_name
-	166, // [166:166] is the sub-list for extension extendee
-	0,   // [0:166] is the sub-list for field type_name
+	99,  // 77: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
+	100, // 78: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
+	54,  // 79: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
+	101, // 80: atoll.v1.Command.put_floating_addresses:type_name -> atoll.v1.PutFloatingAddresses
+	102, // 81: atoll.v1.Command.put_site:type_name -> atoll.v1.PutSite
+	103, // 82: atoll.v1.Command.put_standby_token:type_name -> atoll.v1.PutStandbyToken
+	104, // 83: atoll.v1.Command.delete_standby_token:type_name -> atoll.v1.DeleteStandbyToken
+	105, // 84: atoll.v1.Command.put_standby_report:type_name -> atoll.v1.PutStandbyReport
+	72,  // 85: atoll.v1.Command.adopt_records:type_name -> atoll.v1.AdoptRecords
+	106, // 86: atoll.v1.Command.put_stranded:type_name -> atoll.v1.PutStranded
+	107, // 87: atoll.v1.Command.forget_site:type_name -> atoll.v1.ForgetSite
+	108, // 88: atoll.v1.Command.put_provenance:type_name -> atoll.v1.PutProvenance
+	109, // 89: atoll.v1.Command.put_timeline:type_name -> atoll.v1.PutTimeline
+	110, // 90: atoll.v1.Command.evict_changes:type_name -> atoll.v1.EvictChanges
+	111, // 91: atoll.v1.Command.put_issuer:type_name -> atoll.v1.PutIssuer
+	112, // 92: atoll.v1.Command.delete_issuer:type_name -> atoll.v1.DeleteIssuer
+	113, // 93: atoll.v1.Command.review_losses:type_name -> atoll.v1.ReviewLosses
+	114, // 94: atoll.v1.Command.note_failed_refill:type_name -> atoll.v1.NoteFailedRefill
+	40,  // 95: atoll.v1.Command.await_names:type_name -> atoll.v1.AwaitNames
+	115, // 96: atoll.v1.InitCluster.policy:type_name -> atoll.v1.Policy
+	116, // 97: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
+	117, // 98: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
+	118, // 99: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
+	119, // 100: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
+	120, // 101: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
+	9,   // 102: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
+	119, // 103: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
+	9,   // 104: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
+	121, // 105: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
+	119, // 106: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
+	16,  // 107: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
+	20,  // 108: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
+	122, // 109: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
+	18,  // 110: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
+	123, // 111: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
+	16,  // 112: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
+	16,  // 113: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
+	16,  // 114: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
+	16,  // 115: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
+	124, // 116: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
+	124, // 117: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
+	27,  // 118: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
+	27,  // 119: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
+	30,  // 120: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
+	36,  // 121: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
+	69,  // 122: atoll.v1.Import.changes:type_name -> atoll.v1.Change
+	38,  // 123: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
+	41,  // 124: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
+	125, // 125: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
+	126, // 126: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
+	127, // 127: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
+	128, // 128: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
+	27,  // 129: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	129, // 130: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	130, // 131: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	39,  // 132: atoll.v1.AwaitNames.add:type_name -> atoll.v1.AwaitedName
+	39,  // 133: atoll.v1.AwaitNames.drop:type_name -> atoll.v1.AwaitedName
+	131, // 134: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	132, // 135: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	44,  // 136: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	119, // 137: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	133, // 138: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	134, // 139: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	125, // 140: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	125, // 141: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	135, // 142: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	135, // 143: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	135, // 144: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	136, // 145: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	115, // 146: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	137, // 147: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	138, // 148: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	139, // 149: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	140, // 150: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	141, // 151: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	142, // 152: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	143, // 153: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	128, // 154: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
+	0,   // 155: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
+	67,  // 156: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	1,   // 157: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
+	2,   // 158: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
+	124, // 159: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
+	144, // 160: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
+	73,  // 161: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
+	145, // 162: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
+	69,  // 163: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
+	146, // 164: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
+	70,  // 165: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
+	147, // 166: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
+	69,  // 167: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
+	148, // 168: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
+	169, // [169:169] is the sub-list for method output_type
+	169, // [169:169] is the sub-list for method input_type
+	169, // [169:169] is the sub-list for extension type_name
+	169, // [169:169] is the sub-list for extension extendee
+	0,   // [0:169] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -7803,18 +8005,19 @@ func file_command_proto_init() {
 		(*Command_DeleteIssuer)(nil),
 		(*Command_ReviewLosses)(nil),
 		(*Command_NoteFailedRefill)(nil),
+		(*Command_AwaitNames)(nil),
 	}
 	file_command_proto_msgTypes[23].OneofWrappers = []any{}
-	file_command_proto_msgTypes[42].OneofWrappers = []any{}
-	file_command_proto_msgTypes[47].OneofWrappers = []any{}
-	file_command_proto_msgTypes[48].OneofWrappers = []any{}
+	file_command_proto_msgTypes[44].OneofWrappers = []any{}
+	file_command_proto_msgTypes[49].OneofWrappers = []any{}
+	file_command_proto_msgTypes[50].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_command_proto_rawDesc), len(file_command_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   68,
+			NumMessages:   70,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -570,7 +570,9 @@ type HeartbeatResponse struct {
 	// True while clients push at the node, or try to.
 	Pushing bool `protobuf:"varint,322,opt,name=pushing,proto3" json:"pushing,omitempty"`
 	// Bytes of the shards that are being written. Missing from 0.5.0 and before.
-	WritingBytes  uint64 `protobuf:"varint,420,opt,name=writing_bytes,json=writingBytes,proto3" json:"writing_bytes,omitempty"`
+	WritingBytes uint64 `protobuf:"varint,420,opt,name=writing_bytes,json=writingBytes,proto3" json:"writing_bytes,omitempty"`
+	// The lowest SiteGreeting.level of the standbys that have lately asked this node for records; 0 for none.
+	StandbyLevel  uint32 `protobuf:"varint,430,opt,name=standby_level,json=standbyLevel,proto3" json:"standby_level,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -888,6 +890,13 @@ func (x *HeartbeatResponse) GetPushing() bool {
 func (x *HeartbeatResponse) GetWritingBytes() uint64 {
 	if x != nil {
 		return x.WritingBytes
+	}
+	return 0
+}
+
+func (x *HeartbeatResponse) GetStandbyLevel() uint32 {
+	if x != nil {
+		return x.StandbyLevel
 	}
 	return 0
 }
@@ -3213,7 +3222,7 @@ const file_node_proto_rawDesc = "" +
 	"\x10HeartbeatRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12%\n" +
 	"\x05links\x18\x02 \x01(\v2\x0f.atoll.v1.LinksR\x05links\x12\x18\n" +
-	"\apadding\x18\x03 \x01(\fR\apadding\"\xc9\f\n" +
+	"\apadding\x18\x03 \x01(\fR\apadding\"\xef\f\n" +
 	"\x11HeartbeatResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -3260,7 +3269,8 @@ const file_node_proto_rawDesc = "" +
 	"\x0freturning_bytes\x18\xc0\x02 \x01(\x04R\x0ereturningBytes\x12(\n" +
 	"\x0foverdrawn_bytes\x18\xc1\x02 \x01(\x04R\x0eoverdrawnBytes\x12\x19\n" +
 	"\apushing\x18\xc2\x02 \x01(\bR\apushing\x12$\n" +
-	"\rwriting_bytes\x18\xa4\x03 \x01(\x04R\fwritingBytes\"\xd7\x04\n" +
+	"\rwriting_bytes\x18\xa4\x03 \x01(\x04R\fwritingBytes\x12$\n" +
+	"\rstandby_level\x18\xae\x03 \x01(\rR\fstandbyLevel\"\xd7\x04\n" +
 	"\x05Links\x12:\n" +
 	"\tsilent_ms\x18\x01 \x03(\v2\x1d.atoll.v1.Links.SilentMsEntryR\bsilentMs\x123\n" +
 	"\x06faults\x18\x02 \x03(\v2\x1b.atoll.v1.Links.FaultsEntryR\x06faults\x12\x1c\n" +

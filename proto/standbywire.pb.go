@@ -308,7 +308,9 @@ type RecordFate struct {
 	// A part of the image or its repository, which it has deleted since.
 	DeletedPart string `protobuf:"bytes,7,opt,name=deleted_part,json=deletedPart,proto3" json:"deleted_part,omitempty"`
 	// Somebody has deleted the image since.
-	ImageDeleted  bool `protobuf:"varint,8,opt,name=image_deleted,json=imageDeleted,proto3" json:"image_deleted,omitempty"`
+	ImageDeleted bool `protobuf:"varint,8,opt,name=image_deleted,json=imageDeleted,proto3" json:"image_deleted,omitempty"`
+	// It is sure that nobody has written the record since, and it takes removals and moved tags. From level 6 on.
+	Unchanged     bool `protobuf:"varint,9,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -399,15 +401,24 @@ func (x *RecordFate) GetImageDeleted() bool {
 	return false
 }
 
-// RescueOffer asks the primary to take a ban, a project, or one manifest of a stranded image.
+func (x *RecordFate) GetUnchanged() bool {
+	if x != nil {
+		return x.Unchanged
+	}
+	return false
+}
+
+// RescueOffer asks the primary to take a ban, a project, a removal, or one manifest of a stranded image.
 type RescueOffer struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Record *StrandedRecord        `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`
 	// With its content.
 	Manifest *Manifest `protobuf:"bytes,2,opt,name=manifest,proto3" json:"manifest,omitempty"`
 	// Take an image although its private project is gone.
-	Force         bool `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
-	DryRun        bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Force  bool `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
+	DryRun bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// The digest from which the tag may be moved.
+	Replaces      string `protobuf:"bytes,5,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -468,6 +479,13 @@ func (x *RescueOffer) GetDryRun() bool {
 		return x.DryRun
 	}
 	return false
+}
+
+func (x *RescueOffer) GetReplaces() string {
+	if x != nil {
+		return x.Replaces
+	}
+	return ""
 }
 
 // SiteUse is what clients have done at a standby.
@@ -1028,7 +1046,7 @@ const file_standbywire_proto_rawDesc = "" +
 	"\bstranded\x18\t \x03(\v2\x18.atoll.v1.StrandedRecordR\bstranded\x12-\n" +
 	"\x06rescue\x18\n" +
 	" \x01(\v2\x15.atoll.v1.RescueOfferR\x06rescue\x12\x0e\n" +
-	"\x02ca\x18\v \x01(\tR\x02ca\"\xee\x01\n" +
+	"\x02ca\x18\v \x01(\tR\x02ca\"\x8c\x02\n" +
 	"\n" +
 	"RecordFate\x12\x16\n" +
 	"\x06exists\x18\x01 \x01(\bR\x06exists\x12\x16\n" +
@@ -1039,12 +1057,14 @@ const file_standbywire_proto_rawDesc = "" +
 	"\vtag_deleted\x18\x06 \x01(\bR\n" +
 	"tagDeleted\x12!\n" +
 	"\fdeleted_part\x18\a \x01(\tR\vdeletedPart\x12#\n" +
-	"\rimage_deleted\x18\b \x01(\bR\fimageDeleted\"\x9e\x01\n" +
+	"\rimage_deleted\x18\b \x01(\bR\fimageDeleted\x12\x1c\n" +
+	"\tunchanged\x18\t \x01(\bR\tunchanged\"\xba\x01\n" +
 	"\vRescueOffer\x120\n" +
 	"\x06record\x18\x01 \x01(\v2\x18.atoll.v1.StrandedRecordR\x06record\x12.\n" +
 	"\bmanifest\x18\x02 \x01(\v2\x12.atoll.v1.ManifestR\bmanifest\x12\x14\n" +
 	"\x05force\x18\x03 \x01(\bR\x05force\x12\x17\n" +
-	"\adry_run\x18\x04 \x01(\bR\x06dryRun\"l\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12\x1a\n" +
+	"\breplaces\x18\x05 \x01(\tR\breplaces\"l\n" +
 	"\aSiteUse\x12)\n" +
 	"\x05pulls\x18\x01 \x03(\v2\x13.atoll.v1.PullCountR\x05pulls\x126\n" +
 	"\baccounts\x18\x02 \x01(\v2\x1a.atoll.v1.RecordAccountUseR\baccounts\"\xa1\x02\n" +

@@ -46,7 +46,9 @@ type StrandedRecord struct {
 	// A rescue has left it to the operator.
 	Reported bool `protobuf:"varint,11,opt,name=reported,proto3" json:"reported,omitempty"`
 	// The primary has the project, but not its members.
-	OnlyMembers   bool `protobuf:"varint,13,opt,name=only_members,json=onlyMembers,proto3" json:"only_members,omitempty"`
+	OnlyMembers bool `protobuf:"varint,13,opt,name=only_members,json=onlyMembers,proto3" json:"only_members,omitempty"`
+	// Who has made the change, if the record or the trail tells. From level 6 on.
+	Account       string `protobuf:"bytes,14,opt,name=account,proto3" json:"account,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -172,6 +174,13 @@ func (x *StrandedRecord) GetOnlyMembers() bool {
 	return false
 }
 
+func (x *StrandedRecord) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
 // PutStranded changes the list of stranded records.
 type PutStranded struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
@@ -248,7 +257,7 @@ var File_stranded_proto protoreflect.FileDescriptor
 const file_stranded_proto_rawDesc = "" +
 	"\n" +
 	"\x0estranded.proto\x12\batoll.v1\x1a\n" +
-	"gate.proto\x1a\rproject.proto\x1a\rstandby.proto\"\xa7\x03\n" +
+	"gate.proto\x1a\rproject.proto\x1a\rstandby.proto\"\xc1\x03\n" +
 	"\x0eStrandedRecord\x12'\n" +
 	"\x03key\x18\x01 \x01(\v2\x15.atoll.v1.FollowedKeyR\x03key\x12\x17\n" +
 	"\aunix_ms\x18\x02 \x01(\x03R\x06unixMs\x12\x18\n" +
@@ -263,7 +272,8 @@ const file_stranded_proto_rawDesc = "" +
 	"\aproject\x18\n" +
 	" \x01(\v2\x11.atoll.v1.ProjectR\aproject\x12\x1a\n" +
 	"\breported\x18\v \x01(\bR\breported\x12!\n" +
-	"\fonly_members\x18\r \x01(\bR\vonlyMembers\"\x9c\x01\n" +
+	"\fonly_members\x18\r \x01(\bR\vonlyMembers\x12\x18\n" +
+	"\aaccount\x18\x0e \x01(\tR\aaccount\"\x9c\x01\n" +
 	"\vPutStranded\x12#\n" +
 	"\rsite_revision\x18\x01 \x01(\x04R\fsiteRevision\x122\n" +
 	"\arecords\x18\x02 \x03(\v2\x18.atoll.v1.StrandedRecordR\arecords\x12\x18\n" +

@@ -259,6 +259,7 @@ func (s *Disks) ranked(id layout.ShardID) []*Disk {
 	if len(serving) < 2 {
 		return serving
 	}
+	serving = slices.DeleteFunc(serving, (*Disk).isSilent)
 	scores := make(map[*Disk]float64, len(serving))
 	for _, d := range serving {
 		free, _, err := d.Space()
@@ -295,7 +296,7 @@ func (s *Disks) Renew(id layout.ShardID) error {
 // written again.
 func (s *Disks) dropOthers(id layout.ShardID, written *Disk) {
 	for _, d := range s.Serving() {
-		if d == written || !d.has(id) {
+		if d == written || d.isSilent() || !d.has(id) {
 			continue
 		}
 		if err := d.remove(id); err != nil && !errors.Is(err, ErrShardUnknown) {

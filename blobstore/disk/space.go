@@ -97,6 +97,12 @@ func (d *Disk) measureInTime() (free, total, reserve uint64, err error) {
 	return sizes[0], sizes[1], sizes[2], err
 }
 
+// isSilent reports whether any call to the disk would hang.
+func (d *Disk) isSilent() bool {
+	_, _, _, err := d.measureInTime()
+	return errors.Is(err, outside.ErrSilent)
+}
+
 // Promise returns how large a shard of unknown size may become, or 0 if any fits. The writer ends its extent there, since the bytes
 // of a push are gone once they are sent, and can't be placed again if the disks fill up under it. Errors: ErrNoSpace, ErrDisk.
 func (w *ShardWriter) Promise() (uint64, error) {

@@ -77,7 +77,7 @@ type offeredNode struct {
 	client, socket *http.Client
 	// values are what stands for {NAME} in paths.
 	values  *strings.Replacer
-	outside *outside
+	outside *outsiders
 }
 
 // startOffered runs a node until the test is over.

@@ -28,8 +28,8 @@ quotas:
 
 const emptyIndex = `{"schemaVersion":2,"mediaType":"application/vnd.oci.image.index.v1+json","manifests":[]}`
 
-// outside is all that the node talks to: another registry, the endpoints of webhooks, and a collector of traces.
-type outside struct {
+// outsiders is all that the node talks to: another registry, the endpoints of webhooks, and a collector of traces.
+type outsiders struct {
 	*httptest.Server
 	// failing makes the registry fail.
 	failing atomic.Bool
@@ -37,9 +37,9 @@ type outside struct {
 	events sync.Map
 }
 
-func startOutside(t *testing.T) *outside {
+func startOutside(t *testing.T) *outsiders {
 	t.Helper()
-	o, mux := &outside{}, http.NewServeMux()
+	o, mux := &outsiders{}, http.NewServeMux()
 	mux.HandleFunc("/", func(http.ResponseWriter, *http.Request) {})
 	mux.HandleFunc("POST /hooks/{format}", func(_ http.ResponseWriter, r *http.Request) {
 		if body, err := io.ReadAll(r.Body); err == nil {
@@ -62,7 +62,7 @@ func startOutside(t *testing.T) *outside {
 }
 
 // configure returns a file with the settings that have metrics of their own. Nobody logs in at the issuer.
-func (o *outside) configure(t *testing.T) (file string) {
+func (o *outsiders) configure(t *testing.T) (file string) {
 	t.Helper()
 	file = filepath.Join(t.TempDir(), "atoll.yaml")
 	text := fmt.Sprintf(`backup: {to: %q}

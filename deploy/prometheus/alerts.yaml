@@ -107,7 +107,7 @@ groups:
         expr: increase(atoll_gateway_audit_failures_total[10m]) > 0
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} can't write its audit log, and refuses pushes and logins."
+          summary: "{{ $labels.instance }} can't write its audit log, and refuses pushes."
           description: Make room for audit.file, or repair its disk.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollauditfailing
 

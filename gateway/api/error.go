@@ -108,6 +108,7 @@ var known = []struct {
 }{
 	{bodies.ErrTooLarge, http.StatusRequestEntityTooLarge, "invalid"},
 	{bodies.ErrIncomplete, http.StatusRequestTimeout, "invalid"},
+	{metadata.ErrAwaited, http.StatusServiceUnavailable, "unavailable"},
 	{metadata.ErrRepositoryUnknown, http.StatusNotFound, "repository_unknown"},
 	{metadata.ErrManifestUnknown, http.StatusNotFound, "manifest_unknown"},
 	{metadata.ErrTagUnknown, http.StatusNotFound, "tag_unknown"},

@@ -115,6 +115,8 @@ var replies = []Reply{
 		Message: "this site may lack repositories of the primary: pull from the primary"},
 	{Err: refusal.ErrPanic, Status: http.StatusInternalServerError, Code: Unknown, Message: "internal error"},
 
+	{Err: metadata.ErrAwaited, Status: http.StatusServiceUnavailable, Code: Unavailable, RetryAfter: retryElection,
+		Message: "this name has not arrived yet, since the registry is being restored or copied: try again later, or tell an operator"},
 	{Err: metadata.ErrRepositoryUnknown, Status: http.StatusNotFound, Code: NameUnknown, Message: "repository unknown"},
 	{Err: metadata.ErrBlobUnknown, Status: http.StatusNotFound, Code: BlobUnknown, Message: "the repository has no such blob"},
 	{Err: metadata.ErrUploadUnknown, Status: http.StatusNotFound, Code: UploadUnknown, Message: "upload unknown: it may have expired; push the blob again"},

@@ -77,9 +77,15 @@ func (r *restore) past(ctx context.Context) error {
 
 // history pushes a repository's deleted manifests, and moves them into history, image indexes first.
 func (r *restore) history(ctx context.Context, repository string, digests []string) error {
+	images, err := r.awaited(ctx, metadata.AwaitedDeleted, repository)
+	if err != nil {
+		return err
+	}
 	var records []*atoll.ImportedRecord
-	err := eachDeleted(r.archive, repository, digests, func(image *metadata.ArchivedImage) error {
-		err := r.pushDeleted(ctx, repository, image)
+	err = eachDeleted(r.archive, repository, digests, func(image *metadata.ArchivedImage) (err error) {
+		if images.has(image.Manifest.GetDigest()) { // Of the others, the import concerns only those that have not gone into history yet.
+			err = r.pushDeleted(ctx, repository, image)
+		}
 		if err == nil {
 			records = append(records, image.Record)
 		}

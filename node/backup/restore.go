@@ -16,11 +16,13 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/errcode"
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/place"
 	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/socket"
-	"github.com/atollregistry/atoll/node/verify"
+	"github.com/atollregistry/atoll/node/upgrade"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -53,6 +55,9 @@ type RestoreSummary struct {
 	BlobBytes uint64 `json:"blob_bytes"`
 	// Warnings say what the cluster's own policy allows, and the backup's did not.
 	Warnings []string `json:"warnings,omitempty"`
+	// LeftOut names the first thousand of LeftOutCount things that stay as somebody has removed or changed them since the restore began.
+	LeftOutCount uint64   `json:"left_out_count,omitempty"`
+	LeftOut      []string `json:"left_out,omitempty"`
 	// Faults lists the first thousand of FaultCount things that could not be restored.
 	FaultCount uint64   `json:"fault_count"`
 	Faults     []string `json:"faults,omitempty"`
@@ -129,7 +134,9 @@ func (r *restore) run(ctx context.Context) error {
 	if err := r.access(ctx); err != nil {
 		return err
 	}
+	stop := loop.Start(ctx, r.bringWanted)
 	err = r.repositories(ctx)
+	stop()
 	if err == nil && imports {
 		err = r.past(ctx)
 	}
@@ -154,6 +161,8 @@ type restore struct {
 	options RestoreOptions
 	// complete says that the restore which is resumed had ended, as when only its last answer was lost.
 	complete bool
+	// listed says that the cluster has a list of what it awaits.
+	listed bool
 
 	mu      sync.Mutex // guards summary while blobs are sent
 	summary RestoreSummary
@@ -197,7 +206,8 @@ func (r *restore) do(ctx context.Context, method, path string, header http.Heade
 		return nil, nil, err
 	}
 	maps.Copy(request.Header, header)
-	if r.options.Project == "" { // In a running cluster, pushes belong in the log and the events.
+	request.Header.Set("User-Agent", "atoll/"+upgrade.Release()) // Others are told that a broken image is missing.
+	if r.options.Project == "" {                                 // In a running cluster, pushes belong in the log and the events.
 		request.Header.Set(access.RestoreHeader, "true")
 	}
 	if sized, ok := body.(sizedReader); ok {
@@ -227,31 +237,89 @@ func refusalOf(response *http.Response, answer []byte) error {
 // repository restores a repository: blobs before the manifests that name them, manifests
 // before the image indexes that list them, and tags last.
 func (r *restore) repository(ctx context.Context, name string) error {
-	group, blobs := errgroup.WithContext(ctx)
-	group.SetLimit(backupConcurrency)
-	links := func(after string) ([]string, bool, error) { return r.archive.Links(ctx, name, after, listPage) }
-	err := verify.EachPage(links, func(digest string) error {
-		group.Go(func() error { return r.faultOf(blobs, name+"@"+digest, r.blob(blobs, name, digest)) })
-		return blobs.Err()
-	})
-	if err := cmp.Or(group.Wait(), err); err != nil {
+	manifests, manifestsErr := r.awaited(ctx, metadata.AwaitedManifest, name)
+	tags, tagsErr := r.awaited(ctx, metadata.AwaitedTag, name)
+	if err := cmp.Or(manifestsErr, tagsErr); err != nil {
 		return err
 	}
-	lost := losses{}
-	err = eachManifest(ctx, r.archive.Store, name, func(manifest *atoll.Manifest) error {
-		err := r.put(ctx, name, manifest.GetDigest(), manifest, nil)
-		if err == nil {
+	if err := r.blobs(ctx, name, manifests); err != nil {
+		return err
+	}
+	lost, deleted := losses{}, map[string]bool{}
+	err := eachManifest(ctx, r.archive.Store, name, func(manifest *atoll.Manifest) error {
+		digest := manifest.GetDigest()
+		err := r.manifest(ctx, name, manifest, manifests.has(digest))
+		if deleted[digest] = errors.Is(err, errDeletedSince); err == nil {
 			r.summary.Manifests++
 		}
-		return r.faultOf(ctx, name+"@"+manifest.GetDigest(), lost.add(manifest, err))
+		return r.faultOf(ctx, name+"@"+digest, lost.add(manifest, err))
 	})
 	if err != nil {
 		return err
 	}
-	return eachTag(ctx, r.archive.Store, name, func(tag string, manifest *atoll.Manifest) error {
-		err := r.tag(ctx, name, tag, manifest)
+	return eachTag(ctx, r.archive.Store, name, func(tag string, manifest *atoll.Manifest) (err error) {
+		switch {
+		case !tags.has(tag):
+			err = r.compareTag(ctx, name, tag, manifest)
+		case deleted[manifest.GetDigest()]:
+			_, err = r.askList(ctx, access.AwaitedRequest{Drop: []*atoll.AwaitedName{tags[tag]}})
+			err = cmp.Or(err, errDeletedSince)
+		default:
+			err = r.tag(ctx, name, tag, manifest)
+		}
 		return r.faultOf(ctx, name+":"+tag, lost.add(manifest, err))
 	})
+}
+
+// blobs restores those that are awaited, and those of awaited manifests, which may have gone with another image.
+func (r *restore) blobs(ctx context.Context, repository string, manifests awaited) error {
+	needed, err := r.awaited(ctx, metadata.AwaitedBlob, repository)
+	if err != nil {
+		return err
+	}
+	for digest := range manifests {
+		manifest, err := r.archive.Manifest(ctx, repository, digest)
+		if err != nil {
+			return err
+		}
+		for _, blob := range blobsOf(manifest) {
+			needed[blob] = &atoll.AwaitedName{}
+		}
+	}
+	group, blobs := errgroup.WithContext(ctx)
+	group.SetLimit(backupConcurrency)
+	err = r.eachLink(ctx, repository, func(digest string) error {
+		if needed.has(digest) {
+			group.Go(func() error { return r.faultOf(blobs, repository+"@"+digest, r.blob(blobs, repository, digest)) })
+		}
+		return blobs.Err()
+	})
+	return cmp.Or(group.Wait(), err)
+}
+
+// manifest restores one that is awaited, and looks for any other. Error: errDeletedSince, among others.
+func (r *restore) manifest(ctx context.Context, repository string, manifest *atoll.Manifest, isAwaited bool) error {
+	if isAwaited {
+		if err := r.put(ctx, repository, manifest.GetDigest(), manifest, nil); !errors.Is(err, errThere) {
+			return err
+		}
+	}
+	_, err := r.digestOf(ctx, repository, manifest.GetDigest())
+	return err
+}
+
+// digestOf asks the cluster for a tag or manifest that has been there. Error: errDeletedSince, among others.
+func (r *restore) digestOf(ctx context.Context, repository, reference string) (string, error) {
+	response, answer, err := r.do(ctx, http.MethodHead, "/v2/"+repository+"/manifests/"+reference, nil, nil)
+	switch {
+	case err != nil:
+		return "", err
+	case response.StatusCode == http.StatusNotFound:
+		return "", errDeletedSince
+	case response.StatusCode >= http.StatusInternalServerError:
+		return "", refusalOf(response, answer)
+	}
+	return response.Header.Get("Docker-Content-Digest"), nil
 }
 
 // faultOf records what could not be restored. It returns an error only once ctx has ended, or the place is out of reach.
@@ -261,6 +329,10 @@ func (r *restore) faultOf(ctx context.Context, what string, err error) error {
 	}
 	if errors.Is(err, place.ErrUnreachable) {
 		return err
+	}
+	if errors.Is(err, errDeletedSince) {
+		r.leaveOut(what + ", which was deleted")
+		return nil
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -310,26 +382,34 @@ func (r *restore) blob(ctx context.Context, repository, digest string) error {
 	return nil
 }
 
-// tag restores a tag that the cluster lacks. If it exists with another digest, a client has pushed it since the restore began.
+// tag restores a tag that the cluster lacks.
 func (r *restore) tag(ctx context.Context, repository, tag string, manifest *atoll.Manifest) error {
 	err := r.put(ctx, repository, tag, manifest, http.Header{"If-None-Match": {"*"}})
 	if errors.Is(err, errThere) {
-		response, _, err := r.do(ctx, http.MethodHead, "/v2/"+repository+"/manifests/"+tag, nil, nil)
-		if err != nil {
-			return err
-		}
-		if response.Header.Get("Docker-Content-Digest") != manifest.GetDigest() {
-			r.summary.KeptTags++
-			return nil
-		}
-	} else if err != nil {
-		return err
+		return r.compareTag(ctx, repository, tag, manifest)
 	}
-	r.summary.Tags++
+	if err == nil {
+		r.summary.Tags++
+	}
+	return err
+}
+
+// compareTag counts a tag that has been in the cluster. If it has another digest, a client has pushed it since. Error: errDeletedSince, among
+// others.
+func (r *restore) compareTag(ctx context.Context, repository, tag string, manifest *atoll.Manifest) error {
+	switch digest, err := r.digestOf(ctx, repository, tag); {
+	case err != nil:
+		return err
+	case digest == manifest.GetDigest():
+		r.summary.Tags++
+	default:
+		r.summary.KeptTags++
+		r.leaveOut(repository + ":" + tag + "@" + manifest.GetDigest() + ", whose tag has another image now")
+	}
 	return nil
 }
 
-// errThere says that the tag already exists.
+// errThere says that the tag exists already, or that it or the manifest has existed.
 var errThere = errors.New("the tag already exists")
 
 // put pushes a manifest by tag or digest. It returns errThere if the precondition fails.

@@ -50,6 +50,10 @@ func (r *restore) access(ctx context.Context) error {
 			return fmt.Errorf("restore the policy: %w", err)
 		}
 	}
+	awaitedAccounts, err := r.awaited(ctx, metadata.AwaitedAccount, "")
+	if err != nil {
+		return err
+	}
 	after := ""
 	for more := true; more; {
 		var accounts []*atoll.Account
@@ -58,7 +62,9 @@ func (r *restore) access(ctx context.Context) error {
 		}
 		var part access.RestoredAccess
 		for _, account := range accounts {
-			after = account.Name
+			if after = account.Name; !r.awaitsRule(awaitedAccounts, "account", account.Name) {
+				continue
+			}
 			encoded, err := pb.Marshal(account)
 			if err != nil {
 				return fmt.Errorf("encode account %s: %w", account.Name, err)
@@ -66,7 +72,7 @@ func (r *restore) access(ctx context.Context) error {
 			part.Accounts = append(part.Accounts, encoded)
 		}
 		if len(part.Accounts) == 0 {
-			break
+			continue
 		}
 		if err := r.sendAccess(ctx, part); err != nil {
 			return fmt.Errorf("restore accounts up to %s: %w", after, err)
@@ -78,9 +84,20 @@ func (r *restore) access(ctx context.Context) error {
 // definitions restores projects, upstreams, mirrors, webhooks and the like. They come before all images, which may be private, and since
 // the manifests of a cached repository may lack layers.
 func (r *restore) definitions(ctx context.Context, all []metadata.Definition) error {
-	for _, d := range all {
-		if err := r.sendAccess(ctx, access.PartOf(d)); err != nil {
+	var rules awaited
+	for i, d := range all {
+		var err error
+		if i == 0 || d.Kind != all[i-1].Kind {
+			rules, err = r.awaited(ctx, metadata.AwaitedRule(d.Kind), "")
+		}
+		if err == nil && r.awaitsRule(rules, d.Kind, d.Name) {
+			err = r.sendAccess(ctx, access.PartOf(d))
+		}
+		if err != nil {
 			return fmt.Errorf("restore %s %s: %w", d.Kind, d.Name, err)
+		}
+		if rules[d.Name].GetRemoved() {
+			continue
 		}
 		switch d.Kind {
 		case metadata.DefinesProject:

@@ -15,7 +15,7 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// A restore also brings back what was deleted since the backup was made. So it is resumed only where one was interrupted.
+// A restore brings back what was deleted before it began. So it is resumed only where one was interrupted.
 // From level 2 on the cluster's settings say so; before, its content has to tell. Tags that clients have pushed stay in any
 // case.
 
@@ -42,7 +42,7 @@ func (r *restore) begin(ctx context.Context) error {
 	}
 	r.warn(r.summary.Warnings...)
 	r.warn(r.summary.ProjectWarnings...)
-	return r.note(ctx, false)
+	return r.noteWithList(ctx)
 }
 
 // requireCutOff checks the cluster's state as a whole: separate requests would see different moments.

@@ -57,13 +57,13 @@ func testResumeOnlyWhatWasCutOff(t *testing.T) {
 				t.Fatal(err)
 			}
 		} else {
-			newer = push(t, restored, "a", "v2", 7, m)
+			newer = push(t, restored, "a", "v1", 7, m) // This one is back.
 		}
 		summary, err := node.Restore(t.Context(), m.Config.Home(), to, true)
 		if err != nil || summary.FaultCount > 0 || summary.Tags+summary.KeptTags != 3 || (summary.KeptTags == 1) != (newer != "") {
 			t.Fatalf("%s: resume: %+v %v", name, summary, err)
 		}
-		response, _, err := m.expect(http.StatusOK, "HEAD", "/v2/a/manifests/v2", nil)
+		response, _, err := m.expect(http.StatusOK, "HEAD", "/v2/a/manifests/v1", nil)
 		if err != nil || newer != "" && response.Header.Get("Docker-Content-Digest") != newer {
 			t.Errorf("%s: a tag that was pushed meanwhile has moved back: %v", name, err)
 		}

@@ -24,6 +24,7 @@ func (o *Operations) Handler() http.Handler {
 	}
 	mux.HandleFunc("GET /blobs/{digest}", o.serveBlob)
 	mux.HandleFunc("POST /access", answerTo(o.RestoreAccess))
+	mux.HandleFunc("POST /restore/awaited", answerTo(o.Awaited))
 	mux.HandleFunc("POST /restore/import", answerTo(o.Import))
 	mux.HandleFunc("POST /restore", answerTo(func(ctx context.Context, note access.RestoreNote) (struct{}, error) {
 		return struct{}{}, o.NoteRestore(ctx, note)

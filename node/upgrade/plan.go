@@ -41,6 +41,8 @@ type Member struct {
 	// Present says that it answers; running is how long its process has run.
 	Present bool
 	running time.Duration
+	// standbyLevel is the lowest of the standbys that ask it; 0 for none.
+	standbyLevel uint32
 }
 
 // Plan has all that decides whether the level can rise.
@@ -72,6 +74,10 @@ func (p *Plan) Obstacles() (obstacles []string) {
 		case !slices.Contains(r.Levels, next):
 			obstacles = append(obstacles, fmt.Sprintf("node %s does not know level %d: start it with the new release", r.Name, next))
 		}
+	}
+	if slices.ContainsFunc(p.Members, func(r Member) bool { return r.standbyLevel != 0 && r.standbyLevel < metadata.FollowedAt(next) }) {
+		obstacles = append(obstacles, fmt.Sprintf("a standby has a lower level than %d, and would stop following: "+
+			"finish its upgrade first and wait a minute, or remove that standby", next))
 	}
 	if p.Held {
 		obstacles = append(obstacles, "an operator holds the upgrade: 'atoll upgrade resume' releases it")
@@ -118,6 +124,8 @@ type Tracker struct {
 	Hold  *Hold
 	// Joining is held while a node joins through this one, and while the level rises.
 	Joining sync.Mutex
+	// Standbys is for this node's heartbeat.
+	Standbys StandbyLevels
 }
 
 // Plan gathers what the members have reported. Those that have answered after since count as present.
@@ -133,14 +141,17 @@ func (u *Tracker) Plan(since time.Time) *Plan {
 func (u *Tracker) describe(member *atoll.Node, since time.Time) Member {
 	if member.Id == u.Peers.Self() {
 		own := u.Peers.OwnHeartbeat()
-		return Member{Name: member.Name, Release: own.Release, Levels: own.Levels, Present: true, running: time.Duration(own.RunningMs) * time.Millisecond}
+		return Member{
+			Name: member.Name, Release: own.Release, Levels: own.Levels, Present: true,
+			running: time.Duration(own.RunningMs) * time.Millisecond, standbyLevel: own.StandbyLevel,
+		}
 	}
 	stats, age, ok := u.Peers.LastHeartbeat(member.Id)
 	if !ok {
 		return Member{Name: member.Name}
 	}
 	return Member{
-		Name: member.Name, Release: cmp.Or(stats.Release, UnknownRelease), Levels: LevelsOf(stats.Levels),
+		Name: member.Name, Release: cmp.Or(stats.Release, UnknownRelease), Levels: LevelsOf(stats.Levels), standbyLevel: stats.StandbyLevel,
 		Present: !stats.Closing && !time.Now().Add(-age).Before(since), running: time.Duration(stats.RunningMs) * time.Millisecond,
 	}
 }

@@ -16,6 +16,14 @@ func TestUpgradePlan(t *testing.T) {
 	newer := Member{Name: "n2", Release: "v2", Levels: []uint32{1, 2}, Present: true, running: 25 * time.Hour}
 	young := Member{Name: "n3", Release: "v2", Levels: []uint32{1, 2}, Present: true, running: time.Hour}
 	away := Member{Name: "n4", Release: "v2", Levels: []uint32{1, 2}, running: 30 * time.Hour}
+	followed := func(standbyLevel uint32) Member {
+		var standbys StandbyLevels
+		standbys.Note(3)
+		standbys.Note(standbyLevel)
+		member := newer
+		member.standbyLevel = standbys.Lowest()
+		return member
+	}
 	for name, test := range map[string]struct {
 		plan      Plan
 		next      uint32
@@ -30,6 +38,8 @@ func TestUpgradePlan(t *testing.T) {
 		"never heard of":                           {Plan{Level: 1, Members: []Member{newer, {Name: "n5"}}}, 2, []string{"n5 does not answer"}, QuietDay, ""},
 		"held":                                     {Plan{Level: 1, Held: true, Members: []Member{newer}}, 2, []string{"holds"}, 0, ""},
 		"a day from the last start on":             {Plan{Level: 1, Members: []Member{newer, young}}, 2, nil, 23 * time.Hour, ""},
+		"a standby is behind":                      {Plan{Level: 1, Members: []Member{newer, followed(1)}}, 2, []string{"a standby has a lower level"}, 0, ""},
+		"a standby is ahead":                       {Plan{Level: 1, Members: []Member{newer, followed(2)}}, 2, nil, 0, ""},
 		"all is well":                              {Plan{Level: 1, Members: []Member{newer, newer}}, 2, nil, 0, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -92,6 +92,12 @@ func printRestore(w io.Writer, summary *node.RestoreSummary) error {
 	if summary.KeptTags > 0 {
 		fmt.Fprintf(w, "kept %d tags that clients pushed since the restore began\n", summary.KeptTags)
 	}
+	for _, what := range summary.LeftOut {
+		fmt.Fprintln(w, "left out", cli.OneLine(what))
+	}
+	if more := summary.LeftOutCount - uint64(len(summary.LeftOut)); more > 0 {
+		fmt.Fprintf(w, "left out %d more that were removed or changed since the restore began\n", more)
+	}
 	if summary.Accounts > 0 || summary.Policy {
 		policy := "no policy, since the backup has none or the cluster has its own"
 		if summary.Policy {

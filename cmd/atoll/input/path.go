@@ -11,10 +11,11 @@ import (
 // Unquote removes quotes that 'docker run --env-file' or a list in a compose file leave around a value, unless a file or
 // folder has that very name: a node may keep its data there.
 func Unquote(text string) string {
-	if Exists(text) {
+	unquoted := textfile.Unquote(text)
+	if unquoted != text && Exists(text) { // No other value is looked for, since its file system may hang.
 		return text
 	}
-	return textfile.Unquote(text)
+	return unquoted
 }
 
 // Exists reports whether there is a file or folder of that name.

@@ -35,6 +35,7 @@ type RescuedRecord struct {
 	What    string `json:"what"`
 	Outcome string `json:"outcome" enum:"rescued,conflict,manual,refused,discarded" doc:"In a conflict, the image arrives without its tag."`
 	Reason  string `json:"reason,omitempty"`
+	By      string `json:"by,omitempty" doc:"Who has pushed, changed or removed it at this site."`
 }
 
 // Summary has the counts in words.

@@ -119,9 +119,6 @@ func (s *step) settleIn() {
 
 // addAccount adds a robot or a user, with a role in each project.
 func (s *step) addAccount() {
-	if s.avoidsChange(false) {
-		return
-	}
 	a := &account{kind: oneOf(s.dice, access.KindRobot, access.KindRobot, access.KindRobot, access.KindUser)}
 	a.name = s.name(a.kind) + "x" // So no name is the beginning of another.
 	wanted := access.NewAccount{Name: a.name, Kind: a.kind}
@@ -157,9 +154,6 @@ func (s *step) changeRole() {
 }
 
 func (s *step) setRole(a *account, project, role string) {
-	if s.avoidsChange(false) {
-		return
-	}
 	c := s.operator(s.primary)
 	if s.number > 0 && s.chance(50) {
 		c = s.member(project, "owner")
@@ -179,9 +173,6 @@ func (s *step) setRole(a *account, project, role string) {
 }
 
 func (s *step) changeVisibility() {
-	if s.avoidsChange(false) {
-		return
-	}
 	in := projects.ChangeProjectInput{Name: oneOf(s.dice, projectNames...), Trial: projects.Trial{DryRun: s.chance(20)}}
 	visibility := oneOf(s.dice, "private", "private", "internal", "public")
 	in.Body.Visibility = &visibility
@@ -226,7 +217,7 @@ func (a *account) password() *login {
 // replaceSecret gives a robot a new secret or a user a new password, which ends all earlier logins.
 func (s *step) replaceSecret() {
 	a := oneOf(s.dice, s.accounts...)
-	if a.busy || s.avoidsChange(false) {
+	if a.busy {
 		return
 	}
 	c := s.operator(s.primary)
@@ -251,7 +242,7 @@ func (s *step) replaceSecret() {
 // useAccessToken has a user make an access token, or revoke the last one.
 func (s *step) useAccessToken() {
 	a := oneOf(s.dice, those(s.accounts, func(a *account) bool { return a.kind == access.KindUser && !a.busy })...)
-	if a == nil || s.avoidsChange(false) {
+	if a == nil {
 		return
 	}
 	c := caller{s.node(s.primary), a.password()}
@@ -274,9 +265,6 @@ func (s *step) useAccessToken() {
 
 // lockAccount disables, enables or removes an account.
 func (s *step) lockAccount() {
-	if s.avoidsChange(false) {
-		return
-	}
 	a := oneOf(s.dice, s.accounts...)
 	c := s.operator(s.primary)
 	named := access.Named{Name: a.name}
@@ -297,7 +285,7 @@ func (s *step) lockAccount() {
 func (s *step) ban() {
 	stored := s.drawKey(ofImage)
 	k := key{ofBan, "", stored.name}
-	if stored.name == "" || len(s.writes[k]) > 0 || s.avoidsChange(false) {
+	if stored.name == "" || len(s.writes[k]) > 0 {
 		return
 	}
 	c := s.operator(s.primary)
@@ -312,7 +300,7 @@ func (s *step) ban() {
 
 func (s *step) liftBan() {
 	k := s.drawKey(ofBan)
-	if s.bans[k.name] == "" || !s.viewOf(s.primary).has(k, banned).must || s.avoidsChange(false) {
+	if s.bans[k.name] == "" || !s.viewOf(s.primary).has(k, banned).must {
 		return
 	}
 	c := s.operator(s.primary)

@@ -200,7 +200,7 @@ func (s *step) resetLinks() {
 // silenceNames silences the name server of a site. That troubles no machine, since serving must not depend on it.
 func (s *step) silenceNames() {
 	m := s.victim()
-	if m == nil || s.avoids(silentNodeNames, s.byName) {
+	if m == nil {
 		return
 	}
 	hosts := m.site.hosts()

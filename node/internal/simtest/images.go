@@ -40,13 +40,10 @@ func (s *step) drawKey(kinds ...string) key {
 	return oneOf(s.dice, keys...)
 }
 
-// drawTag returns a tag to push to; none if the step must avoid it.
+// drawTag returns a tag to push to.
 func (s *step) drawTag(repository string) string {
 	if repository == "blue/tool" || s.chance(65) {
 		return oneOf(s.dice, "latest", "stable", s.name("build-"))
-	}
-	if s.avoids(immutableDuringRestore, s.primary.restore != nil) {
-		return ""
 	}
 	return fmt.Sprint("v", s.IntN(4))
 }
@@ -57,9 +54,6 @@ func (s *step) push() {
 	pushed := s.images[s.drawKey(ofImage).name]
 	if pushed == nil || s.chance(85) {
 		pushed = s.drawImage(s.dice)
-	}
-	if tag == "" {
-		return
 	}
 	at := s.node(s.primary)
 	c := s.clientOf(at, repository, s.drawLogin(projectOf(repository), "developer"))
@@ -116,7 +110,7 @@ func (s *step) copyImage() {
 	from := s.drawKey(ofImage)
 	to := oneOf(s.dice, repositories...)
 	tag := s.drawTag(to)
-	if from.name == "" || tag == "" {
+	if from.name == "" {
 		return
 	}
 	c := s.member(to, "developer")
@@ -162,7 +156,7 @@ func (s *step) byEitherProtocol(c caller, deleted key, byAPI func() error) func(
 
 func (s *step) deleteTag() {
 	tag := s.drawKey(ofTag)
-	if tag.name == "" || s.avoidsChange(false) {
+	if tag.name == "" {
 		return
 	}
 	c := s.member(tag.scope, "maintainer")
@@ -174,7 +168,7 @@ func (s *step) deleteTag() {
 func (s *step) deleteImage() {
 	stored := s.drawKey(ofImage)
 	fate := oneOf(s.dice, inHistory, gone)
-	if stored.name == "" || s.avoidsChange(fate == gone) {
+	if stored.name == "" {
 		return
 	}
 	c := s.member(stored.scope, "owner")
@@ -205,9 +199,6 @@ func (s *step) follows(cause *write, k key, value string) *write {
 
 // changeRepository sends a request about a whole repository. Unless that is refused, enter is called for each tag and image.
 func (s *step) changeRepository(repository, fate string, send func(caller) func() error, enter func(v view, cause *write, k key)) {
-	if s.avoidsChange(fate == gone) {
-		return
-	}
 	c := s.member(repository, "owner")
 	v := s.viewOf(c.at.site)
 	cause := s.begin(key{ofRepository, repository, ""}, fate)
@@ -271,7 +262,7 @@ func (s *step) restoreRepository() {
 func (s *step) restoreTag() {
 	tag := s.drawKey(ofTag)
 	earlier := oneOf(s.dice, s.writes[tag]...)
-	if earlier == nil || earlier.value == absent || s.avoidsChange(false) {
+	if earlier == nil || earlier.value == absent {
 		return
 	}
 	c := s.member(tag.scope, "developer")
@@ -287,7 +278,7 @@ func (s *step) restoreTag() {
 func (s *step) restoreImage() {
 	v := s.viewOf(s.primary)
 	stored := oneOf(s.dice, those(s.keys, func(k key) bool { return k.kind == ofImage && v.has(k, inHistory, gone).may })...)
-	if stored.name == "" || s.avoidsChange(false) {
+	if stored.name == "" {
 		return
 	}
 	c := s.member(stored.scope, "developer")

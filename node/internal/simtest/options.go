@@ -18,7 +18,6 @@ type options struct {
 	seed                   uint64
 	count, jobs            int
 	steps                  []int
-	drawn                  []crossing
 	keepGoing, verbose     bool
 	// passed are flags for each process.
 	passed []string
@@ -36,7 +35,6 @@ func parseOptions(args []string, stderr io.Writer) (o options, err error) {
 	flags.BoolVar(&o.keepGoing, "keep-going", false, "go on after a violation, and only list each")
 	flags.BoolVar(&o.verbose, "verbose", false, "also list the seeds that hold, and keep their steps and logs")
 	flags.Func("steps", "take only these steps of the seed, like 3,17,40", o.setSteps)
-	flags.Func("draw", "also draw these combinations that are known to fail, or all: "+joined(knownCrossings), o.setDrawn)
 	flags.Func("cover", "a folder for the counts of statements: --coverage of .ci/simulate sets this, and prints them", func(folder string) error {
 		o.passed = append(o.passed, "-test.gocoverdir="+folder)
 		return nil
@@ -75,20 +73,6 @@ func (o *options) setSteps(text string) error {
 			return fmt.Errorf("%q is not the number of a step: give numbers like 3,17,40", part)
 		}
 		o.steps = append(o.steps, number)
-	}
-	return nil
-}
-
-func (o *options) setDrawn(text string) error {
-	for name := range strings.SplitSeq(text, ",") {
-		switch {
-		case name == "all":
-			o.drawn = knownCrossings
-		case slices.Contains(knownCrossings, crossing(name)):
-			o.drawn = append(o.drawn, crossing(name))
-		default:
-			return fmt.Errorf("%q is no known crossing: give all, or some of %s", name, joined(knownCrossings))
-		}
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ func (r *runner) run(ctx context.Context) bool {
 	for range r.jobs {
 		workers.Go(func() {
 			for seed, more := r.take(deadline); more; seed, more = r.take(deadline) {
-				got := r.simulate(ctx, order{Seed: seed, Steps: r.steps, Drawn: r.drawn})
+				got := r.simulate(ctx, order{Seed: seed, Steps: r.steps})
 				if ctx.Err() != nil {
 					_ = os.RemoveAll(got.Folder) // It is among the temporary files.
 					return
@@ -104,9 +104,6 @@ func (r *runner) add(got result) {
 	if got.Violation != "" {
 		r.violations = append(r.violations, got)
 		fmt.Fprintf(r.out, "seed %d breaks invariant %d after %.1f CPU minutes (%s): %.600s\n", got.Seed, got.Invariant, r.cpu.Minutes(), got.Folder, got.Violation)
-		if len(got.Crossings) > 0 {
-			fmt.Fprintf(r.out, "  It has drawn these known crossings: %s\n", joined(got.Crossings))
-		}
 	} else if r.verbose {
 		fmt.Fprintf(r.out, "seed %d holds: %s simulated in %s of CPU time (%s)\n", got.Seed, got.Simulated.Round(time.Second), got.cpu.Round(time.Second), got.Folder)
 	}

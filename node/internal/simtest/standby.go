@@ -105,10 +105,6 @@ func (s *step) promote(force bool) {
 	}
 	s.moving = true
 	defer func() { s.moving = false }()
-	isRevived := func(w *write) bool { return w.value == gone || w.kind == ofStandbyToken && w.value == revoked }
-	if s.avoids(removalBeforeFailover, force && slices.ContainsFunc(s.since(s.standby.has), isRevived)) {
-		return
-	}
 	s.pair.promoting = true
 	s.pair.forcing = force
 	promotion := func() error {
@@ -192,9 +188,6 @@ func (s *step) useStandbyToken() {
 	c := s.operator(s.primary)
 	v := s.viewOf(s.primary)
 	k := oneOf(s.dice, those(s.keysOf(ofStandbyToken, ""), func(k key) bool { return v.has(k, present).may })...)
-	if s.avoidsChange(true) {
-		return
-	}
 	if k.name != "" && s.chance(60) {
 		err := s.change(c.at.site, request(s, c, standbys.Remove, standbys.NamedStandby{Name: k.name}), s.begin(k, revoked))
 		s.tell("%s is revoked %s: %s", k.name, c, told(err))

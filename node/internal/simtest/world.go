@@ -52,9 +52,8 @@ type report struct {
 	// Violation is empty if all invariants have held.
 	Violation string
 	Invariant invariant
-	// Steps are the numbers of the steps that have begun, and Crossings the known ones that they have drawn.
-	Steps     []int
-	Crossings []crossing
+	// Steps are the numbers of the steps that have begun.
+	Steps []int
 	// Taken counts the steps that have done something by their kind, and the rare checks.
 	Taken map[string]int
 	// Routes counts the calls that have succeeded, by the route's id.
@@ -74,8 +73,6 @@ type world struct {
 	// trace gets a line for each thing that happens, and log what nodes and edges log.
 	trace, log io.Writer
 	began      time.Time
-	// drawn are the known crossings that this run does not avoid.
-	drawn map[crossing]bool
 	// options are added to those of each node.
 	options []node.Option
 

@@ -48,6 +48,8 @@ func (r ownReceiver) ask(ctx context.Context, request *proto.SiteRequest) (answe
 		answer.Records, err = r.Store.Records(ctx, &proto.RecordsQuery{Compare: request.GetRecords().GetCompare()})
 	case offer == nil:
 		answer.Fates, err = r.Store.Fates(ctx, request.GetStranded())
+	case offer.GetRecord().GetRemoved() && !offer.GetDryRun():
+		err = r.Store.RepeatRemoval(ctx, offer.GetRecord())
 	case offer.GetManifest() != nil:
 		answer.LackingBlobs, err = r.takeManifest(ctx, offer)
 	case offer.GetRecord().GetProject() != nil:
@@ -101,7 +103,7 @@ func (r ownReceiver) takeProject(ctx context.Context, offer *proto.RescueOffer) 
 	return errors.Join(r.Store.RestoreProject(ctx, project), r.Store.CatchUp(ctx))
 }
 
-// takeManifest stores a manifest, or returns the blobs that it lacks. It moves no tag.
+// takeManifest stores a manifest, or returns the blobs that it lacks. It moves a tag only from the digest that the offer names.
 func (r ownReceiver) takeManifest(ctx context.Context, offer *proto.RescueOffer) (lacking []string, err error) {
 	record, manifest := offer.GetRecord(), offer.GetManifest()
 	repository, tag := namesOf(record)
@@ -120,6 +122,9 @@ func (r ownReceiver) takeManifest(ctx context.Context, offer *proto.RescueOffer)
 	if tag != "" && manifest.GetDigest() == record.GetDigest() {
 		put.Tags = []string{tag}
 		put.Precondition = &proto.Precondition{Missing: true}
+		if offer.GetReplaces() != "" {
+			put.Precondition = &proto.Precondition{Digests: []string{offer.GetReplaces()}}
+		}
 		put.Origin = &proto.TagOrigin{PushedUnixMs: record.GetUnixMs()} // Retention must not take it for the newest.
 	}
 	if manifest.GetStoredAsBlob() {

@@ -28,6 +28,10 @@ const (
 // rescuedKinds has restrictions before images, and signatures before the tags that need them.
 var rescuedKinds = slices.Concat(ruleKinds, []string{kindManifests, kindTags})
 
+// lastKinds are those whose removals follow all else: an image must have no tag, a project no image, and the rescue may be using
+// a token.
+var lastKinds = []string{kindManifests, kindHistory, kindProjects, kindTokens}
+
 // rescuer takes a record off the list only once the primary has it, so a rescue can be cut off and repeated.
 type rescuer struct {
 	*Site
@@ -62,15 +66,25 @@ func (s *Site) rescue(ctx context.Context, options standbys.RescueOptions) (repo
 		return report, err
 	}
 	defer r.primary.close()
-	err = s.eachStranded(rescuedKinds, func(records []*proto.StrandedRecord) error {
-		for some := range slices.Chunk(slices.DeleteFunc(records, r.leavesOut), rescuedAtOnce) {
+	err = r.rescueKinds(ctx, rescuedKinds, false)
+	if err == nil {
+		err = r.rescueKinds(ctx, lastKinds, true)
+	}
+	return r.report, cmp.Or(err, r.conclude(ctx))
+}
+
+func (r *rescuer) rescueKinds(ctx context.Context, kinds []string, last bool) error {
+	waits := func(record *proto.StrandedRecord) bool {
+		return r.leavesOut(record) || last != (record.GetRemoved() && slices.Contains(lastKinds, record.GetKey().GetKind()))
+	}
+	return r.eachStranded(kinds, func(records []*proto.StrandedRecord) error {
+		for some := range slices.Chunk(slices.DeleteFunc(records, waits), rescuedAtOnce) {
 			if err := r.rescueAll(ctx, some); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
-	return r.report, cmp.Or(err, r.conclude(ctx))
 }
 
 func (r *rescuer) conclude(ctx context.Context) error {
@@ -143,7 +157,7 @@ func (r *rescuer) rescueAll(ctx context.Context, records []*proto.StrandedRecord
 			return fmt.Errorf("rescue %s: %w", describe(record), err)
 		}
 		if r.report.Counts[outcome]++; r.report.Counts[outcome] <= maxReported {
-			r.report.Records = append(r.report.Records, standbys.RescuedRecord{What: describe(record), Outcome: outcome, Reason: reason})
+			r.report.Records = append(r.report.Records, standbys.RescuedRecord{What: describe(record), Outcome: outcome, Reason: reason, By: record.GetAccount()})
 		}
 		switch {
 		case outcome == standbys.Rescued && record.GetProject() != nil:
@@ -188,10 +202,12 @@ func (r *rescuer) rescueOne(ctx context.Context, record *proto.StrandedRecord, f
 		return standbys.Rescued, "", nil
 	case isSettled(fate):
 		return standbys.Discarded, "the primary has deleted it", nil
+	case record.GetRemoved() && fate.GetUnchanged():
+		return r.sendRemoval(ctx, record)
 	case isImage(record):
 		err = r.sendImage(ctx, record, fate)
 	case record.GetBan() != nil || record.GetProject() != nil && !fate.GetExists():
-		_, err = r.offer(ctx, record, nil)
+		_, err = r.offer(ctx, &proto.RescueOffer{Record: record})
 	default:
 		return standbys.Manual, "repeat it at the primary if you need it", nil
 	}
@@ -205,7 +221,7 @@ func (r *rescuer) rescueOne(ctx context.Context, record *proto.StrandedRecord, f
 		return standbys.Rescued, "without its members: add them at the primary", err
 	case fate.GetTagDeleted():
 		return standbys.Conflict, "the primary has deleted the tag", err
-	case isImage(record) && fate.GetExists():
+	case isImage(record) && fate.GetExists() && !movesTag(record, fate):
 		return standbys.Conflict, "the primary's tag stays at " + fate.GetDigest(), err
 	}
 	return standbys.Rescued, "", err

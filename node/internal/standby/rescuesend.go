@@ -9,15 +9,29 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/gateway/api/standbys"
 	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
-func (r *rescuer) offer(ctx context.Context, record *proto.StrandedRecord, manifest *proto.Manifest) (lacking []string, _ error) {
-	repository, _ := namesOf(record)
+// movesTag reports whether only this site has moved a tag, so that the primary's follows.
+func movesTag(record *proto.StrandedRecord, fate *proto.RecordFate) bool {
+	return record.GetKey().GetKind() == kindTags && fate.GetExists() && fate.GetUnchanged()
+}
+
+func (r *rescuer) sendRemoval(ctx context.Context, record *proto.StrandedRecord) (outcome, reason string, err error) {
+	if _, err = r.offer(ctx, &proto.RescueOffer{Record: record}); isRefused(err) {
+		return standbys.Manual, err.Error() + "; repeat it at the primary if you need it", nil
+	}
+	return standbys.Rescued, "", err
+}
+
+// offer completes an offer, and sends it.
+func (r *rescuer) offer(ctx context.Context, offer *proto.RescueOffer) (lacking []string, _ error) {
+	repository, _ := namesOf(offer.GetRecord())
 	wouldHaveProject := r.DryRun && r.created[policy.ProjectName(repository)]
-	offer := &proto.RescueOffer{Record: record, Manifest: manifest, Force: r.insists() || wouldHaveProject, DryRun: r.DryRun}
+	offer.Force, offer.DryRun = r.insists() || wouldHaveProject, r.DryRun
 	answer, err := r.primary.ask(ctx, &proto.SiteRequest{From: r.greeting(nil), Rescue: offer})
 	return answer.GetLackingBlobs(), err
 }
@@ -34,7 +48,10 @@ func (r *rescuer) sendImage(ctx context.Context, record *proto.StrandedRecord, f
 	case missing != "" && !r.Force:
 		return refused("the primary lacks what may restrict it (%s): repeat that there, and then add --force", missing)
 	}
-	if fate.GetExists() || fate.GetTagDeleted() { // The image goes without its tag.
+	replaces := ""
+	if movesTag(record, fate) {
+		replaces = fate.GetDigest()
+	} else if fate.GetExists() || fate.GetTagDeleted() { // The image goes without its tag.
 		record = pb.CloneOf(record)
 		record.Key.Kind = kindManifests
 	}
@@ -46,7 +63,7 @@ func (r *rescuer) sendImage(ctx context.Context, record *proto.StrandedRecord, f
 		if err != nil {
 			return unreadable(digest, err)
 		}
-		if err := r.sendManifest(ctx, record, manifest); err != nil {
+		if err := r.sendManifest(ctx, &proto.RescueOffer{Record: record, Manifest: manifest, Replaces: replaces}); err != nil {
 			return err
 		}
 	}
@@ -79,13 +96,13 @@ func (r *rescuer) openBlob(ctx context.Context, digest string) (io.ReadCloser, e
 	return r.Blobs.Read(ctx, blob.GetExtents(), 0, blob.GetSize())
 }
 
-func (r *rescuer) sendManifest(ctx context.Context, record *proto.StrandedRecord, manifest *proto.Manifest) error {
-	repository, _ := namesOf(record)
-	lacking, err := r.offer(ctx, record, manifest)
+func (r *rescuer) sendManifest(ctx context.Context, offer *proto.RescueOffer) error {
+	repository, _ := namesOf(offer.GetRecord())
+	lacking, err := r.offer(ctx, offer)
 	if err != nil || len(lacking) == 0 {
 		return err
 	}
-	for _, layer := range manifest.GetOptionalBlobs() {
+	for _, layer := range offer.GetManifest().GetOptionalBlobs() {
 		if r.Store.LocalHasSoundBlob(layer.GetDigest()) {
 			lacking = append(lacking, layer.GetDigest())
 		}
@@ -99,7 +116,7 @@ func (r *rescuer) sendManifest(ctx context.Context, record *proto.StrandedRecord
 			return err
 		}
 	}
-	if lacking, err = r.offer(ctx, record, manifest); len(lacking) > 0 {
+	if lacking, err = r.offer(ctx, offer); len(lacking) > 0 {
 		return refused("the primary has not kept blob %s: try again", lacking[0])
 	}
 	return err

@@ -178,7 +178,7 @@ func requirePrimary(site *proto.Site, caller *proto.SiteGreeting) error {
 // checkFit refuses a standby that would misread the primary's records, or open its images.
 func checkFit(primary, standby *proto.SiteGreeting) error {
 	if primary.GetLevel() > standby.GetLevel() {
-		return refused("the primary has level %d, and the standby only %d: upgrade the standby", primary.GetLevel(), standby.GetLevel())
+		return refused("the primary has level %d, and the standby only %d: upgrade the standby, and finish its upgrade", primary.GetLevel(), standby.GetLevel())
 	}
 	if primary.GetLogins() && !standby.GetLogins() {
 		return refused("the primary requires logins, and the standby would serve its images to everybody: set auth.enabled at both")
@@ -190,6 +190,9 @@ func (s *Site) answerRecords(ctx context.Context, site *proto.Site, request *pro
 	caller, progress := request.GetFrom(), request.GetReport().GetProgress()
 	if err := cmp.Or(requirePrimary(site, caller), checkFit(answer.GetFrom(), caller)); err != nil {
 		return err
+	}
+	if s.NoteLevel != nil {
+		s.NoteLevel(caller.GetLevel())
 	}
 	known := s.reportOf(caller.GetCluster())
 	if known == nil && progress.GetSeenIndex() > 0 {

@@ -48,6 +48,8 @@ type Site struct {
 	// Audit is nil without an audit log.
 	Audit *audit.AuditLog
 	Log   zerolog.Logger
+	// NoteLevel is told the level of each standby that asks for records; nil for nobody.
+	NoteLevel func(level uint32)
 }
 
 const (

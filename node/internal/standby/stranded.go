@@ -164,7 +164,7 @@ func describe(record *proto.StrandedRecord) (text string) {
 	switch kind := record.GetKey().GetKind(); {
 	case kind == kindTags:
 		text = "tag " + name + ":" + tag + "@" + record.GetDigest()
-	case kind == kindManifests:
+	case kind == kindManifests, kind == kindHistory:
 		text = "image " + name + "@" + record.GetDigest()
 	case record.GetBan() != nil:
 		return "ban of " + gate.Describe(record.GetBan())

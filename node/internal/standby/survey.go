@@ -17,6 +17,7 @@ const (
 	kindProjects  = "projects"
 	kindPolicy    = "policy"
 	kindRulings   = "rulings"
+	kindTokens    = "standby-tokens"
 )
 
 // ruleKinds are the rules that a survey compares. Those that can hold back the rescue of an image come first.
@@ -27,7 +28,7 @@ var ruleKinds = func() []string {
 }()
 
 // listedKinds is the order of lists, in which a tag stands for its image.
-var listedKinds = slices.Concat(ruleKinds, []string{kindTags, kindManifests})
+var listedKinds = slices.Concat(ruleKinds, []string{kindTags, kindManifests, kindHistory})
 
 // recordsAtOnce bounds those that one request asks about.
 const recordsAtOnce = 1024
@@ -50,12 +51,16 @@ func (s *Site) survey(ctx context.Context, to *proto.SitePartner, found func([]*
 		return cmp.Or(err, errOldRelease)
 	}
 	for _, kind := range listedKinds {
+		if (kind == kindTokens || kind == kindHistory) && s.Store.Level() < metadata.RemovalsLevel {
+			continue
+		}
 		for after, more := []byte(nil), true; more; more = len(after) > 0 {
 			var keys []*proto.FollowedKey
 			if keys, after, err = s.nextDifferences(ctx, primary, kind, after); err != nil {
 				return err
 			}
 			records, err := s.strandedAmong(ctx, primary, keys)
+			records = slices.DeleteFunc(records, isBeyondSurvey)
 			if err == nil && len(records) > 0 {
 				err = found(records)
 			}
@@ -65,6 +70,12 @@ func (s *Site) survey(ctx context.Context, to *proto.SitePartner, found func([]*
 		}
 	}
 	return nil
+}
+
+// isBeyondSurvey is true for all of history but deletions for good, and for all of tokens but revocations.
+func isBeyondSurvey(record *proto.StrandedRecord) bool {
+	kind := record.GetKey().GetKind()
+	return kind == kindHistory && !record.GetForever() || kind == kindTokens && !record.GetRemoved()
 }
 
 func (s *Site) nextDifferences(ctx context.Context, primary *partner, kind string, after []byte) (keys []*proto.FollowedKey, to []byte, _ error) {
@@ -126,7 +137,7 @@ func isStranded(record *proto.StrandedRecord, fate *proto.RecordFate) bool {
 }
 
 func isImage(record *proto.StrandedRecord) bool {
-	return len(record.GetKeeps()) > 0 || record.GetKey().GetKind() == kindHistory
+	return len(record.GetKeeps()) > 0 || record.GetKey().GetKind() == kindHistory && !record.GetRemoved()
 }
 
 // isSettled reports whether the primary has got a stranded record, or has deleted it.

@@ -52,7 +52,7 @@ func (o *Access) RestoreProblem() string {
 		return "the primary was promoted before its first copy had ended, so images may be missing, the default upstream answers only for names " +
 			"with its prefix, and new garbage stays: run 'atoll standby rescue' at the old site if it returns, and then 'atoll cluster restore abandon' at the primary"
 	}
-	return fmt.Sprintf("the restore of cluster %s at log index %d, begun at %s UTC, is unfinished, so images may be missing, the default upstream answers "+
+	return fmt.Sprintf("the restore of cluster %s at log index %d, begun at %s UTC, is unfinished, so images may be missing, their tags can't be pushed, the default upstream answers "+
 		"only for names with its prefix, and new garbage stays: unless it is still running, continue it with 'atoll cluster restore --resume --from BACKUP', "+
 		"or do without the rest with 'atoll cluster restore abandon'", state.Cluster, state.LogIndex, state.Began.Format(time.DateTime))
 }

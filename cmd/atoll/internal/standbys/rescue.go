@@ -49,6 +49,9 @@ It moves no tag of the primary, and brings back nothing that was deleted there. 
 
 func printRescue(w io.Writer, report *standbys.RescueReport, dryRun bool) error {
 	for _, record := range report.Records {
+		if record.By != "" {
+			record.What += ", by " + record.By
+		}
 		fmt.Fprintf(w, "%-10s %s\n", record.Outcome, cli.OneLine(record.What))
 		if record.Reason != "" {
 			fmt.Fprintf(w, "%-10s %s\n", "", cli.OneLine(record.Reason))

@@ -1,0 +1,164 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/operator/socket"
+	"github.com/atollregistry/atoll/node/verify"
+	atoll "github.com/atollregistry/atoll/proto"
+)
+
+// The cluster keeps a list of what the restore has yet to bring (metadata/awaited.go). This file writes and reads it.
+
+func (r *restore) askList(ctx context.Context, request access.AwaitedRequest) (answer access.AwaitedAnswer, err error) {
+	ctx, cancel := context.WithTimeout(ctx, socket.WorkTimeout)
+	defer cancel()
+	err = socket.Ask(ctx, r.dataDir, http.MethodPost, "/restore/awaited", request, &answer)
+	return answer, err
+}
+
+// noteWithList records that the restore is under way, and lists the backup's names unless an earlier run has.
+func (r *restore) noteWithList(ctx context.Context) error {
+	level, err := r.clusterLevel(ctx)
+	if err != nil {
+		return err
+	}
+	if level < metadata.AwaitedLevel {
+		return r.note(ctx, false)
+	}
+	backup := fmt.Sprint(r.archive.ClusterID(), "@", r.archive.LogIndex())
+	list, err := r.askList(ctx, access.AwaitedRequest{Begin: backup, Resume: r.options.Resume})
+	if err == nil {
+		err = r.note(ctx, false)
+	}
+	if r.listed = true; err != nil || list.Whole {
+		return err
+	}
+	if err := r.listNames(ctx); err != nil {
+		return fmt.Errorf("list the backup's names in the cluster: %w\nit takes no new tags until you run this command again, "+
+			"or 'atoll cluster restore abandon'", err)
+	}
+	_, err = r.askList(ctx, access.AwaitedRequest{End: backup})
+	return err
+}
+
+func (r *restore) listNames(ctx context.Context) error {
+	var batch []*atoll.AwaitedName
+	send := func() error {
+		_, err := r.askList(ctx, access.AwaitedRequest{Add: batch})
+		batch = nil
+		return err
+	}
+	add := func(name *atoll.AwaitedName) error {
+		if batch = append(batch, name); len(batch) == namesSent {
+			return send()
+		}
+		return nil
+	}
+	if err := cmp.Or(r.listRules(add), r.listContent(ctx, add)); err != nil {
+		return err
+	}
+	return send()
+}
+
+// namesSent is how many names are sent at a time: even the longest fit into one request.
+const namesSent = 100
+
+func (r *restore) listRules(add func(*atoll.AwaitedName) error) error {
+	definitions, err := r.archive.Definitions()
+	for _, d := range definitions {
+		if kind := metadata.AwaitedRule(d.Kind); kind != "" && err == nil {
+			err = add(&atoll.AwaitedName{Kind: kind, Name: d.Name})
+		}
+	}
+	var accounts []string
+	err = cmp.Or(err, r.archive.VisitLocalAccounts(func(account *atoll.Account) { accounts = append(accounts, account.GetName()) }))
+	for i := 0; i < len(accounts) && err == nil; i++ {
+		err = add(&atoll.AwaitedName{Kind: metadata.AwaitedAccount, Name: accounts[i]})
+	}
+	return err
+}
+
+func (r *restore) listContent(ctx context.Context, add func(*atoll.AwaitedName) error) error {
+	adder := func(kind, repository string) func(string) error {
+		return func(name string) error {
+			return add(&atoll.AwaitedName{Kind: kind, Repository: repository, Name: name})
+		}
+	}
+	err := eachRepository(ctx, r.archive.Store, func(repository string) error {
+		manifests := func(after string) ([]string, bool, error) {
+			return r.archive.Manifests(ctx, repository, after, listPage)
+		}
+		return cmp.Or(
+			adder(metadata.AwaitedRepository, repository)(""),
+			r.eachLink(ctx, repository, adder(metadata.AwaitedBlob, repository)),
+			verify.EachPage(manifests, adder(metadata.AwaitedManifest, repository)),
+			eachTag(ctx, r.archive.Store, repository, func(tag string, manifest *atoll.Manifest) error {
+				return add(&atoll.AwaitedName{Kind: metadata.AwaitedTag, Repository: repository, Name: tag, Digest: manifest.GetDigest()})
+			}),
+		)
+	})
+	if err != nil {
+		return err
+	}
+	return r.archive.EachHistory(ctx, func(repository string, digests []string) error {
+		err := adder(metadata.AwaitedRepository, repository)("")
+		for i := 0; i < len(digests) && err == nil; i++ {
+			err = adder(metadata.AwaitedDeleted, repository)(digests[i])
+		}
+		return err
+	})
+}
+
+func (r *restore) eachLink(ctx context.Context, repository string, visit func(digest string) error) error {
+	return verify.EachPage(func(after string) ([]string, bool, error) { return r.archive.Links(ctx, repository, after, listPage) }, visit)
+}
+
+// awaited has the entries of one kind and repository, by name. Nil stands for a cluster without a list, to which everything is sent.
+type awaited map[string]*atoll.AwaitedName
+
+func (a awaited) has(name string) bool { return a == nil || a[name] != nil && !a[name].GetRemoved() }
+
+func (r *restore) awaited(ctx context.Context, kind, repository string) (awaited, error) {
+	if !r.listed || kind == "" {
+		return nil, nil
+	}
+	all := awaited{}
+	for after := (&atoll.AwaitedName{Kind: kind, Repository: repository}); ; {
+		answer, err := r.askList(ctx, access.AwaitedRequest{After: after})
+		if err != nil {
+			return nil, fmt.Errorf("ask what the cluster still lacks: %w", err)
+		}
+		for _, after = range answer.Names {
+			all[after.GetName()] = after
+		}
+		if len(answer.Names) < metadata.MaxAwaitedAtOnce {
+			return all, nil
+		}
+	}
+}
+
+// awaitsRule reports whether a rule is to be sent, and names it if it was removed. The kind is for people.
+func (r *restore) awaitsRule(rules awaited, kind, name string) bool {
+	if rules[name].GetRemoved() {
+		r.leaveOut(kind + " " + name + ", which was removed")
+	}
+	return rules.has(name)
+}
+
+// errDeletedSince says that a tag or manifest has been in the cluster, and somebody has deleted it.
+var errDeletedSince = errors.New("it was deleted since the restore began")
+
+func (r *restore) leaveOut(what string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.summary.LeftOutCount++; len(r.summary.LeftOut) < maxBackupFaults {
+		r.summary.LeftOut = append(r.summary.LeftOut, what)
+	}
+}

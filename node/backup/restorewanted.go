@@ -1,0 +1,89 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/operator/access"
+	atoll "github.com/atollregistry/atoll/proto"
+)
+
+// wantedInterval is the pause between two looks at what clients have asked for.
+const wantedInterval = time.Second
+
+// bringWanted restores the images that clients ask for, beside all others, until ctx ends. It reports nothing: each image still has its
+// ordinary turn.
+func (r *restore) bringWanted(ctx context.Context) {
+	for r.listed && loop.Sleep(ctx, wantedInterval) == nil {
+		answer, _ := r.askList(ctx, access.AwaitedRequest{After: &atoll.AwaitedName{Kind: metadata.AwaitedWanted}})
+		for _, wanted := range answer.Names {
+			_ = r.bringOne(ctx, wanted.GetRepository(), wanted.GetName())
+			_, _ = r.askList(ctx, access.AwaitedRequest{Drop: []*atoll.AwaitedName{wanted}})
+		}
+	}
+}
+
+func (r *restore) bringOne(ctx context.Context, repository, reference string) error {
+	manifests, err := r.awaited(ctx, metadata.AwaitedManifest, repository)
+	if err != nil {
+		return err
+	}
+	if strings.Contains(reference, ":") {
+		return r.bringImage(ctx, repository, reference, manifests)
+	}
+	manifest, err := r.archive.ManifestByTag(ctx, repository, reference)
+	if err == nil {
+		err = r.bringImage(ctx, repository, manifest.GetDigest(), manifests)
+	}
+	if err != nil {
+		return err
+	}
+	return r.put(ctx, repository, reference, manifest, http.Header{"If-None-Match": {"*"}})
+}
+
+// bringImage restores an awaited manifest after its parts and blobs.
+func (r *restore) bringImage(ctx context.Context, repository, digest string, manifests awaited) error {
+	if !manifests.has(digest) {
+		return nil
+	}
+	delete(manifests, digest)
+	manifest, err := r.archive.Manifest(ctx, repository, digest)
+	if err != nil {
+		return err
+	}
+	for _, part := range manifest.GetManifests() {
+		if err := r.bringImage(ctx, repository, part.GetDigest(), manifests); err != nil {
+			return err
+		}
+	}
+	var group errgroup.Group
+	group.SetLimit(backupConcurrency)
+	for _, blob := range blobsOf(manifest) {
+		group.Go(func() error {
+			if _, err := r.archive.Blob(ctx, repository, blob); errors.Is(err, metadata.ErrBlobUnknown) {
+				return nil // A cached image may lack layers.
+			}
+			return r.blob(ctx, repository, blob)
+		})
+	}
+	if err := cmp.Or(group.Wait(), ctx.Err()); err != nil {
+		return err
+	}
+	return r.put(ctx, repository, digest, manifest, nil)
+}
+
+func blobsOf(manifest *atoll.Manifest) (digests []string) {
+	for _, blob := range slices.Concat(manifest.GetBlobs(), manifest.GetOptionalBlobs()) {
+		digests = append(digests, blob.GetDigest())
+	}
+	return digests
+}

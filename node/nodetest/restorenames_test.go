@@ -1,0 +1,120 @@
+package nodetest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/proto"
+)
+
+func (m *Member) wantAnswer(status int, method, path string) {
+	m.cluster.t.Helper()
+	if _, _, err := m.expect(status, method, path, nil); err != nil {
+		m.cluster.t.Error(err)
+	}
+}
+
+// backUpAndHide makes a backup, and takes one layer out of it. It returns where that has been.
+func (m *Member) backUpAndHide(layer []byte) (dir, file string) {
+	dir = m.cluster.t.TempDir()
+	_, err := node.Backup(context.Background(), m.Config.Home(), dir, true, false)
+	hex := strings.TrimPrefix(Digest(layer), "sha256:")
+	file = filepath.Join(dir, "blobs", "sha256", hex[:2], hex)
+	m.cluster.must(err, os.Remove(file))
+	return dir, file
+}
+
+func TestRestoreGivesNothingAway(t *testing.T) { nettest.Run(t, testRestoreGivesNothingAway) }
+
+func testRestoreGivesNothingAway(t *testing.T) {
+	const size = 100 << 10
+	ctx := t.Context()
+	from := Start(t, 1).Members[0]
+	release := from.pushSeeded("app", "release", 1, size)
+	secret := from.pushSeeded("app", "secret", 2, size)
+	from.pushSeeded("app", "untagged", 3, size)
+	from.pushSeeded("doomed", "v1", 1, size)
+	old := from.running().Metadata()
+	_, err := node.CreateAccount(ctx, from.Config.Home(), node.NewAccount{Name: "leaked", Kind: node.KindRobot})
+	from.cluster.must(err, old.PutRuling(ctx, &proto.Ruling{Id: "lifted", Repositories: "**", Digest: Digest(nil), Ban: true, Reason: "a mistake"}))
+	dir, file := from.backUpAndHide(Bytes(1, size))
+
+	c := Start(t, 1)
+	to := c.Members[0]
+	store := to.running().Metadata()
+	if summary, err := node.Restore(ctx, to.Config.Home(), dir, false); err != nil || summary.FaultCount == 0 {
+		t.Fatalf("the restore without a layer: %+v, %v", summary, err)
+	}
+	for _, method := range []string{http.MethodGet, http.MethodHead, http.MethodDelete} {
+		to.wantAnswer(http.StatusServiceUnavailable, method, "/v2/app/manifests/release")
+		to.wantAnswer(http.StatusServiceUnavailable, method, "/v2/app/manifests/"+release)
+		to.wantAnswer(http.StatusNotFound, method, "/v2/app/manifests/other")
+	}
+	if _, err := c.PushImage("app", "release", [][]byte{Bytes(4, 100)}, to); err == nil || !strings.Contains(err.Error(), "503") {
+		t.Errorf("a push to an awaited tag: %v", err)
+	}
+	to.pushSeeded("app", "other", 4, 100)
+	c.must(store.DeleteForever(ctx, "app", secret, nil), store.DeleteTag(ctx, "app", "untagged", nil), store.DeleteRepository(ctx, "doomed"),
+		store.DeleteAccount(ctx, "leaked"), store.DeleteRuling(ctx, "lifted"))
+
+	c.must(os.WriteFile(file, Bytes(1, size), 0o600))
+	summary, err := node.Restore(ctx, to.Config.Home(), dir, true)
+	if err != nil || summary.FaultCount > 0 || store.UnfinishedRestore() != nil {
+		t.Fatalf("the resumed restore: %+v, %v", summary, err)
+	}
+	to.wantTag("app", "release", release)
+	for _, path := range []string{"app/manifests/secret", "app/manifests/" + secret, "app/manifests/untagged", "doomed/manifests/v1"} {
+		to.wantAnswer(http.StatusNotFound, http.MethodGet, "/v2/"+path)
+	}
+	if _, err := store.Account(ctx, "leaked"); err == nil || store.LocalRulings().Names(Digest(nil)) {
+		t.Errorf("the account or the ban is back: %v", err)
+	}
+	for _, name := range []string{"account leaked", "ruling lifted", "app:secret", "app@" + secret, "app:untagged", "doomed:v1"} {
+		if !strings.Contains(fmt.Sprint(summary.LeftOut), name) {
+			t.Errorf("the restore does not name %s: %q", name, summary.LeftOut)
+		}
+	}
+	if left, err := store.Awaited(ctx, metadata.AwaitedRepository, "app", ""); err != nil || len(left) > 0 {
+		t.Errorf("the list still has %v (%v)", left, err)
+	}
+}
+
+// This runs in real time, since the restore waits for a pipe.
+func TestWantedImageOvertakesTheRestore(t *testing.T) {
+	needtest.Slow(t, "takes two clusters")
+	t.Parallel()
+	const size = 100 << 10
+	from := Start(t, 1).Members[0]
+	from.pushSeeded("a/first", "v1", 1, size)
+	from.pushSeeded("z/last", "v1", 2, size)
+	dir, file := from.backUpAndHide(Bytes(1, size))
+	c := Start(t, 1)
+	to := c.Members[0]
+	c.must(syscall.Mkfifo(file, 0o600))
+	ended := make(chan error, 1)
+	go func() {
+		_, err := node.Restore(t.Context(), to.Config.Home(), dir, false)
+		ended <- err
+	}()
+	c.Eventually(FormTimeout, "the last image is there before the first", func() error {
+		_, _, err := to.expect(http.StatusOK, http.MethodGet, "/v2/z/last/manifests/v1", nil)
+		return err
+	})
+	if _, err := to.running().Metadata().ManifestByTag(t.Context(), "a/first", "v1"); !errors.Is(err, metadata.ErrAwaited) {
+		t.Errorf("the restore has not waited: %v", err)
+	}
+	pipe, err := os.OpenFile(file, os.O_WRONLY, 0)
+	c.must(err)
+	c.must(pipe.Close(), <-ended)
+}
