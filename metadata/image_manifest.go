@@ -44,6 +44,9 @@ func (c *commandTx) putManifest(command *proto.PutManifest) error {
 	if err != nil {
 		return err
 	}
+	if !known && command.GetMustBeKnown() {
+		return refuse(proto.Refusal_REFUSAL_MANIFEST_UNKNOWN, "%s in repository %q", manifest.GetDigest(), repository)
+	}
 	if known && old.GetMediaType() != manifest.GetMediaType() {
 		// Content without a media type of its own can be pushed again as another type.
 		if err := c.checkDeletable(repository, manifest.GetDigest()); err != nil {

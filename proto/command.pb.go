@@ -3053,7 +3053,9 @@ type PutManifest struct {
 	// Digests of lists of signatures whose entries the manifest has too, as its proposer has found by their content.
 	Extends []string `protobuf:"bytes,9,rep,name=extends,proto3" json:"extends,omitempty"`
 	// An import knows how the manifest was used at its source. From level 3 on.
-	SourceUse     *SourceUse `protobuf:"bytes,10,opt,name=source_use,json=sourceUse,proto3" json:"source_use,omitempty"`
+	SourceUse *SourceUse `protobuf:"bytes,10,opt,name=source_use,json=sourceUse,proto3" json:"source_use,omitempty"`
+	// Refuses the command unless the repository has the manifest. From level 6 on.
+	MustBeKnown   bool `protobuf:"varint,430,opt,name=must_be_known,json=mustBeKnown,proto3" json:"must_be_known,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3156,6 +3158,13 @@ func (x *PutManifest) GetSourceUse() *SourceUse {
 		return x.SourceUse
 	}
 	return nil
+}
+
+func (x *PutManifest) GetMustBeKnown() bool {
+	if x != nil {
+		return x.MustBeKnown
+	}
+	return false
 }
 
 // SourceUse says when a manifest was last pushed and pulled, under any name, at the registry that it is imported from.
@@ -7125,7 +7134,7 @@ const file_command_proto_rawDesc = "" +
 	"\amissing\x18\x02 \x01(\bR\amissing\x12\x18\n" +
 	"\adigests\x18\x03 \x03(\tR\adigests\x12\x1f\n" +
 	"\vnot_digests\x18\x04 \x03(\tR\n" +
-	"notDigests\"\xbb\x03\n" +
+	"notDigests\"\xe0\x03\n" +
 	"\vPutManifest\x12\x1e\n" +
 	"\n" +
 	"repository\x18\x01 \x01(\tR\n" +
@@ -7141,7 +7150,8 @@ const file_command_proto_rawDesc = "" +
 	"\aextends\x18\t \x03(\tR\aextends\x122\n" +
 	"\n" +
 	"source_use\x18\n" +
-	" \x01(\v2\x13.atoll.v1.SourceUseR\tsourceUseJ\x04\b\a\x10\b\"W\n" +
+	" \x01(\v2\x13.atoll.v1.SourceUseR\tsourceUse\x12#\n" +
+	"\rmust_be_known\x18\xae\x03 \x01(\bR\vmustBeKnownJ\x04\b\a\x10\b\"W\n" +
 	"\tSourceUse\x12$\n" +
 	"\x0epushed_unix_ms\x18\x01 \x01(\x03R\fpushedUnixMs\x12$\n" +
 	"\x0epulled_unix_ms\x18\x02 \x01(\x03R\fpulledUnixMs\"Y\n" +

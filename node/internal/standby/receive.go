@@ -118,7 +118,11 @@ func (r ownReceiver) takeManifest(ctx context.Context, offer *proto.RescueOffer)
 	if lacking, err = r.lackingBlobs(ctx, repository, manifest); err != nil || len(lacking) > 0 {
 		return lacking, err
 	}
-	put := &proto.PutManifest{Repository: repository, Manifest: manifest}
+	known, err := r.checkNotDeleted(ctx, offer)
+	if err != nil {
+		return nil, err
+	}
+	put := &proto.PutManifest{Repository: repository, Manifest: manifest, MustBeKnown: known && r.Store.Level() >= metadata.RemovalsLevel}
 	if tag != "" && manifest.GetDigest() == record.GetDigest() {
 		put.Tags = []string{tag}
 		put.Precondition = &proto.Precondition{Missing: true}
@@ -134,6 +138,20 @@ func (r ownReceiver) takeManifest(ctx context.Context, offer *proto.RescueOffer)
 		manifest.Content = nil
 	}
 	return nil, r.Store.PutManifest(ctx, put)
+}
+
+// checkNotDeleted refuses a manifest that somebody has deleted since the other site has asked. One that is known may still be deleted
+// next, which only the command can tell.
+func (r ownReceiver) checkNotDeleted(ctx context.Context, offer *proto.RescueOffer) (known bool, _ error) {
+	repository, _ := namesOf(offer.GetRecord())
+	if _, err := r.Store.Manifest(ctx, repository, offer.GetManifest().GetDigest()); !metadata.IsAbsent(err) {
+		return err == nil, err
+	}
+	fates, err := r.Store.Fates(ctx, []*proto.StrandedRecord{offer.GetRecord()})
+	if err == nil && (fates[0].GetImageDeleted() || fates[0].GetDeletedPart() != "" && !offer.GetForce()) {
+		err = refused("the primary has just deleted it, or a part of it")
+	}
+	return false, err
 }
 
 func (r ownReceiver) lackingBlobs(ctx context.Context, repository string, manifest *proto.Manifest) (lacking []string, _ error) {

@@ -215,6 +215,9 @@ func (r *rescuer) rescueOne(ctx context.Context, record *proto.StrandedRecord, f
 	case errors.Is(err, metadata.ErrManifestUnknown):
 		return standbys.Discarded, "it was deleted for good at this site", nil
 	case isRefused(err):
+		if now, _ := r.askFates(ctx, r.primary, []*proto.StrandedRecord{record}); now[0].GetImageDeleted() { // Without an answer, it stays.
+			return standbys.Discarded, "the primary has deleted it", nil
+		}
 		return standbys.Refused, err.Error(), nil
 	case record.GetProject() != nil:
 		r.created[name] = true

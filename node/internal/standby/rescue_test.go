@@ -175,6 +175,23 @@ func (c *cluster) removeProject(name string) error {
 	})
 }
 
+// The image has arrived and is deleted at once, while the offer of its tag is on its way.
+func TestLateOfferUndoesNoDeletion(t *testing.T) {
+	run(t, func(w *world) {
+		w.pair()
+		var image v1.Descriptor
+		w.failOver(func() { image = w.main.Image("app", "secret") })
+		tags, tagsErr := w.main.Store.LocalStranded(kindTags, nil, 1)
+		manifest, manifestErr := w.main.Store.LocalKeptManifest("app", image.Digest.String())
+		w.rescue(w.main, standbys.RescueOptions{})
+		w.second.Must(errors.Join(tagsErr, manifestErr, w.second.Store.DeleteManifest(w.Context(), "app", image.Digest.String(), nil)))
+		_, err := ownReceiver{w.second.site}.takeManifest(w.Context(), &proto.RescueOffer{Record: tags[0], Manifest: manifest})
+		w.says(err, "has just deleted it")
+		w.says(w.second.Store.PutManifest(w.Context(), &proto.PutManifest{Repository: "app", Manifest: manifest, MustBeKnown: true}), "manifest unknown")
+		w.says(w.second.serves("app", image), "false")
+	})
+}
+
 func TestRescueThatIsCutOffGoesOn(t *testing.T) {
 	run(t, func(w *world) {
 		w.pair()
