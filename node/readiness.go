@@ -107,9 +107,9 @@ func (r *readiness) unansweredFor() time.Duration {
 }
 
 // isStuck reports whether the node has not applied what was committed some time ago, whatever the cause. As a leader, it would answer
-// no write of any node.
+// no write of any node. A halt is left out, since all nodes may have it.
 func (p *parts) isStuck() bool {
-	return p.ready != nil && p.ready.unansweredFor() > stuckAfter && p.replica.Lag() > 0
+	return p.ready != nil && p.ready.unansweredFor() > stuckAfter && p.replica.Lag() > 0 && p.machine.Halted() == nil
 }
 
 // forReads returns an error if the node can't serve reads by digest, which need no quorum.

@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -26,22 +25,14 @@ type logFile struct {
 
 // openLogFile returns a file that can be used despite an error: it tries again with each line.
 func openLogFile(path string, fallback io.Writer) (*logFile, error) {
-	l := &logFile{path: path, fallback: fallback}
-	err := outside.Check(path, func(string) error {
-		first := &logFile{path: path}
-		return errors.Join(first.follow(), first.close())
+	l, err := outside.Read(path, func(string) (*logFile, error) {
+		l := &logFile{path: path, fallback: fallback}
+		return l, l.follow()
 	})
 	if err != nil {
-		err = fmt.Errorf("log.file: %w: name a file in a folder that the node's user may write", err)
+		return &logFile{path: path, fallback: fallback}, fmt.Errorf("log.file: %w: name a file in a folder that the node's user may write", err)
 	}
-	return l, err
-}
-
-func (l *logFile) close() error {
-	if l.file == nil {
-		return nil
-	}
-	return l.file.Close()
+	return l, nil
 }
 
 // follow opens the file that has the name now, unless it has just done so.
@@ -53,7 +44,9 @@ func (l *logFile) follow() error {
 	if err != nil {
 		return err
 	}
-	_ = l.close() // All lines were written.
+	if l.file != nil {
+		l.file.Close()
+	}
 	l.file, l.opened = file, time.Now()
 	return nil
 }
