@@ -12,27 +12,24 @@ import (
 type StandbyLevels struct {
 	mu sync.Mutex
 	// seen has when a standby of each level has last asked.
-	seen map[uint32]time.Time
+	seen [metadata.NewestLevel + 1]time.Time
 }
 
 // Note takes the level of a standby that asks.
 func (s *StandbyLevels) Note(level uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.seen == nil {
-		s.seen = map[uint32]time.Time{}
-	}
 	s.seen[min(level, metadata.NewestLevel)] = time.Now()
 }
 
 // Lowest returns that of the connected standbys; 0 for none.
-func (s *StandbyLevels) Lowest() (lowest uint32) {
+func (s *StandbyLevels) Lowest() uint32 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for level, seen := range s.seen {
-		if time.Since(seen) < metadata.StandbyAwayAfter && (lowest == 0 || level < lowest) {
-			lowest = level
+		if time.Since(seen) < metadata.StandbyAwayAfter {
+			return uint32(level)
 		}
 	}
-	return lowest
+	return 0
 }
