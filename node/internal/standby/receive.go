@@ -49,7 +49,7 @@ func (r ownReceiver) ask(ctx context.Context, request *proto.SiteRequest) (answe
 	case offer == nil:
 		answer.Fates, err = r.Store.Fates(ctx, request.GetStranded())
 	case offer.GetRecord().GetRemoved() && !offer.GetDryRun():
-		err = r.Store.RepeatRemoval(ctx, offer.GetRecord())
+		err = r.takeRemoval(ctx, offer.GetRecord())
 	case offer.GetManifest() != nil:
 		answer.LackingBlobs, err = r.takeManifest(ctx, offer)
 	case offer.GetRecord().GetProject() != nil:
@@ -85,6 +85,17 @@ func (r ownReceiver) takeBan(ctx context.Context, ban *proto.Ruling) error {
 		ban.Project = ""
 	}
 	return r.Store.PutRuling(ctx, ban)
+}
+
+// takeRemoval looks at the record's fate again, since the other site may have asked seconds ago.
+func (r ownReceiver) takeRemoval(ctx context.Context, record *proto.StrandedRecord) error {
+	switch fates, err := r.Store.Fates(ctx, []*proto.StrandedRecord{record}); {
+	case err != nil:
+		return err
+	case !fates[0].GetUnchanged():
+		return refused("the primary has just changed it")
+	}
+	return r.Store.RepeatRemoval(ctx, record)
 }
 
 func (r ownReceiver) takeProject(ctx context.Context, offer *proto.RescueOffer) error {
