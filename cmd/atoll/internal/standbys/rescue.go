@@ -19,7 +19,8 @@ func newRescueCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rescue [REPOSITORIES]", Short: "Bring what only this site has to the primary", Args: cobra.MaximumNArgs(1),
 		Long: `Run it at the old site after a forced promotion. It brings bans, projects without their members, and then images and tags.
-It moves no tag of the primary, and brings back nothing that was deleted there. If it is cut off, run it again.`,
+It also repeats deletions, removals and moves of tags, unless the primary has changed them since.
+It brings back nothing that was deleted there. If it is cut off, run it again.`,
 		Example: "  atoll standby rescue --dry-run\n  atoll standby rescue\n  atoll standby rescue 'scratch/**' --discard",
 		PreRunE: imagename.InLastArgument(reference.ToChange),
 		RunE: func(cmd *cobra.Command, args []string) error {
