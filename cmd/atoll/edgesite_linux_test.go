@@ -103,8 +103,14 @@ type edgeImage struct {
 }
 
 func (s *edgeSite) image(repository, tag string) edgeImage {
-	digest := s.push(repository, tag)
-	layer := nodetest.Bytes(s.layers.Load(), layerBytes)
+	return s.imageOf(repository, tag, nodetest.Bytes(s.layers.Add(1), layerBytes))
+}
+
+func (s *edgeSite) imageOf(repository, tag string, layer []byte) edgeImage {
+	digest, err := s.PushImage(repository, tag, [][]byte{layer}, s.Members...)
+	if err != nil {
+		s.t.Fatal(err)
+	}
 	return edgeImage{digest, repository + "/manifests/" + tag, repository + "/manifests/" + digest, repository + "/blobs/" + nodetest.Digest(layer), layer}
 }
 

@@ -11,7 +11,7 @@ import (
 func TestLostLayerComesBackFromAnEdge(t *testing.T) {
 	s := startEdgeSite(t, 1)
 	e := s.newEdge("one").start()
-	saved := s.image("team/app", "saved")
+	saved := s.imageOf("team/app", "saved", nodetest.Bytes(0, 1<<20)) // An edge stores that in several frames.
 	s.image("team/app", "gone")
 	e.pulls("kubelet", saved)
 	s.atoll("cluster refill", "no blob is known to be lost")

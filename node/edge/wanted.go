@@ -52,8 +52,8 @@ func (s *session) sendWanted(ctx context.Context, digest string) error {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout*time.Duration(1+size/sendStep))
 	defer cancel()
 	body, to := io.Pipe()
-	defer func() { _ = body.Close() }()                              // A pipe's Close does not fail.
-	go func() { to.CloseWithError(s.blobs.CopyWhole(to, digest)) }() // ends with body
+	defer func() { _ = body.Close() }()                                  // A pipe's Close does not fail.
+	go func() { to.CloseWithError(s.copyHeld(ctx, to, digest, size)) }() // ends with body, or when a hung disk answers
 	request, err := s.client.NewRequest(ctx, http.MethodPost, edgewire.Prefix+edgewire.PathWanted+digest, body)
 	if err != nil {
 		return err
@@ -69,4 +69,15 @@ func (s *session) sendWanted(ctx context.Context, digest string) error {
 	}
 	s.cfg.Log.Info().Str("blob", digest).Msg("the edge has sent a blob that the cluster had lost")
 	return nil
+}
+
+// copyHeld has no signed grant, so it fetches nothing.
+func (s *session) copyHeld(ctx context.Context, w io.Writer, digest string, size uint64) error {
+	content, err := s.blobs.Open(ctx, edgewire.Grant{Digest: digest, Size: size}, 0, size)
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	_, err = io.Copy(w, content)
+	return err
 }

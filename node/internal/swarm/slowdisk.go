@@ -57,22 +57,6 @@ func (s *Store) copyOrGiveUp(w io.Writer, digest string, offset, most uint64) (c
 	}
 }
 
-// CopyWhole writes a blob from the disk. It fetches nothing.
-func (s *Store) CopyWhole(w io.Writer, digest string) error {
-	_, size := s.cache.Held(digest)
-	for offset := uint64(0); offset < size; {
-		copied, err := s.copyOrGiveUp(w, digest, offset, size-offset)
-		if copied == 0 && err == nil {
-			err = io.ErrUnexpectedEOF
-		}
-		if err != nil {
-			return err
-		}
-		offset += copied
-	}
-	return nil
-}
-
 // handover lends what is written to another goroutine, until that is gone. Unlike io.Pipe, it needs no second buffer.
 type handover struct {
 	data    chan []byte
