@@ -140,7 +140,7 @@ func (n *Node) open(ctx context.Context) (p *parts, err error) {
 	}
 	own := p.credentials.TLS()
 	own.Log = p.component("cluster")
-	if err := p.listen(n.listenTCP); err != nil {
+	if err := p.listen(ctx, n.listenTCP); err != nil {
 		return p, err
 	}
 	if p.self, err = n.describe(p.folder); err != nil {

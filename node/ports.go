@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -18,7 +19,7 @@ type listeners struct{ registry, cluster, operations net.Listener }
 type listenFunc func(address string) (net.Listener, error)
 
 // listen opens the node's three ports. A witness has no registry port.
-func (p *parts) listen(listenTCP listenFunc) error {
+func (p *parts) listen(ctx context.Context, listenTCP listenFunc) error {
 	for _, l := range []struct {
 		key, address string
 		listener     *net.Listener
@@ -30,7 +31,7 @@ func (p *parts) listen(listenTCP listenFunc) error {
 		if p.cfg.Witness && l.listener == &p.listeners.registry {
 			continue
 		}
-		listener, err := listenTCP(l.address)
+		listener, err := listenTCP(p.hostBook.Resolve(ctx, l.address))
 		if err != nil {
 			return fmt.Errorf("%s: %w", l.key, err)
 		}

@@ -209,7 +209,7 @@ func (p *parts) keepMembership(ctx context.Context) error {
 				now.Addresses = append(now.Addresses, member.ClusterAddress)
 			}
 		}
-		p.hostBook.Keep(now.Addresses)
+		p.hostBook.Keep(append([]string{p.cfg.Registry.Listen, p.cfg.Cluster.Listen, p.cfg.Operations.Listen}, now.Addresses...))
 		now.Hosts = p.hostBook.Addresses()
 		if !isSaved || !slices.Equal(now.Addresses, saved.Addresses) || !maps.EqualFunc(now.Hosts, saved.Hosts, slices.Equal) {
 			saved, isSaved = now, p.folder.SaveMembership(now) == nil // A disk that is full or has failed is reported elsewhere.

@@ -2,6 +2,7 @@ package nodetest
 
 import (
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -58,7 +59,7 @@ func startRelay(t *testing.T, targets func() []string) (port int) {
 }
 
 // TestClusterGetsItsCertificate: an authority that reaches any node signs one
-// certificate, which all nodes serve, also after a restart without a quorum.
+// certificate, which all nodes serve, also after a restart without a quorum, without the authority and without its CA file.
 func TestClusterGetsItsCertificate(t *testing.T) {
 	needtest.Slow(t, "starts an authority and three nodes")
 	var mu sync.Mutex
@@ -104,6 +105,12 @@ func TestClusterGetsItsCertificate(t *testing.T) {
 	for _, m := range c.Members {
 		m.Stop()
 	}
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err = errors.Join(err, os.Remove(roots)); err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	c.Members[1].Config.Registry.TLS.ACME.Directory = "https://" + silent.Addr().String()
 	c.Members[1].Start()
 	wants(c.Members[1], first)
 }

@@ -107,6 +107,7 @@ func (o *Operations) status(ctx context.Context, patience time.Duration) (*Statu
 	status.Space = spaceOf(status.Nodes)
 	o.describeRoom(status)
 	in := situation{writes: o.Ready(), placement: o.Blobs.CheckPush(), staleTags: o.Store.AvailableReads(), downAfter: o.DownAfter}
+	in.unaudited = o.Trail.Audit != nil && o.Trail.Audit.Fault() != nil
 	in.onlyMaintenance = o.onlyMaintenance(status.Nodes)
 	p, err := o.prospects(ctx, status.Nodes, votesOf(status.Nodes).hasQuorum(in.writes), patience)
 	if err != nil {

@@ -27,6 +27,8 @@ type situation struct {
 	writes error
 	// placement is why new blobs find no nodes; nil if they do.
 	placement error
+	// unaudited says that this node refuses changes, since it can't write its audit log.
+	unaudited bool
 	// staleTags says that this node answers reads of tags without a quorum.
 	staleTags bool
 	// onlyMaintenance says that all shards that are out of reach are on nodes in maintenance.
@@ -86,7 +88,7 @@ func (s *Status) judgeWorks(in situation, v votes) {
 	serves := quorum && in.writes == nil
 	s.Works = &Works{
 		Quorum: quorum, Tags: serves || in.staleTags, StaleTags: in.staleTags && !quorum,
-		Pushes: serves && in.placement == nil, Repair: quorum && in.placement == nil,
+		Pushes: serves && in.placement == nil && !in.unaudited, Repair: quorum && in.placement == nil,
 	}
 }
 

@@ -1,6 +1,7 @@
 package systemtest
 
 import (
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -10,9 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
-	"time"
 
 	"golang.org/x/crypto/bcrypt"
 	"golang.org/x/sys/unix"
@@ -53,9 +52,33 @@ func optionalFlags(share, server string, n *releasedNode) []string {
 		"--backup-to=" + in("backups"), "--backup-key-file=" + in("key"), "--backup-every=5s",
 		"--tracing-endpoint=https://" + server, "--tracing-ca=" + in("ca.pem"),
 		"--auth-ldap-url=ldaps://" + server, "--auth-ldap-ca=" + in("ca.pem"), "--auth-ldap-user-base=dc=example", "--auth-ldap-prefix=ldap:",
-		"--auth-ldap-bind-dn=cn=atoll", "--auth-ldap-bind-password-file=" + in("secret"),
+		"--auth-ldap-bind-dn=cn=atoll", "--auth-ldap-bind-password-file=" + in("secret"), "--registry-tls-client-ca=" + in("ca.pem"),
+		"--registry-public-url=https://" + n.registry,
+		fmt.Sprintf(`--auth-issuers=[{issuer: "https://%s", prefix: "sso:", client-id: atoll, ca: %q, client-secret-file: %q}]`, server, in("ca.pem"), in("secret")),
 	}
 	return append(flags, map[string][]string{"n2": {"--data=" + n.data + "," + in("disk")}, "n3": {"--audit-file=" + in("audit.log")}}[n.name]...)
+}
+
+// bucketFlags send backups to an S3 server instead.
+func bucketFlags(share, server string) []string {
+	return []string{
+		"--backup-to=s3://backups/atoll", "--backup-s3-endpoint=https://" + server,
+		"--backup-s3-ca=" + filepath.Join(share, "ca.pem"), "--backup-s3-credentials-file=" + filepath.Join(share, "credentials"),
+	}
+}
+
+// certify returns the flags for a node with TLS, and the roots that its clients need.
+func certify(t *testing.T) (flags func(*releasedNode) []string, roots *x509.CertPool) {
+	t.Helper()
+	made, err := node.MakeRegistryCertificate(t.TempDir(), []string{"127.0.0.1"})
+	must(t, err)
+	ca, err := os.ReadFile(made.CA)
+	must(t, err)
+	roots = x509.NewCertPool()
+	roots.AppendCertsFromPEM(ca)
+	return func(n *releasedNode) []string {
+		return []string{"--registry-plain-http=false", "--registry-url=https://" + n.registry, "--registry-tls-cert=" + made.Cert, "--registry-tls-key=" + made.Key}
+	}, roots
 }
 
 func fillShare(t *testing.T, share string) {
@@ -66,7 +89,8 @@ func fillShare(t *testing.T, share string) {
 	must(t, err)
 	hash, err := bcrypt.GenerateFromPassword([]byte("old password"), bcrypt.MinCost)
 	must(t, err)
-	for name, content := range map[string]string{"ca.pem": string(ca), "secret": "secret", "htpasswd": "ann:" + string(hash)} {
+	credentials := "[default]\naws_access_key_id=atoll\naws_secret_access_key=secret\n"
+	for name, content := range map[string]string{"ca.pem": string(ca), "secret": "secret", "htpasswd": "ann:" + string(hash), "credentials": credentials} {
 		must(t, os.WriteFile(filepath.Join(share, name), []byte(content), 0o600))
 	}
 	must(t, errors.Join(os.Mkdir(filepath.Join(share, "passwords"), 0o700), os.Mkdir(filepath.Join(share, "backups"), 0o700)))
@@ -77,7 +101,10 @@ func fillShare(t *testing.T, share string) {
 func TestOptionalFilesKeepNoMemberDown(t *testing.T) {
 	besideOthers(t)
 	needtest.Root(t)
-	unreadable := []string{"log.file", "audit.file", "auth.htpasswd", "password-folder", "backup", "tracing.ca", "auth.ldap.ca", "auth.ldap.bind-password-file"}
+	unreadable := []string{
+		"log.file", "audit.file", "auth.htpasswd", "password-folder", "backup", "tracing.ca", "auth.ldap.ca", "auth.ldap.bind-password-file",
+		"auth.issuers", "registry.tls.client-ca",
+	}
 	for name, fault := range map[string]struct {
 		begin func(t *testing.T, share string) (end func())
 		named []string
@@ -95,7 +122,15 @@ func TestOptionalFilesKeepNoMemberDown(t *testing.T) {
 			must(t, err)
 			defer server.Close()
 			c := planCluster(t, 3)
-			flags := func(n *releasedNode) []string { return optionalFlags(share, server.Addr().String(), n) }
+			tlsFlags, roots := certify(t)
+			flags := func(n *releasedNode) []string {
+				return append(tlsFlags(n), optionalFlags(share, server.Addr().String(), n)...)
+			}
+			client := func(n *releasedNode, name, secret string) *registryClient {
+				made := newRegistryClient(n.registry, name, secret).trusting(roots)
+				t.Cleanup(made.close)
+				return made
+			}
 			c.add(atoll, append(flags(c.spare[0]), "--bootstrap")...)
 			c.makeToken()
 			c.add(atoll, flags(c.spare[0])...)
@@ -106,19 +141,21 @@ func TestOptionalFilesKeepNoMemberDown(t *testing.T) {
 			serves := func() {
 				t.Helper()
 				pushes++
-				image, puller := imageOf("", stripedBytes), newRegistryClient(n3.registry, "ci", secret)
-				defer puller.close()
-				must(t, c.client("ci", secret).pushImage("app", fmt.Sprint("v", pushes), image))
-				must(t, puller.pullImage("app", fmt.Sprint("v", pushes), image))
+				image := imageOf("", stripedBytes)
+				must(t, client(c.nodes[0], "ci", secret).pushImage("app", fmt.Sprint("v", pushes), image))
+				must(t, client(n3, "ci", secret).pullImage("app", fmt.Sprint("v", pushes), image))
 			}
 			servesAndTells := func() {
 				t.Helper()
 				serves()
 				c.settle("the status names all causes", func(all []*node.Status) error {
-					must(t, newRegistryClient(n3.registry, "ci", secret).login("app")) // This fills the last block of the audit log.
+					must(t, client(n3, "ci", secret).login("app")) // This fills the last block of the audit log.
 					problems := fmt.Sprint(all[2].Problems)
 					if at := slices.IndexFunc(fault.named, func(cause string) bool { return !strings.Contains(problems, cause) }); at >= 0 {
 						return fmt.Errorf("it lacks %s: %s", fault.named[at], problems)
+					}
+					if all[2].Works.Pushes || !all[0].Works.Pushes {
+						return fmt.Errorf("n1 says %+v, and n3, without its audit log, %+v", all[0].Works, all[2].Works)
 					}
 					return nil
 				})
@@ -132,17 +169,9 @@ func TestOptionalFilesKeepNoMemberDown(t *testing.T) {
 			end := sync.OnceFunc(fault.begin(t, share))
 			defer end()
 			servesAndTells()
-			for _, n := range c.nodes {
-				c.signal(n, syscall.SIGTERM)
-			}
-			for _, n := range c.nodes {
-				select {
-				case <-n.ended:
-				case <-time.After(proctest.ReadyTimeout):
-					t.Fatalf("node %s has not stopped", n.name)
-				}
-			}
-			for _, n := range c.nodes {
+			c.stop(c.nodes...)
+			c.start(c.nodes[0], atoll, append(flags(c.nodes[0]), bucketFlags(share, server.Addr().String())...)...)
+			for _, n := range c.nodes[1:] {
 				c.start(n, atoll, flags(n)...)
 			}
 			c.waitReady(c.nodes[:2]...)
@@ -151,7 +180,7 @@ func TestOptionalFilesKeepNoMemberDown(t *testing.T) {
 			end()
 			c.waitReady(n3)
 			proctest.Eventually(t, proctest.ReadyTimeout, "a user of the password file logs in", func() bool {
-				return newRegistryClient(n3.registry, "ann", "old password").login("app") == nil
+				return client(n3, "ann", "old password").login("app") == nil
 			})
 		})
 	}

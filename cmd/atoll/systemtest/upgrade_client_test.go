@@ -2,6 +2,8 @@ package systemtest
 
 import (
 	"bytes"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -29,6 +31,7 @@ var errNoAnswer = errors.New("no answer")
 type registryClient struct {
 	// host is HOST:PORT of a node, or of a balancer.
 	host         string
+	scheme       string
 	name, secret string
 	token        string
 	http         http.Client
@@ -44,9 +47,16 @@ type registryClient struct {
 
 func newRegistryClient(host, name, secret string) *registryClient {
 	return &registryClient{
-		host: host, name: name, secret: secret, repeated: &atomic.Int64{}, anyBreak: func() bool { return false }, backOff: func() {},
+		host: host, scheme: "http", name: name, secret: secret, repeated: &atomic.Int64{}, anyBreak: func() bool { return false }, backOff: func() {},
 		http: http.Client{Timeout: clientPatience, Transport: &http.Transport{DisableCompression: true}},
 	}
+}
+
+// trusting makes the client use TLS.
+func (c *registryClient) trusting(roots *x509.CertPool) *registryClient {
+	c.scheme = "https"
+	c.http.Transport.(*http.Transport).TLSClientConfig = &tls.Config{RootCAs: roots}
+	return c
 }
 
 func (c *registryClient) close() { c.http.CloseIdleConnections() }
@@ -100,7 +110,7 @@ func statusOf(err error) int {
 // another status.
 func (c *registryClient) do(want int, method, target string, header http.Header, sent []byte) (*http.Response, []byte, error) {
 	if !strings.HasPrefix(target, "http") {
-		target = "http://" + c.host + target
+		target = c.scheme + "://" + c.host + target
 	}
 	request, err := http.NewRequest(method, target, bytes.NewReader(sent))
 	if err != nil {

@@ -46,6 +46,8 @@ type releasedNode struct {
 	program string
 	cmd     *exec.Cmd
 	log     *proctest.Output
+	// stderr takes the place of log, unless it is nil.
+	stderr *os.File
 	// ended is closed when the process is gone.
 	ended chan struct{}
 }
@@ -159,6 +161,9 @@ func (c *releasedCluster) start(n *releasedNode, program string, flags ...string
 	n.program, n.cmd, n.ended = program, exec.Command(program, append(argv, flags...)...), make(chan struct{})
 	n.cmd.Env = environ(c.t)
 	n.cmd.Stdout, n.cmd.Stderr = n.log, n.log
+	if n.stderr != nil {
+		n.cmd.Stderr = n.stderr
+	}
 	if err := n.cmd.Start(); err != nil {
 		c.t.Fatal(err)
 	}

@@ -181,3 +181,18 @@ func (b *Book) Fault(address string, isUp bool) error {
 	}
 	return h.fault
 }
+
+// Resolve replaces the name in HOST:PORT by the address that net.Listen would choose. Without one, it changes nothing.
+func (b *Book) Resolve(ctx context.Context, address string) string {
+	name := nameIn(address)
+	if name == "" {
+		return address
+	}
+	found, _ := b.LookupNetIP(ctx, "ip", name) // Listening reports that.
+	if len(found) == 0 {
+		return address
+	}
+	first := found[max(0, slices.IndexFunc(found, func(a netip.Addr) bool { return a.Unmap().Is4() }))]
+	_, port, _ := net.SplitHostPort(address)
+	return net.JoinHostPort(first.Unmap().String(), port)
+}
