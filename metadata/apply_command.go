@@ -100,5 +100,8 @@ func (c *commandTx) admit(command *proto.Command) error {
 	if err := c.checkRole(command); err != nil {
 		return err
 	}
+	if err := c.checkUnchanged(command); err != nil {
+		return err
+	}
 	return c.checkCached(command)
 }

@@ -33,6 +33,8 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.CHANGE_ACTION_IMAGE_BROKEN": LossLevel,
 
 	"atoll.v1.PutManifest.must_be_known":           RemovalsLevel,
+	"atoll.v1.Command.unchanged":                   RemovalsLevel,
+	"atoll.v1.StrandedRecord.grants":               RemovalsLevel,
 	"atoll.v1.StrandedRecord.account":              RemovalsLevel,
 	"atoll.v1.CHANGE_ACTION_STANDBY_TOKEN_ADDED":   RemovalsLevel,
 	"atoll.v1.CHANGE_ACTION_STANDBY_TOKEN_DELETED": RemovalsLevel,

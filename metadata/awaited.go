@@ -31,8 +31,11 @@ const (
 	AwaitedAccount = "accounts"
 )
 
-// awaitedList is the kind of the one entry that says whose list this is.
-const awaitedList = "list"
+// These kinds have one entry each. One says whose list this is, and the other that its settings have arrived.
+const (
+	awaitedList     = "list"
+	awaitedSettings = "imported-settings"
+)
 
 // bucketAwaited has the list by kind 0 repository 0 name.
 var bucketAwaited = declareBucket("awaited", AwaitedLevel, &proto.AwaitedName{}, leftOut(ofLog), NotDumped)
@@ -188,8 +191,8 @@ func (c *commandTx) noteArrival(repository, name string, kinds ...string) error 
 	return err
 }
 
-// noteRuleChange takes a rule off the list once it is written, and marks it when it is removed. With a project or an upstream, its
-// repositories are given up: they would come back under other rules.
+// noteRuleChange marks a rule that is written or removed. With a removed project or upstream, its repositories are given up: they
+// would come back under other rules.
 func (c *commandTx) noteRuleChange(change *proto.Change) error {
 	rule, isRule := ruleActions[change.GetAction()]
 	if !isRule {
@@ -198,18 +201,28 @@ func (c *commandTx) noteRuleChange(change *proto.Change) error {
 	if list, err := c.awaitedListOf(c.level); err != nil || list == nil {
 		return err
 	}
-	entry := &proto.AwaitedName{Kind: rule.kind, Name: change.GetSubject(), Removed: true}
-	if !rule.removes {
-		return c.Remove(bucketAwaited, awaitedKey(entry))
-	}
-	err := c.put(bucketAwaited, awaitedKey(entry), entry)
-	if c.command.GetDeleteUpstream() == nil && (c.command.GetDeleteProject() == nil || c.command.GetDeleteProject().GetLeavesImages()) {
+	entry := &proto.AwaitedName{Kind: rule.kind, Name: change.GetSubject(), Written: !rule.removes}
+	before, err := findRecord[*proto.AwaitedName](c.view, bucketAwaited, awaitedKey(entry))
+	entry.Removed = rule.removes || before.GetRemoved() // A new project of that name must not get the old one's robots.
+	err = cmp.Or(err, c.put(bucketAwaited, awaitedKey(entry), entry))
+	hasRepositories := bucket(rule.kind) == upstreamTable.bucket || bucket(rule.kind) == bucketProjects && !c.command.GetDeleteProject().GetLeavesImages()
+	if !rule.removes || !hasRepositories {
 		return err
 	}
 	for more := true; more && err == nil; {
 		more, err = c.dropAwaited(keyOf(AwaitedRepository, entry.GetName()+"/"))
 	}
 	return cmp.Or(err, c.noteArrival(entry.GetName(), "", AwaitedRepository))
+}
+
+// noteSettings reports whether an earlier run of the restore has imported them. An operator may have changed them since.
+func (c *commandTx) noteSettings() (again bool, _ error) {
+	if list, err := c.awaitedListOf(c.level); err != nil || list == nil {
+		return false, err
+	}
+	entry := &proto.AwaitedName{Kind: awaitedSettings}
+	again, err := c.Has(bucketAwaited, awaitedKey(entry))
+	return again, cmp.Or(err, c.put(bucketAwaited, awaitedKey(entry), entry))
 }
 
 // explainAbsence adds ErrAwaited to the error of a read, if the name may still arrive.

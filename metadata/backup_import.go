@@ -123,6 +123,9 @@ func (c *commandTx) importSettings(old *proto.Settings) error {
 	if err != nil || old == nil {
 		return err
 	}
+	if again, err := c.noteSettings(); err != nil || again {
+		return err
+	}
 	theirs := ageSettings(old)
 	for i, age := range ageSettings(settings) {
 		*age.ms = cmp.Or(*age.ms, *theirs[i].ms)

@@ -79,14 +79,19 @@ func (c *commandTx) confirmManifest(repository, digest string) error {
 }
 
 // notePush counts a push by tag. Where rules apply, a manifest that comes by digest is confirmed until its index or its tag
-// follows.
-func (c *commandTx) notePush(command *proto.PutManifest) error {
+// follows. A promoted site confirms one that it has already, since nothing else would show a rescue that push.
+func (c *commandTx) notePush(command *proto.PutManifest, known bool) error {
 	if c.level < historyLevel || c.command.GetFromBackup() {
 		return nil
 	}
 	repository, manifest, tagged := command.GetRepository(), command.GetManifest(), len(command.GetTags()) > 0
 	if tagged {
 		c.grow(repository, growth{pushes: 1})
+	}
+	if known && !tagged && c.level >= RemovalsLevel && c.site.GetPromotion() != nil {
+		if err := c.confirmManifest(repository, manifest.GetDigest()); err != nil {
+			return err
+		}
 	}
 	if !c.policy.Retention(repository).Any() {
 		return nil

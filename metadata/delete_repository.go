@@ -26,7 +26,11 @@ func (c *commandTx) deleteRepository(command *proto.DeleteRepository) error {
 	if err := c.requireRepository(repository); err != nil {
 		return cmp.Or(c.checkArrived(repository, "", ""), err)
 	}
-	if err := cmp.Or(c.spareFeed(repository, ""), c.noteArrival(repository, "", AwaitedRepository)); err != nil {
+	err := c.spareFeed(repository, "")
+	if err == nil && !c.command.GetFromBackup() { // The restore may still owe it some history.
+		err = c.noteArrival(repository, "", AwaitedRepository)
+	}
+	if err != nil {
 		return err
 	}
 	c.cause = proto.ChangeCause_CHANGE_CAUSE_REPOSITORY

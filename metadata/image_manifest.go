@@ -100,7 +100,7 @@ func (c *commandTx) putManifest(command *proto.PutManifest) error {
 	if err := c.recheckManifest(repository, header.GetDigest()); err != nil {
 		return err
 	}
-	return errors.Join(c.touchManifest(repository, header.GetDigest()), c.notePush(command), c.noteSourceUse(command, known))
+	return errors.Join(c.touchManifest(repository, header.GetDigest()), c.notePush(command, known), c.noteSourceUse(command, known))
 }
 
 // enterManifest indexes and counts a manifest that is new in the repository.

@@ -154,6 +154,17 @@ func (c *commandTx) deleteProject(command *proto.DeleteProject) error {
 	return nil
 }
 
+// goneWithProjectLevel is the level from which the trail has the robots and webhooks that go with their project.
+const goneWithProjectLevel = 6
+
+// recordGoneWithProject lets restores and rescues know of the removal of a project's robot or webhook.
+func (c *commandTx) recordGoneWithProject(action proto.ChangeAction, name string) error {
+	if c.level < goneWithProjectLevel {
+		return nil
+	}
+	return c.recordChange(&proto.Change{Action: action, Subject: name, Project: c.command.GetDeleteProject().GetName()})
+}
+
 // adoptProjects has the projects count from the next command on. Nothing after it may refuse the command.
 func (c *commandTx) adoptProjects(all policy.Projects) {
 	c.policy, c.republish = c.policy.WithProjects(all), true

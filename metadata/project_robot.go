@@ -59,7 +59,7 @@ func (c *commandTx) robotsOf(project string) (names []string, _ error) {
 func (c *commandTx) deleteRobotsOf(project string) ([]string, error) {
 	names, err := c.robotsOf(project)
 	for _, name := range names {
-		err = cmp.Or(err, c.dropAccount(name, project))
+		err = cmp.Or(err, c.dropAccount(name, project), c.recordGoneWithProject(proto.ChangeAction_CHANGE_ACTION_ACCOUNT_DELETED, name))
 	}
 	return names, err
 }

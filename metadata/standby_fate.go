@@ -58,6 +58,9 @@ func (s *Store) describeOwn(v view, key *proto.FollowedKey) (*proto.StrandedReco
 		return record, err
 	}
 	decoded, err := k.decode(key.GetKey(), value)
+	if s.Level() >= RemovalsLevel {
+		record.Grants = s.grantsOf(decoded)
+	}
 	switch own := decoded.(type) {
 	case *proto.Tag:
 		record.UnixMs = own.GetUpdatedUnixMs()
@@ -69,6 +72,8 @@ func (s *Store) describeOwn(v view, key *proto.FollowedKey) (*proto.StrandedReco
 	case *proto.Project:
 		own.Members = nil // The primary may have removed their accounts, or given their names to others.
 		record.Project = own
+	case *proto.StandbyToken:
+		record.UnixMs = own.GetCreatedUnixMs()
 	case *proto.Ruling:
 		if own.GetBan() {
 			record.Ban = own
@@ -138,7 +143,8 @@ func (s *Store) Fates(ctx context.Context, records []*proto.StrandedRecord) (fat
 	}
 	var names []recordName
 	for _, record := range records {
-		names = append(names, pastName(record.GetKey()), nameOfKey(record.GetKey()), repositoryName(repositoryOf(record)))
+		name := pastName(record.GetKey())
+		names = append(names, name, usesOf(name), nameOfKey(record.GetKey()), repositoryName(repositoryOf(record)))
 		for _, digest := range record.GetKeeps() {
 			names = append(names, manifestName(repositoryOf(record), digest))
 		}
@@ -180,8 +186,10 @@ func (s *Store) fateOf(v view, past pasts, theirs *proto.StrandedRecord) (*proto
 			return nil, err
 		}
 	}
-	if fate.Unchanged, err = v.isUnchanged(s.LocalSite().GetPromotion(), past[name], theirs); err != nil {
-		return nil, err
+	if s.Level() >= RemovalsLevel {
+		if fate.Unchanged, err = v.isUnchanged(s.LocalSite().GetPromotion(), past, own, theirs); err != nil {
+			return nil, err
+		}
 	}
 	fate.TagDeleted = name.bucket == string(bucketTags) && own.GetRemoved() && isLater(past.newest(name)) && !past.newest(name).expires
 	if repository := repositoryOf(theirs); name.isImage() && isLater(past.newest(repositoryName(repository))) {

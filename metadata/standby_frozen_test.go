@@ -19,7 +19,10 @@ const followedAtRelease = "testdata/followed-at-release"
 var freezeFollowed = flag.Bool("freeze-followed", false, "at a release, write "+followedAtRelease+" anew")
 
 // A rescue uses optionalFields only if the other site has shown that it knows them, or they are merely for people.
-var optionalFields = []protoreflect.FullName{"atoll.v1.RecordFate.unchanged", "atoll.v1.RescueOffer.replaces", "atoll.v1.StrandedRecord.account"}
+var optionalFields = []protoreflect.FullName{
+	"atoll.v1.RecordFate.unchanged", "atoll.v1.RescueOffer.replaces", "atoll.v1.SiteAnswer.revoked", "atoll.v1.StrandedRecord.account",
+	"atoll.v1.StrandedRecord.grants", "atoll.v1.Grants.hashes", "atoll.v1.Grants.edge_removals", "atoll.v1.RescueOffer.keeps_bans",
+}
 
 func describeFollowed() string {
 	lines := map[string]protoreflect.FullName{}

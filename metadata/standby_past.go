@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/atollregistry/atoll/proto"
 )
@@ -37,12 +38,18 @@ func manifestName(repository, digest string) recordName {
 	return recordName{string(bucketManifests), string(keyOf(repository, digest))}
 }
 
+// usesSuffix marks the names of usesOf.
+const usesSuffix = " uses"
+
+// usesOf names the steps that have given a manifest a tag, or a project a robot, a webhook or a ban.
+func usesOf(name recordName) recordName { return recordName{name.bucket + usesSuffix, name.key} }
+
 func repositoryName(repository string) recordName {
 	return recordName{string(bucketRepositories), repository}
 }
 
 func (n recordName) isRule() bool {
-	return !n.isImage() && n.bucket != string(bucketRepositories) && n.bucket != string(bucketDeleted)
+	return !n.isImage() && n.bucket != string(bucketRepositories) && n.bucket != string(bucketDeleted) && !strings.HasSuffix(n.bucket, usesSuffix)
 }
 
 func (n recordName) isImage() bool {
@@ -82,9 +89,10 @@ func (s *Store) readPasts(ctx context.Context, names []recordName) (pasts, error
 
 func (p pasts) add(change *proto.Change) {
 	expires := change.GetAction() == proto.ChangeAction_CHANGE_ACTION_MANIFEST_EXPIRED || change.GetCause() == proto.ChangeCause_CHANGE_CAUSE_RETENTION
+	forever := change.GetForever() || change.GetAction() == proto.ChangeAction_CHANGE_ACTION_HISTORY_DROPPED && change.GetSubject() == ""
 	note := func(name recordName, digest string, removes bool) {
 		if steps, wanted := p[name]; wanted && name.isImage() == (digest != "") {
-			p[name] = append(steps, pastStep{change.GetTimeUnixMs(), digest, removes, expires, change.GetImported(), change.GetForever(), change.GetAccount()})
+			p[name] = append(steps, pastStep{change.GetTimeUnixMs(), digest, removes, expires, change.GetImported(), forever, change.GetAccount()})
 		}
 	}
 	repository, old, next := change.GetRepository(), change.GetOldDigest(), change.GetNewDigest()
@@ -92,6 +100,9 @@ func (p pasts) add(change *proto.Change) {
 	case rule.kind == keySettings && change.GetSubject() == "restore": // Nobody can repeat that.
 	case isRule:
 		note(recordName{rule.kind, cmp.Or(followedKinds()[rule.kind].Key, change.GetSubject())}, "", rule.removes)
+		if !rule.removes {
+			note(usesOf(recordName{string(bucketProjects), change.GetProject()}), "", false)
+		}
 	case change.GetSubject() == strandedSubject, change.GetAction() > proto.ChangeAction_CHANGE_ACTION_HISTORY_DROPPED:
 	case change.GetSubject() != "": // History has given way, which says nothing about the image.
 		note(recordName{string(bucketDeleted), string(keyOf(repository, old))}, "", true)
@@ -101,6 +112,7 @@ func (p pasts) add(change *proto.Change) {
 		tag := recordName{string(bucketTags), string(keyOf(repository, change.GetTag()))}
 		note(tag, next, false)
 		note(tag, old, true)
+		note(usesOf(manifestName(repository, next)), "", false)
 	default:
 		note(manifestName(repository, next), next, false)
 		note(manifestName(repository, old), old, true)

@@ -1,11 +1,14 @@
 package metadata
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -16,52 +19,148 @@ import (
 const RemovalsLevel = 6
 
 // isUnchanged reports whether this site is sure that nobody has written a record which the other site has not seen.
-func (v view) isUnchanged(promotion *proto.SitePromotion, steps []pastStep, theirs *proto.StrandedRecord) (bool, error) {
+func (v view) isUnchanged(promotion *proto.SitePromotion, past pasts, own, theirs *proto.StrandedRecord) (bool, error) {
+	name := pastName(theirs.GetKey())
+	steps := past[name]
 	seen := slices.IndexFunc(steps, func(step pastStep) bool { // After a failback, the other site is this one.
 		return step.unixMS == theirs.GetUnixMs() && step.digest == theirs.GetDigest() && step.removes == theirs.GetRemoved()
 	})
-	isNews := func(step pastStep) bool {
-		return !step.removes && (seen >= 0 || step.unixMS >= theirs.GetUnixMs() || !step.imported && step.unixMS >= promotion.GetUnixMs())
+	isLate := func(step pastStep) bool {
+		return step.unixMS >= theirs.GetUnixMs() || !step.imported && step.unixMS >= promotion.GetUnixMs()
 	}
-	if promotion == nil || slices.ContainsFunc(steps[seen+1:], isNews) {
+	isNews := func(step pastStep) bool { return !step.removes && (seen >= 0 || isLate(step)) }
+	switch {
+	case promotion == nil, slices.ContainsFunc(steps[seen+1:], isNews), theirs.GetRemoved() && slices.ContainsFunc(past[usesOf(name)], isLate):
+		return false, nil
+	case name.bucket == string(bucketManifests):
+		repository, digest := splitRepositoryKey(name.key)
+		if used, err := v.isUsedSince(repository, digest, apartSince(promotion, theirs)); err != nil || used {
+			return false, err
+		}
+	case own.GetUnixMs() > apartSince(promotion, theirs): // The trail lacks repeated pushes of tags, and other sites' standby tokens.
 		return false, nil
 	}
-	return v.trailReaches(promotion.GetLogIndex())
+	return v.trailIsWhole(promotion)
 }
 
-// trailReaches reports whether the trail goes back to a log index.
-func (v view) trailReaches(logIndex uint64) (reaches bool, _ error) {
-	err := scanRecords(v, bucketChanges, span{}, func(key []byte, first *proto.Change) error {
-		reaches = first.GetSerial() == 1 || binary.BigEndian.Uint64(key) <= logIndex
+// apartSince returns the time after which the other site may not have seen a write of its record.
+func apartSince(promotion *proto.SitePromotion, theirs *proto.StrandedRecord) int64 {
+	return min(promotion.GetUnixMs(), theirs.GetUnixMs())
+}
+
+// trailIsWhole reports whether the trail has all changes since a promotion.
+func (v view) trailIsWhole(promotion *proto.SitePromotion) (whole bool, _ error) {
+	evicted, err := v.lastEvicted(evictedOfAll)
+	if err != nil || evicted.GetTimeUnixMs() >= promotion.GetUnixMs() {
+		return false, err
+	}
+	err = scanRecords(v, bucketChanges, span{}, func(key []byte, first *proto.Change) error {
+		whole = first.GetSerial() == 1 || binary.BigEndian.Uint64(key) <= promotion.GetLogIndex()
 		return errStop
 	})
-	return reaches, err
+	return whole, err
 }
 
-// checkUnused fails for a manifest that has a tag, or is part of an image index from after a time. Neither shows in its own past.
-func (v view) checkUnused(repository, digest string, unixMS int64) error {
-	within := span{Prefix: keyOf(repository, digest, "")}
-	err := v.Scan(bucketTagsByManifest, within, func(tag, _ []byte) error {
-		return fmt.Errorf("%w: the primary has the tag %s for it", ErrInvalid, tag)
+// ifUnchanged returns a Store whose commands are refused once this site has written another site's record. It reads the record before
+// the trail, so that one of the two shows each write.
+func (s *Store) ifUnchanged(ctx context.Context, theirs *proto.StrandedRecord) (*Store, error) {
+	seen := &proto.Unchanged{Key: theirs.GetKey()}
+	err := s.read(ctx, func(v view) (err error) {
+		seen.Hash, err = v.hashOf(theirs.GetKey())
+		return asInvalid(err)
 	})
+	if err != nil {
+		return nil, err
+	}
+	seen.SinceUnixMs = apartSince(s.LocalSite().GetPromotion(), theirs)
+	switch fates, err := s.Fates(ctx, []*proto.StrandedRecord{theirs}); {
+	case err != nil:
+		return nil, err
+	case !fates[0].GetUnchanged():
+		return nil, asInvalid(justChanged())
+	}
+	return &Store{s.storeCore, writeOrigin{unchanged: seen}}, nil
+}
+
+func justChanged() error { return invalid("the primary has just changed it") }
+
+// hashOf returns 0 for a record that is missing.
+func (v view) hashOf(key *proto.FollowedKey) (uint64, error) {
+	k, err := kindOfKey(key)
+	if err != nil {
+		return 0, invalid("%v", err)
+	}
+	value, found, err := v.Value(bucket(k.Bucket), key.GetKey())
+	if err != nil || !found {
+		return 0, err
+	}
+	hash, _ := state.RecordHash(bucket(k.Bucket), key.GetKey(), value)
+	return hash, nil
+}
+
+// checkUnchanged refuses a command of ifUnchanged that would take away what somebody has written since.
+func (c *commandTx) checkUnchanged(command *proto.Command) error {
+	seen := command.GetUnchanged()
+	if seen == nil {
+		return nil
+	}
+	if name := pastName(seen.GetKey()); name.bucket == string(bucketManifests) {
+		repository, digest := splitRepositoryKey(name.key)
+		return c.checkUnused(repository, digest, seen.GetSinceUnixMs())
+	}
+	if deletion := command.GetDeleteRepository(); deletion != nil {
+		if used, err := c.HasPrefix(bucketManifestAges, keyOf(deletion.GetRepository(), "")); err != nil || used {
+			return cmp.Or(err, invalid("the primary has images in %s", deletion.GetRepository()))
+		}
+	}
+	if hash, err := c.hashOf(seen.GetKey()); err != nil || hash != seen.GetHash() {
+		return cmp.Or(err, justChanged())
+	}
+	return nil
+}
+
+// checkUnused refuses a manifest that has a tag, or was used after a time.
+func (v view) checkUnused(repository, digest string, unixMS int64) error {
+	if used, err := v.isUsedSince(repository, digest, unixMS); err != nil || used {
+		return cmp.Or(err, justChanged())
+	}
+	return v.Scan(bucketTagsByManifest, span{Prefix: keyOf(repository, digest, "")}, func(tag, _ []byte) error {
+		return invalid("the primary has the tag %s for it", tag)
+	})
+}
+
+// isUsedSince reports whether a manifest was pushed again, or became part of an image index, after a time. Neither shows in its past.
+func (v view) isUsedSince(repository, digest string, unixMS int64) (used bool, _ error) {
+	activity, activityErr := v.activity(repository, digest)
+	used = activity.GetConfirmedUnixMs() > unixMS
+	within := span{Prefix: keyOf(repository, digest, "")}
+	tagsErr := v.Scan(bucketTagsByManifest, within, func(name, _ []byte) error {
+		tag, err := findRecord[*proto.Tag](v, bucketTags, keyOf(repository, string(name)))
+		used = used || tag.GetUpdatedUnixMs() > unixMS
+		return err
+	})
+	parentsErr := v.Scan(bucketManifestParents, within, func(parent, _ []byte) error {
+		index, err := findRecord[*proto.Manifest](v, bucketManifests, keyOf(repository, string(parent)))
+		used = used || index.GetCreatedUnixMs() >= unixMS
+		return err
+	})
+	return used, errors.Join(activityErr, tagsErr, parentsErr)
+}
+
+// RepeatRemoval removes what another site has, by the commands of clients, unless this site has written it since. An image must have
+// lost its tags first. What is gone already is no error. Errors: ErrInvalid, and those of the commands.
+func (s *Store) RepeatRemoval(ctx context.Context, record *proto.StrandedRecord) error {
+	guarded, err := s.ifUnchanged(ctx, record)
 	if err != nil {
 		return err
 	}
-	return v.Scan(bucketManifestParents, within, func(parent, _ []byte) error {
-		index, err := findRecord[*proto.Manifest](v, bucketManifests, keyOf(repository, string(parent)))
-		if err == nil && index.GetCreatedUnixMs() >= unixMS {
-			err = fmt.Errorf("%w: the primary's image %s has it as a part", ErrInvalid, parent)
-		}
-		return err
-	})
-}
-
-// RepeatRemoval removes what another site has, by the commands of clients. An image must have lost its tags first. What is gone
-// already is no error. Errors: ErrInvalid, and those of the commands.
-func (s *Store) RepeatRemoval(ctx context.Context, record *proto.StrandedRecord) error {
-	if err := s.CatchUp(ctx); err != nil {
+	if err := guarded.remove(ctx, record); !IsAbsent(err) {
 		return err
 	}
+	return nil
+}
+
+func (s *Store) remove(ctx context.Context, record *proto.StrandedRecord) error {
 	own, err := readLocal(s, func(v view) (*proto.StrandedRecord, error) { return s.describeOwn(v, record.GetKey()) })
 	if err != nil || own.GetRemoved() && !record.GetForever() {
 		return err
@@ -70,36 +169,21 @@ func (s *Store) RepeatRemoval(ctx context.Context, record *proto.StrandedRecord)
 	repository, reference := splitRepositoryKey(key)
 	switch b := bucket(record.GetKey().GetKind()); {
 	case b == bucketTags:
-		err = s.DeleteTag(ctx, repository, reference, &proto.Precondition{Digests: []string{own.GetDigest()}})
+		return s.DeleteTag(ctx, repository, reference, nil)
 	case b != bucketManifests && b != bucketDeleted:
-		err = s.removeRule(ctx, b, key)
-	default:
-		err = s.removeImage(ctx, repository, reference, record)
+		return s.removeRule(ctx, b, key)
+	case !isDigest(reference):
+		return fmt.Errorf("%w: %.80q is no digest", ErrInvalid, reference)
+	case record.GetForever():
+		return s.DeleteForever(ctx, repository, reference, nil)
 	}
-	if IsAbsent(err) {
-		return nil
-	}
-	return err
-}
-
-func (s *Store) removeImage(ctx context.Context, repository, digest string, record *proto.StrandedRecord) error {
-	if !isDigest(digest) {
-		return fmt.Errorf("%w: %.80q is no digest", ErrInvalid, digest)
-	}
-	since := min(record.GetUnixMs(), s.LocalSite().GetPromotion().GetUnixMs())
-	if err := s.machine.view(func(v view) error { return v.checkUnused(repository, digest, since) }); err != nil {
-		return err
-	}
-	if record.GetForever() {
-		return s.DeleteForever(ctx, repository, digest, nil)
-	}
-	return s.DeleteManifest(ctx, repository, digest, nil)
+	return s.DeleteManifest(ctx, repository, reference, nil)
 }
 
 func (s *Store) removeRule(ctx context.Context, b bucket, name string) error {
 	switch b {
 	case bucketAccounts:
-		return s.DeleteAccount(ctx, name)
+		return s.removeAccount(ctx, name)
 	case bucketRulings:
 		return s.DeleteRuling(ctx, name)
 	case bucketProjects:
@@ -122,17 +206,32 @@ func (s *Store) removeRule(ctx context.Context, b bucket, name string) error {
 	return fmt.Errorf("%w: a rescue removes no record of the kind %q", ErrInvalid, b)
 }
 
+// removeAccount first ends its roles, which a later account of that name would get.
+func (s *Store) removeAccount(ctx context.Context, name string) error {
+	account, err := s.Account(ctx, name)
+	if err == nil {
+		_, err = s.EndMemberships(ctx, account)
+	}
+	if err != nil {
+		return err
+	}
+	return s.DeleteAccount(ctx, name)
+}
+
 // removeProject first deletes the repositories that the removals of images have left empty.
 func (s *Store) removeProject(ctx context.Context, name string) error {
 	var empty []string
 	err := s.read(ctx, func(v view) error {
 		return v.Scan(bucketRepositories, span{Prefix: []byte(name)}, func(rest, _ []byte) error {
 			repository := name + string(rest)
-			used, err := v.HasPrefix(bucketManifestAges, keyOf(repository, ""))
-			if !used && policy.InProject(repository, name) {
-				empty = append(empty, repository)
+			if !policy.InProject(repository, name) {
+				return nil
 			}
-			return err
+			if used, err := v.HasPrefix(bucketManifestAges, keyOf(repository, "")); err != nil || used {
+				return cmp.Or(err, fmt.Errorf("%w: the primary has images in %s", ErrInvalid, repository))
+			}
+			empty = append(empty, repository)
+			return nil
 		})
 	})
 	for i := 0; i < len(empty) && err == nil; i++ {

@@ -12,6 +12,7 @@ type writeOrigin struct {
 	backup, primary bool
 	upstream        *proto.Upstream
 	refillSource    string
+	unchanged       *proto.Unchanged
 }
 
 // AsRestore returns a Store whose writes restore a backup. They are no events, and no quota refuses them.
@@ -37,6 +38,7 @@ func (s *Store) stampOrigin(ctx context.Context, command *proto.Command, level u
 	deprecated := deprecatedOptionsOf(ctx)
 	command.FromPrimary = s.origin.primary || deprecated.fromPrimary
 	command.RefillSource = s.origin.refillSource
+	command.Unchanged = s.origin.unchanged
 	if level >= changesLevel {
 		command.ClientRequest = ClientRequestOf(ctx)
 		command.Account = AccountOf(ctx)

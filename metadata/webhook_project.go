@@ -83,6 +83,7 @@ func (c *commandTx) deleteWebhooksOf(project string) error {
 	hooks, err := recordsIn[*proto.Webhook](c.view, webhookTable.bucket, span{Prefix: []byte(project + "+")})
 	for _, hook := range hooks {
 		err = cmp.Or(err, c.deleteWebhook(&proto.DeleteWebhook{Name: hook.GetName(), Revision: hook.GetRevision()}))
+		err = cmp.Or(err, c.recordGoneWithProject(proto.ChangeAction_CHANGE_ACTION_WEBHOOK_DELETED, hook.GetName()))
 	}
 	return err
 }

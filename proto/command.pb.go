@@ -476,6 +476,8 @@ type Command struct {
 	FromPrimary bool `protobuf:"varint,325,opt,name=from_primary,json=fromPrimary,proto3" json:"from_primary,omitempty"`
 	// The upload stores a lost blob again from this source, and links it nowhere. From level 6 on.
 	RefillSource string `protobuf:"bytes,420,opt,name=refill_source,json=refillSource,proto3" json:"refill_source,omitempty"`
+	// The command repeats another site's removal, and is refused if its record has been written since. From level 6 on.
+	Unchanged *Unchanged `protobuf:"bytes,432,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
 	// Types that are valid to be assigned to Body:
 	//
 	//	*Command_InitCluster
@@ -697,6 +699,13 @@ func (x *Command) GetRefillSource() string {
 		return x.RefillSource
 	}
 	return ""
+}
+
+func (x *Command) GetUnchanged() *Unchanged {
+	if x != nil {
+		return x.Unchanged
+	}
+	return nil
 }
 
 func (x *Command) GetBody() isCommand_Body {
@@ -4525,7 +4534,9 @@ type AwaitedName struct {
 	// Somebody has removed this rule since the restore began.
 	Removed bool `protobuf:"varint,5,opt,name=removed,proto3" json:"removed,omitempty"`
 	// In the list's own entry: all names have been added.
-	Whole         bool `protobuf:"varint,6,opt,name=whole,proto3" json:"whole,omitempty"`
+	Whole bool `protobuf:"varint,6,opt,name=whole,proto3" json:"whole,omitempty"`
+	// Somebody has written this rule. The restore drops the entries of those that it has written itself.
+	Written       bool `protobuf:"varint,7,opt,name=written,proto3" json:"written,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4598,6 +4609,13 @@ func (x *AwaitedName) GetRemoved() bool {
 func (x *AwaitedName) GetWhole() bool {
 	if x != nil {
 		return x.Whole
+	}
+	return false
+}
+
+func (x *AwaitedName) GetWritten() bool {
+	if x != nil {
+		return x.Written
 	}
 	return false
 }
@@ -6910,7 +6928,7 @@ const file_command_proto_rawDesc = "" +
 	"edge.proto\x1a\vflood.proto\x1a\n" +
 	"gate.proto\x1a\rlisting.proto\x1a\n" +
 	"days.proto\x1a\x0finventory.proto\x1a\fissuer.proto\x1a\n" +
-	"loss.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\x10provenance.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0estranded.proto\x1a\x0etimeline.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xe62\n" +
+	"loss.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\x10provenance.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0estranded.proto\x1a\x0etimeline.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\x9a3\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\fR\trequestId\x12 \n" +
@@ -6928,7 +6946,8 @@ const file_command_proto_rawDesc = "" +
 	"makes_room\x18\x06 \x01(\bR\tmakesRoom\x12\x19\n" +
 	"\adetails\x18\x84\x01 \x03(\tR\adetails\x12\"\n" +
 	"\ffrom_primary\x18\xc5\x02 \x01(\bR\vfromPrimary\x12$\n" +
-	"\rrefill_source\x18\xa4\x03 \x01(\tR\frefillSource\x12:\n" +
+	"\rrefill_source\x18\xa4\x03 \x01(\tR\frefillSource\x122\n" +
+	"\tunchanged\x18\xb0\x03 \x01(\v2\x13.atoll.v1.UnchangedR\tunchanged\x12:\n" +
 	"\finit_cluster\x18\n" +
 	" \x01(\v2\x15.atoll.v1.InitClusterH\x00R\vinitCluster\x12.\n" +
 	"\bput_node\x18\v \x01(\v2\x11.atoll.v1.PutNodeH\x00R\aputNode\x12>\n" +
@@ -7270,7 +7289,7 @@ const file_command_proto_rawDesc = "" +
 	"\x06target\x18\x02 \x01(\v2\x10.atoll.v1.TargetR\x06target\x12\x18\n" +
 	"\aaccount\x18\x03 \x01(\tR\aaccount\x12.\n" +
 	"\bactivity\x18\x04 \x01(\v2\x12.atoll.v1.ActivityR\bactivity\x123\n" +
-	"\adeleted\x18\x05 \x01(\v2\x19.atoll.v1.DeletedManifestR\adeleted\"\x9d\x01\n" +
+	"\adeleted\x18\x05 \x01(\v2\x19.atoll.v1.DeletedManifestR\adeleted\"\xb7\x01\n" +
 	"\vAwaitedName\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1e\n" +
 	"\n" +
@@ -7279,7 +7298,8 @@ const file_command_proto_rawDesc = "" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x16\n" +
 	"\x06digest\x18\x04 \x01(\tR\x06digest\x12\x18\n" +
 	"\aremoved\x18\x05 \x01(\bR\aremoved\x12\x14\n" +
-	"\x05whole\x18\x06 \x01(\bR\x05whole\"v\n" +
+	"\x05whole\x18\x06 \x01(\bR\x05whole\x12\x18\n" +
+	"\awritten\x18\a \x01(\bR\awritten\"v\n" +
 	"\n" +
 	"AwaitNames\x12'\n" +
 	"\x03add\x18\x01 \x03(\v2\x15.atoll.v1.AwaitedNameR\x03add\x12)\n" +
@@ -7641,257 +7661,259 @@ var file_command_proto_goTypes = []any{
 	(*SetEventAside)(nil),          // 71: atoll.v1.SetEventAside
 	(*AdoptRecords)(nil),           // 72: atoll.v1.AdoptRecords
 	(*ClientRequest)(nil),          // 73: atoll.v1.ClientRequest
-	(*DescribeRepository)(nil),     // 74: atoll.v1.DescribeRepository
-	(*PutSummaries)(nil),           // 75: atoll.v1.PutSummaries
-	(*PutLayerState)(nil),          // 76: atoll.v1.PutLayerState
-	(*PutLayerStates)(nil),         // 77: atoll.v1.PutLayerStates
-	(*RetryLayers)(nil),            // 78: atoll.v1.RetryLayers
-	(*QueueOldLayers)(nil),         // 79: atoll.v1.QueueOldLayers
-	(*PutSigner)(nil),              // 80: atoll.v1.PutSigner
-	(*DeleteSigner)(nil),           // 81: atoll.v1.DeleteSigner
-	(*PutEdgeGroup)(nil),           // 82: atoll.v1.PutEdgeGroup
-	(*DeleteEdgeGroup)(nil),        // 83: atoll.v1.DeleteEdgeGroup
-	(*ActivateFeed)(nil),           // 84: atoll.v1.ActivateFeed
-	(*NoteFeedRefresh)(nil),        // 85: atoll.v1.NoteFeedRefresh
-	(*AnnounceFindings)(nil),       // 86: atoll.v1.AnnounceFindings
-	(*Admit)(nil),                  // 87: atoll.v1.Admit
-	(*NoteExemptRead)(nil),         // 88: atoll.v1.NoteExemptRead
-	(*PutRuling)(nil),              // 89: atoll.v1.PutRuling
-	(*DeleteRuling)(nil),           // 90: atoll.v1.DeleteRuling
-	(*PutMirror)(nil),              // 91: atoll.v1.PutMirror
-	(*DeleteMirror)(nil),           // 92: atoll.v1.DeleteMirror
-	(*AdvanceMirror)(nil),          // 93: atoll.v1.AdvanceMirror
-	(*PutWebhook)(nil),             // 94: atoll.v1.PutWebhook
-	(*DeleteWebhook)(nil),          // 95: atoll.v1.DeleteWebhook
-	(*AdvanceWebhooks)(nil),        // 96: atoll.v1.AdvanceWebhooks
-	(*PutUpstream)(nil),            // 97: atoll.v1.PutUpstream
-	(*DeleteUpstream)(nil),         // 98: atoll.v1.DeleteUpstream
-	(*PutProject)(nil),             // 99: atoll.v1.PutProject
-	(*DeleteProject)(nil),          // 100: atoll.v1.DeleteProject
-	(*PutFloatingAddresses)(nil),   // 101: atoll.v1.PutFloatingAddresses
-	(*PutSite)(nil),                // 102: atoll.v1.PutSite
-	(*PutStandbyToken)(nil),        // 103: atoll.v1.PutStandbyToken
-	(*DeleteStandbyToken)(nil),     // 104: atoll.v1.DeleteStandbyToken
-	(*PutStandbyReport)(nil),       // 105: atoll.v1.PutStandbyReport
-	(*PutStranded)(nil),            // 106: atoll.v1.PutStranded
-	(*ForgetSite)(nil),             // 107: atoll.v1.ForgetSite
-	(*PutProvenance)(nil),          // 108: atoll.v1.PutProvenance
-	(*PutTimeline)(nil),            // 109: atoll.v1.PutTimeline
-	(*EvictChanges)(nil),           // 110: atoll.v1.EvictChanges
-	(*PutIssuer)(nil),              // 111: atoll.v1.PutIssuer
-	(*DeleteIssuer)(nil),           // 112: atoll.v1.DeleteIssuer
-	(*ReviewLosses)(nil),           // 113: atoll.v1.ReviewLosses
-	(*NoteFailedRefill)(nil),       // 114: atoll.v1.NoteFailedRefill
-	(*Policy)(nil),                 // 115: atoll.v1.Policy
-	(*Recovery)(nil),               // 116: atoll.v1.Recovery
-	(*Node)(nil),                   // 117: atoll.v1.Node
-	(NodeState)(0),                 // 118: atoll.v1.NodeState
-	(*Extent)(nil),                 // 119: atoll.v1.Extent
-	(*HashState)(nil),              // 120: atoll.v1.HashState
-	(*Manifest)(nil),               // 121: atoll.v1.Manifest
-	(*TagOrigin)(nil),              // 122: atoll.v1.TagOrigin
-	(*NameCheck)(nil),              // 123: atoll.v1.NameCheck
-	(*Tag)(nil),                    // 124: atoll.v1.Tag
-	(*Settings)(nil),               // 125: atoll.v1.Settings
-	(*ImportedDescription)(nil),    // 126: atoll.v1.ImportedDescription
-	(*ImportedDay)(nil),            // 127: atoll.v1.ImportedDay
-	(*Outage)(nil),                 // 128: atoll.v1.Outage
-	(*Activity)(nil),               // 129: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 130: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 131: atoll.v1.Usage
-	(*SigningKey)(nil),             // 132: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 133: atoll.v1.ShardRef
-	(Liveness)(0),                  // 134: atoll.v1.Liveness
-	(*Account)(nil),                // 135: atoll.v1.Account
-	(*AccountUse)(nil),             // 136: atoll.v1.AccountUse
-	(*Session)(nil),                // 137: atoll.v1.Session
-	(*LoginRecord)(nil),            // 138: atoll.v1.LoginRecord
-	(*TokenKey)(nil),               // 139: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),       // 140: atoll.v1.ClusterAuthority
-	(*JoinToken)(nil),              // 141: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),           // 142: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),    // 143: atoll.v1.RegistryCertificate
-	(*NewFindings)(nil),            // 144: atoll.v1.NewFindings
-	(*Ruling)(nil),                 // 145: atoll.v1.Ruling
-	(*WebhookAnswer)(nil),          // 146: atoll.v1.WebhookAnswer
-	(*FollowedRecord)(nil),         // 147: atoll.v1.FollowedRecord
-	(*StandbyProgress)(nil),        // 148: atoll.v1.StandbyProgress
+	(*Unchanged)(nil),              // 74: atoll.v1.Unchanged
+	(*DescribeRepository)(nil),     // 75: atoll.v1.DescribeRepository
+	(*PutSummaries)(nil),           // 76: atoll.v1.PutSummaries
+	(*PutLayerState)(nil),          // 77: atoll.v1.PutLayerState
+	(*PutLayerStates)(nil),         // 78: atoll.v1.PutLayerStates
+	(*RetryLayers)(nil),            // 79: atoll.v1.RetryLayers
+	(*QueueOldLayers)(nil),         // 80: atoll.v1.QueueOldLayers
+	(*PutSigner)(nil),              // 81: atoll.v1.PutSigner
+	(*DeleteSigner)(nil),           // 82: atoll.v1.DeleteSigner
+	(*PutEdgeGroup)(nil),           // 83: atoll.v1.PutEdgeGroup
+	(*DeleteEdgeGroup)(nil),        // 84: atoll.v1.DeleteEdgeGroup
+	(*ActivateFeed)(nil),           // 85: atoll.v1.ActivateFeed
+	(*NoteFeedRefresh)(nil),        // 86: atoll.v1.NoteFeedRefresh
+	(*AnnounceFindings)(nil),       // 87: atoll.v1.AnnounceFindings
+	(*Admit)(nil),                  // 88: atoll.v1.Admit
+	(*NoteExemptRead)(nil),         // 89: atoll.v1.NoteExemptRead
+	(*PutRuling)(nil),              // 90: atoll.v1.PutRuling
+	(*DeleteRuling)(nil),           // 91: atoll.v1.DeleteRuling
+	(*PutMirror)(nil),              // 92: atoll.v1.PutMirror
+	(*DeleteMirror)(nil),           // 93: atoll.v1.DeleteMirror
+	(*AdvanceMirror)(nil),          // 94: atoll.v1.AdvanceMirror
+	(*PutWebhook)(nil),             // 95: atoll.v1.PutWebhook
+	(*DeleteWebhook)(nil),          // 96: atoll.v1.DeleteWebhook
+	(*AdvanceWebhooks)(nil),        // 97: atoll.v1.AdvanceWebhooks
+	(*PutUpstream)(nil),            // 98: atoll.v1.PutUpstream
+	(*DeleteUpstream)(nil),         // 99: atoll.v1.DeleteUpstream
+	(*PutProject)(nil),             // 100: atoll.v1.PutProject
+	(*DeleteProject)(nil),          // 101: atoll.v1.DeleteProject
+	(*PutFloatingAddresses)(nil),   // 102: atoll.v1.PutFloatingAddresses
+	(*PutSite)(nil),                // 103: atoll.v1.PutSite
+	(*PutStandbyToken)(nil),        // 104: atoll.v1.PutStandbyToken
+	(*DeleteStandbyToken)(nil),     // 105: atoll.v1.DeleteStandbyToken
+	(*PutStandbyReport)(nil),       // 106: atoll.v1.PutStandbyReport
+	(*PutStranded)(nil),            // 107: atoll.v1.PutStranded
+	(*ForgetSite)(nil),             // 108: atoll.v1.ForgetSite
+	(*PutProvenance)(nil),          // 109: atoll.v1.PutProvenance
+	(*PutTimeline)(nil),            // 110: atoll.v1.PutTimeline
+	(*EvictChanges)(nil),           // 111: atoll.v1.EvictChanges
+	(*PutIssuer)(nil),              // 112: atoll.v1.PutIssuer
+	(*DeleteIssuer)(nil),           // 113: atoll.v1.DeleteIssuer
+	(*ReviewLosses)(nil),           // 114: atoll.v1.ReviewLosses
+	(*NoteFailedRefill)(nil),       // 115: atoll.v1.NoteFailedRefill
+	(*Policy)(nil),                 // 116: atoll.v1.Policy
+	(*Recovery)(nil),               // 117: atoll.v1.Recovery
+	(*Node)(nil),                   // 118: atoll.v1.Node
+	(NodeState)(0),                 // 119: atoll.v1.NodeState
+	(*Extent)(nil),                 // 120: atoll.v1.Extent
+	(*HashState)(nil),              // 121: atoll.v1.HashState
+	(*Manifest)(nil),               // 122: atoll.v1.Manifest
+	(*TagOrigin)(nil),              // 123: atoll.v1.TagOrigin
+	(*NameCheck)(nil),              // 124: atoll.v1.NameCheck
+	(*Tag)(nil),                    // 125: atoll.v1.Tag
+	(*Settings)(nil),               // 126: atoll.v1.Settings
+	(*ImportedDescription)(nil),    // 127: atoll.v1.ImportedDescription
+	(*ImportedDay)(nil),            // 128: atoll.v1.ImportedDay
+	(*Outage)(nil),                 // 129: atoll.v1.Outage
+	(*Activity)(nil),               // 130: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 131: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 132: atoll.v1.Usage
+	(*SigningKey)(nil),             // 133: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 134: atoll.v1.ShardRef
+	(Liveness)(0),                  // 135: atoll.v1.Liveness
+	(*Account)(nil),                // 136: atoll.v1.Account
+	(*AccountUse)(nil),             // 137: atoll.v1.AccountUse
+	(*Session)(nil),                // 138: atoll.v1.Session
+	(*LoginRecord)(nil),            // 139: atoll.v1.LoginRecord
+	(*TokenKey)(nil),               // 140: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),       // 141: atoll.v1.ClusterAuthority
+	(*JoinToken)(nil),              // 142: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),           // 143: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),    // 144: atoll.v1.RegistryCertificate
+	(*NewFindings)(nil),            // 145: atoll.v1.NewFindings
+	(*Ruling)(nil),                 // 146: atoll.v1.Ruling
+	(*WebhookAnswer)(nil),          // 147: atoll.v1.WebhookAnswer
+	(*FollowedRecord)(nil),         // 148: atoll.v1.FollowedRecord
+	(*StandbyProgress)(nil),        // 149: atoll.v1.StandbyProgress
 }
 var file_command_proto_depIdxs = []int32{
 	73,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
-	4,   // 1: atoll.v1.Command.init_cluster:type_name -> atoll.v1.InitCluster
-	7,   // 2: atoll.v1.Command.put_node:type_name -> atoll.v1.PutNode
-	8,   // 3: atoll.v1.Command.set_node_state:type_name -> atoll.v1.SetNodeState
-	6,   // 4: atoll.v1.Command.recover_cluster:type_name -> atoll.v1.RecoverCluster
-	10,  // 5: atoll.v1.Command.extend_upload:type_name -> atoll.v1.ExtendUpload
-	11,  // 6: atoll.v1.Command.cancel_upload:type_name -> atoll.v1.CancelUpload
-	12,  // 7: atoll.v1.Command.commit_blob:type_name -> atoll.v1.CommitBlob
-	13,  // 8: atoll.v1.Command.mount_blob:type_name -> atoll.v1.MountBlob
-	14,  // 9: atoll.v1.Command.unlink_blob:type_name -> atoll.v1.UnlinkBlob
-	15,  // 10: atoll.v1.Command.renew_blob:type_name -> atoll.v1.RenewBlob
-	17,  // 11: atoll.v1.Command.put_manifest:type_name -> atoll.v1.PutManifest
-	21,  // 12: atoll.v1.Command.delete_manifest:type_name -> atoll.v1.DeleteManifest
-	24,  // 13: atoll.v1.Command.delete_tag:type_name -> atoll.v1.DeleteTag
-	25,  // 14: atoll.v1.Command.renew_manifest:type_name -> atoll.v1.RenewManifest
-	22,  // 15: atoll.v1.Command.delete_tags_of:type_name -> atoll.v1.DeleteTagsOf
-	23,  // 16: atoll.v1.Command.delete_repository:type_name -> atoll.v1.DeleteRepository
-	74,  // 17: atoll.v1.Command.describe_repository:type_name -> atoll.v1.DescribeRepository
-	75,  // 18: atoll.v1.Command.put_summaries:type_name -> atoll.v1.PutSummaries
-	26,  // 19: atoll.v1.Command.restore_tag:type_name -> atoll.v1.RestoreTag
-	28,  // 20: atoll.v1.Command.restore_missing:type_name -> atoll.v1.RestoreMissing
-	29,  // 21: atoll.v1.Command.prune:type_name -> atoll.v1.Prune
-	32,  // 22: atoll.v1.Command.forget_tag:type_name -> atoll.v1.ForgetTag
-	65,  // 23: atoll.v1.Command.expire:type_name -> atoll.v1.Expire
-	66,  // 24: atoll.v1.Command.checkpoint:type_name -> atoll.v1.Checkpoint
-	42,  // 25: atoll.v1.Command.put_signing_key:type_name -> atoll.v1.PutSigningKey
-	31,  // 26: atoll.v1.Command.drop_history:type_name -> atoll.v1.DropHistory
-	33,  // 27: atoll.v1.Command.collect_now:type_name -> atoll.v1.CollectNow
-	35,  // 28: atoll.v1.Command.count_pulls:type_name -> atoll.v1.CountPulls
-	37,  // 29: atoll.v1.Command.import:type_name -> atoll.v1.Import
-	34,  // 30: atoll.v1.Command.drop_unfinished:type_name -> atoll.v1.DropUnfinished
-	43,  // 31: atoll.v1.Command.move_shards:type_name -> atoll.v1.MoveShards
-	45,  // 32: atoll.v1.Command.replace_extent:type_name -> atoll.v1.ReplaceExtent
-	46,  // 33: atoll.v1.Command.report_shards:type_name -> atoll.v1.ReportShards
-	47,  // 34: atoll.v1.Command.set_liveness:type_name -> atoll.v1.SetLiveness
-	50,  // 35: atoll.v1.Command.put_settings:type_name -> atoll.v1.PutSettings
-	51,  // 36: atoll.v1.Command.advance_era:type_name -> atoll.v1.AdvanceEra
-	48,  // 37: atoll.v1.Command.set_lost_writes:type_name -> atoll.v1.SetLostWrites
-	49,  // 38: atoll.v1.Command.set_maintenance:type_name -> atoll.v1.SetMaintenance
-	76,  // 39: atoll.v1.Command.put_layer_state:type_name -> atoll.v1.PutLayerState
-	77,  // 40: atoll.v1.Command.put_layer_states:type_name -> atoll.v1.PutLayerStates
-	78,  // 41: atoll.v1.Command.retry_layers:type_name -> atoll.v1.RetryLayers
-	79,  // 42: atoll.v1.Command.queue_old_layers:type_name -> atoll.v1.QueueOldLayers
-	52,  // 43: atoll.v1.Command.put_account:type_name -> atoll.v1.PutAccount
-	53,  // 44: atoll.v1.Command.delete_account:type_name -> atoll.v1.DeleteAccount
-	55,  // 45: atoll.v1.Command.put_policy:type_name -> atoll.v1.PutPolicy
-	59,  // 46: atoll.v1.Command.put_token_key:type_name -> atoll.v1.PutTokenKey
-	56,  // 47: atoll.v1.Command.put_session:type_name -> atoll.v1.PutSession
-	57,  // 48: atoll.v1.Command.delete_session:type_name -> atoll.v1.DeleteSession
-	58,  // 49: atoll.v1.Command.put_login:type_name -> atoll.v1.PutLogin
-	80,  // 50: atoll.v1.Command.put_signer:type_name -> atoll.v1.PutSigner
-	81,  // 51: atoll.v1.Command.delete_signer:type_name -> atoll.v1.DeleteSigner
-	82,  // 52: atoll.v1.Command.put_edge_group:type_name -> atoll.v1.PutEdgeGroup
-	83,  // 53: atoll.v1.Command.delete_edge_group:type_name -> atoll.v1.DeleteEdgeGroup
-	60,  // 54: atoll.v1.Command.put_authority:type_name -> atoll.v1.PutAuthority
-	61,  // 55: atoll.v1.Command.put_join_token:type_name -> atoll.v1.PutJoinToken
-	62,  // 56: atoll.v1.Command.redeem_join_token:type_name -> atoll.v1.RedeemJoinToken
-	63,  // 57: atoll.v1.Command.delete_join_token:type_name -> atoll.v1.DeleteJoinToken
-	64,  // 58: atoll.v1.Command.put_registry_certificate:type_name -> atoll.v1.PutRegistryCertificate
-	5,   // 59: atoll.v1.Command.raise_level:type_name -> atoll.v1.RaiseLevel
-	84,  // 60: atoll.v1.Command.activate_feed:type_name -> atoll.v1.ActivateFeed
-	85,  // 61: atoll.v1.Command.note_feed_refresh:type_name -> atoll.v1.NoteFeedRefresh
-	86,  // 62: atoll.v1.Command.announce_findings:type_name -> atoll.v1.AnnounceFindings
-	87,  // 63: atoll.v1.Command.admit:type_name -> atoll.v1.Admit
-	88,  // 64: atoll.v1.Command.note_exempt_read:type_name -> atoll.v1.NoteExemptRead
-	89,  // 65: atoll.v1.Command.put_ruling:type_name -> atoll.v1.PutRuling
-	90,  // 66: atoll.v1.Command.delete_ruling:type_name -> atoll.v1.DeleteRuling
-	91,  // 67: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
-	92,  // 68: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
-	93,  // 69: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
-	94,  // 70: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
-	95,  // 71: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
-	96,  // 72: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
-	71,  // 73: atoll.v1.Command.set_event_aside:type_name -> atoll.v1.SetEventAside
-	97,  // 74: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
-	98,  // 75: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
-	19,  // 76: atoll.v1.Command.put_name_check:type_name -> atoll.v1.PutNameCheck
-	99,  // 77: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
-	100, // 78: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
-	54,  // 79: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
-	101, // 80: atoll.v1.Command.put_floating_addresses:type_name -> atoll.v1.PutFloatingAddresses
-	102, // 81: atoll.v1.Command.put_site:type_name -> atoll.v1.PutSite
-	103, // 82: atoll.v1.Command.put_standby_token:type_name -> atoll.v1.PutStandbyToken
-	104, // 83: atoll.v1.Command.delete_standby_token:type_name -> atoll.v1.DeleteStandbyToken
-	105, // 84: atoll.v1.Command.put_standby_report:type_name -> atoll.v1.PutStandbyReport
-	72,  // 85: atoll.v1.Command.adopt_records:type_name -> atoll.v1.AdoptRecords
-	106, // 86: atoll.v1.Command.put_stranded:type_name -> atoll.v1.PutStranded
-	107, // 87: atoll.v1.Command.forget_site:type_name -> atoll.v1.ForgetSite
-	108, // 88: atoll.v1.Command.put_provenance:type_name -> atoll.v1.PutProvenance
-	109, // 89: atoll.v1.Command.put_timeline:type_name -> atoll.v1.PutTimeline
-	110, // 90: atoll.v1.Command.evict_changes:type_name -> atoll.v1.EvictChanges
-	111, // 91: atoll.v1.Command.put_issuer:type_name -> atoll.v1.PutIssuer
-	112, // 92: atoll.v1.Command.delete_issuer:type_name -> atoll.v1.DeleteIssuer
-	113, // 93: atoll.v1.Command.review_losses:type_name -> atoll.v1.ReviewLosses
-	114, // 94: atoll.v1.Command.note_failed_refill:type_name -> atoll.v1.NoteFailedRefill
-	40,  // 95: atoll.v1.Command.await_names:type_name -> atoll.v1.AwaitNames
-	115, // 96: atoll.v1.InitCluster.policy:type_name -> atoll.v1.Policy
-	116, // 97: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
-	117, // 98: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
-	118, // 99: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
-	119, // 100: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
-	120, // 101: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
-	9,   // 102: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
-	119, // 103: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
-	9,   // 104: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
-	121, // 105: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
-	119, // 106: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
-	16,  // 107: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
-	20,  // 108: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
-	122, // 109: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
-	18,  // 110: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
-	123, // 111: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
-	16,  // 112: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
-	16,  // 113: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
-	16,  // 114: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
-	16,  // 115: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
-	124, // 116: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
-	124, // 117: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
-	27,  // 118: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
-	27,  // 119: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
-	30,  // 120: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
-	36,  // 121: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
-	69,  // 122: atoll.v1.Import.changes:type_name -> atoll.v1.Change
-	38,  // 123: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
-	41,  // 124: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
-	125, // 125: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
-	126, // 126: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
-	127, // 127: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
-	128, // 128: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
-	27,  // 129: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	129, // 130: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	130, // 131: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	39,  // 132: atoll.v1.AwaitNames.add:type_name -> atoll.v1.AwaitedName
-	39,  // 133: atoll.v1.AwaitNames.drop:type_name -> atoll.v1.AwaitedName
-	131, // 134: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	132, // 135: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	44,  // 136: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	119, // 137: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	133, // 138: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	134, // 139: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	125, // 140: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	125, // 141: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	135, // 142: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	135, // 143: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	135, // 144: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	136, // 145: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	115, // 146: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	137, // 147: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	138, // 148: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	139, // 149: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	140, // 150: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	141, // 151: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	142, // 152: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	143, // 153: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
-	128, // 154: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
-	0,   // 155: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	67,  // 156: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	1,   // 157: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
-	2,   // 158: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
-	124, // 159: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
-	144, // 160: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
-	73,  // 161: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
-	145, // 162: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
-	69,  // 163: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
-	146, // 164: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
-	70,  // 165: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
-	147, // 166: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
-	69,  // 167: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
-	148, // 168: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
-	169, // [169:169] is the sub-list for method output_type
-	169, // [169:169] is the sub-list for method input_type
-	169, // [169:169] is the sub-list for extension type_name
-	169, // [169:169] is the sub-list for extension extendee
-	0,   // [0:169] is the sub-list for field type_name
+	74,  // 1: atoll.v1.Command.unchanged:type_name -> atoll.v1.Unchanged
+	4,   // 2: atoll.v1.Command.init_cluster:type_name -> atoll.v1.InitCluster
+	7,   // 3: atoll.v1.Command.put_node:type_name -> atoll.v1.PutNode
+	8,   // 4: atoll.v1.Command.set_node_state:type_name -> atoll.v1.SetNodeState
+	6,   // 5: atoll.v1.Command.recover_cluster:type_name -> atoll.v1.RecoverCluster
+	10,  // 6: atoll.v1.Command.extend_upload:type_name -> atoll.v1.ExtendUpload
+	11,  // 7: atoll.v1.Command.cancel_upload:type_name -> atoll.v1.CancelUpload
+	12,  // 8: atoll.v1.Command.commit_blob:type_name -> atoll.v1.CommitBlob
+	13,  // 9: atoll.v1.Command.mount_blob:type_name -> atoll.v1.MountBlob
+	14,  // 10: atoll.v1.Command.unlink_blob:type_name -> atoll.v1.UnlinkBlob
+	15,  // 11: atoll.v1.Command.renew_blob:type_name -> atoll.v1.RenewBlob
+	17,  // 12: atoll.v1.Command.put_manifest:type_name -> atoll.v1.PutManifest
+	21,  // 13: atoll.v1.Command.delete_manifest:type_name -> atoll.v1.DeleteManifest
+	24,  // 14: atoll.v1.Command.delete_tag:type_name -> atoll.v1.DeleteTag
+	25,  // 15: atoll.v1.Command.renew_manifest:type_name -> atoll.v1.RenewManifest
+	22,  // 16: atoll.v1.Command.delete_tags_of:type_name -> atoll.v1.DeleteTagsOf
+	23,  // 17: atoll.v1.Command.delete_repository:type_name -> atoll.v1.DeleteRepository
+	75,  // 18: atoll.v1.Command.describe_repository:type_name -> atoll.v1.DescribeRepository
+	76,  // 19: atoll.v1.Command.put_summaries:type_name -> atoll.v1.PutSummaries
+	26,  // 20: atoll.v1.Command.restore_tag:type_name -> atoll.v1.RestoreTag
+	28,  // 21: atoll.v1.Command.restore_missing:type_name -> atoll.v1.RestoreMissing
+	29,  // 22: atoll.v1.Command.prune:type_name -> atoll.v1.Prune
+	32,  // 23: atoll.v1.Command.forget_tag:type_name -> atoll.v1.ForgetTag
+	65,  // 24: atoll.v1.Command.expire:type_name -> atoll.v1.Expire
+	66,  // 25: atoll.v1.Command.checkpoint:type_name -> atoll.v1.Checkpoint
+	42,  // 26: atoll.v1.Command.put_signing_key:type_name -> atoll.v1.PutSigningKey
+	31,  // 27: atoll.v1.Command.drop_history:type_name -> atoll.v1.DropHistory
+	33,  // 28: atoll.v1.Command.collect_now:type_name -> atoll.v1.CollectNow
+	35,  // 29: atoll.v1.Command.count_pulls:type_name -> atoll.v1.CountPulls
+	37,  // 30: atoll.v1.Command.import:type_name -> atoll.v1.Import
+	34,  // 31: atoll.v1.Command.drop_unfinished:type_name -> atoll.v1.DropUnfinished
+	43,  // 32: atoll.v1.Command.move_shards:type_name -> atoll.v1.MoveShards
+	45,  // 33: atoll.v1.Command.replace_extent:type_name -> atoll.v1.ReplaceExtent
+	46,  // 34: atoll.v1.Command.report_shards:type_name -> atoll.v1.ReportShards
+	47,  // 35: atoll.v1.Command.set_liveness:type_name -> atoll.v1.SetLiveness
+	50,  // 36: atoll.v1.Command.put_settings:type_name -> atoll.v1.PutSettings
+	51,  // 37: atoll.v1.Command.advance_era:type_name -> atoll.v1.AdvanceEra
+	48,  // 38: atoll.v1.Command.set_lost_writes:type_name -> atoll.v1.SetLostWrites
+	49,  // 39: atoll.v1.Command.set_maintenance:type_name -> atoll.v1.SetMaintenance
+	77,  // 40: atoll.v1.Command.put_layer_state:type_name -> atoll.v1.PutLayerState
+	78,  // 41: atoll.v1.Command.put_layer_states:type_name -> atoll.v1.PutLayerStates
+	79,  // 42: atoll.v1.Command.retry_layers:type_name -> atoll.v1.RetryLayers
+	80,  // 43: atoll.v1.Command.queue_old_layers:type_name -> atoll.v1.QueueOldLayers
+	52,  // 44: atoll.v1.Command.put_account:type_name -> atoll.v1.PutAccount
+	53,  // 45: atoll.v1.Command.delete_account:type_name -> atoll.v1.DeleteAccount
+	55,  // 46: atoll.v1.Command.put_policy:type_name -> atoll.v1.PutPolicy
+	59,  // 47: atoll.v1.Command.put_token_key:type_name -> atoll.v1.PutTokenKey
+	56,  // 48: atoll.v1.Command.put_session:type_name -> atoll.v1.PutSession
+	57,  // 49: atoll.v1.Command.delete_session:type_name -> atoll.v1.DeleteSession
+	58,  // 50: atoll.v1.Command.put_login:type_name -> atoll.v1.PutLogin
+	81,  // 51: atoll.v1.Command.put_signer:type_name -> atoll.v1.PutSigner
+	82,  // 52: atoll.v1.Command.delete_signer:type_name -> atoll.v1.DeleteSigner
+	83,  // 53: atoll.v1.Command.put_edge_group:type_name -> atoll.v1.PutEdgeGroup
+	84,  // 54: atoll.v1.Command.delete_edge_group:type_name -> atoll.v1.DeleteEdgeGroup
+	60,  // 55: atoll.v1.Command.put_authority:type_name -> atoll.v1.PutAuthority
+	61,  // 56: atoll.v1.Command.put_join_token:type_name -> atoll.v1.PutJoinToken
+	62,  // 57: atoll.v1.Command.redeem_join_token:type_name -> atoll.v1.RedeemJoinToken
+	63,  // 58: atoll.v1.Command.delete_join_token:type_name -> atoll.v1.DeleteJoinToken
+	64,  // 59: atoll.v1.Command.put_registry_certificate:type_name -> atoll.v1.PutRegistryCertificate
+	5,   // 60: atoll.v1.Command.raise_level:type_name -> atoll.v1.RaiseLevel
+	85,  // 61: atoll.v1.Command.activate_feed:type_name -> atoll.v1.ActivateFeed
+	86,  // 62: atoll.v1.Command.note_feed_refresh:type_name -> atoll.v1.NoteFeedRefresh
+	87,  // 63: atoll.v1.Command.announce_findings:type_name -> atoll.v1.AnnounceFindings
+	88,  // 64: atoll.v1.Command.admit:type_name -> atoll.v1.Admit
+	89,  // 65: atoll.v1.Command.note_exempt_read:type_name -> atoll.v1.NoteExemptRead
+	90,  // 66: atoll.v1.Command.put_ruling:type_name -> atoll.v1.PutRuling
+	91,  // 67: atoll.v1.Command.delete_ruling:type_name -> atoll.v1.DeleteRuling
+	92,  // 68: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
+	93,  // 69: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
+	94,  // 70: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
+	95,  // 71: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
+	96,  // 72: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
+	97,  // 73: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
+	71,  // 74: atoll.v1.Command.set_event_aside:type_name -> atoll.v1.SetEventAside
+	98,  // 75: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
+	99,  // 76: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
+	19,  // 77: atoll.v1.Command.put_name_check:type_name -> atoll.v1.PutNameCheck
+	100, // 78: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
+	101, // 79: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
+	54,  // 80: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
+	102, // 81: atoll.v1.Command.put_floating_addresses:type_name -> atoll.v1.PutFloatingAddresses
+	103, // 82: atoll.v1.Command.put_site:type_name -> atoll.v1.PutSite
+	104, // 83: atoll.v1.Command.put_standby_token:type_name -> atoll.v1.PutStandbyToken
+	105, // 84: atoll.v1.Command.delete_standby_token:type_name -> atoll.v1.DeleteStandbyToken
+	106, // 85: atoll.v1.Command.put_standby_report:type_name -> atoll.v1.PutStandbyReport
+	72,  // 86: atoll.v1.Command.adopt_records:type_name -> atoll.v1.AdoptRecords
+	107, // 87: atoll.v1.Command.put_stranded:type_name -> atoll.v1.PutStranded
+	108, // 88: atoll.v1.Command.forget_site:type_name -> atoll.v1.ForgetSite
+	109, // 89: atoll.v1.Command.put_provenance:type_name -> atoll.v1.PutProvenance
+	110, // 90: atoll.v1.Command.put_timeline:type_name -> atoll.v1.PutTimeline
+	111, // 91: atoll.v1.Command.evict_changes:type_name -> atoll.v1.EvictChanges
+	112, // 92: atoll.v1.Command.put_issuer:type_name -> atoll.v1.PutIssuer
+	113, // 93: atoll.v1.Command.delete_issuer:type_name -> atoll.v1.DeleteIssuer
+	114, // 94: atoll.v1.Command.review_losses:type_name -> atoll.v1.ReviewLosses
+	115, // 95: atoll.v1.Command.note_failed_refill:type_name -> atoll.v1.NoteFailedRefill
+	40,  // 96: atoll.v1.Command.await_names:type_name -> atoll.v1.AwaitNames
+	116, // 97: atoll.v1.InitCluster.policy:type_name -> atoll.v1.Policy
+	117, // 98: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
+	118, // 99: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
+	119, // 100: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
+	120, // 101: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
+	121, // 102: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
+	9,   // 103: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
+	120, // 104: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
+	9,   // 105: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
+	122, // 106: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
+	120, // 107: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
+	16,  // 108: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
+	20,  // 109: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
+	123, // 110: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
+	18,  // 111: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
+	124, // 112: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
+	16,  // 113: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
+	16,  // 114: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
+	16,  // 115: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
+	16,  // 116: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
+	125, // 117: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
+	125, // 118: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
+	27,  // 119: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
+	27,  // 120: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
+	30,  // 121: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
+	36,  // 122: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
+	69,  // 123: atoll.v1.Import.changes:type_name -> atoll.v1.Change
+	38,  // 124: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
+	41,  // 125: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
+	126, // 126: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
+	127, // 127: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
+	128, // 128: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
+	129, // 129: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
+	27,  // 130: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	130, // 131: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	131, // 132: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	39,  // 133: atoll.v1.AwaitNames.add:type_name -> atoll.v1.AwaitedName
+	39,  // 134: atoll.v1.AwaitNames.drop:type_name -> atoll.v1.AwaitedName
+	132, // 135: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	133, // 136: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	44,  // 137: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	120, // 138: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	134, // 139: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	135, // 140: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	126, // 141: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	126, // 142: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	136, // 143: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	136, // 144: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	136, // 145: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	137, // 146: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	116, // 147: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	138, // 148: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	139, // 149: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	140, // 150: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	141, // 151: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	142, // 152: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	143, // 153: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	144, // 154: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	129, // 155: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
+	0,   // 156: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
+	67,  // 157: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	1,   // 158: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
+	2,   // 159: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
+	125, // 160: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
+	145, // 161: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
+	73,  // 162: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
+	146, // 163: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
+	69,  // 164: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
+	147, // 165: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
+	70,  // 166: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
+	148, // 167: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
+	69,  // 168: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
+	149, // 169: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
+	170, // [170:170] is the sub-list for method output_type
+	170, // [170:170] is the sub-list for method input_type
+	170, // [170:170] is the sub-list for extension type_name
+	170, // [170:170] is the sub-list for extension extendee
+	0,   // [0:170] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }

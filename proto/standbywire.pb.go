@@ -408,7 +408,7 @@ func (x *RecordFate) GetUnchanged() bool {
 	return false
 }
 
-// RescueOffer asks the primary to take a ban, a project, a removal, or one manifest of a stranded image.
+// RescueOffer asks the primary to take a ban, a project, a removal, revocations, or one manifest of a stranded image.
 type RescueOffer struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Record *StrandedRecord        `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`
@@ -418,7 +418,9 @@ type RescueOffer struct {
 	Force  bool `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
 	DryRun bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// The digest from which the tag may be moved.
-	Replaces      string `protobuf:"bytes,5,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	Replaces string `protobuf:"bytes,5,opt,name=replaces,proto3" json:"replaces,omitempty"`
+	// Refuse the removal of a ban, since the primary still has images that the other site has removed.
+	KeepsBans     bool `protobuf:"varint,6,opt,name=keeps_bans,json=keepsBans,proto3" json:"keeps_bans,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -488,6 +490,13 @@ func (x *RescueOffer) GetReplaces() string {
 	return ""
 }
 
+func (x *RescueOffer) GetKeepsBans() bool {
+	if x != nil {
+		return x.KeepsBans
+	}
+	return false
+}
+
 // SiteUse is what clients have done at a standby.
 type SiteUse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -552,7 +561,9 @@ type SiteAnswer struct {
 	// One for each stranded record. Releases before level 5 send none.
 	Fates []*RecordFate `protobuf:"bytes,5,rep,name=fates,proto3" json:"fates,omitempty"`
 	// The blobs that must come before the offered manifest.
-	LackingBlobs  []string `protobuf:"bytes,6,rep,name=lacking_blobs,json=lackingBlobs,proto3" json:"lacking_blobs,omitempty"`
+	LackingBlobs []string `protobuf:"bytes,6,rep,name=lacking_blobs,json=lackingBlobs,proto3" json:"lacking_blobs,omitempty"`
+	// What the offered record no longer grants, and the primary did. From level 6 on.
+	Revoked       []string `protobuf:"bytes,7,rep,name=revoked,proto3" json:"revoked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -625,6 +636,13 @@ func (x *SiteAnswer) GetFates() []*RecordFate {
 func (x *SiteAnswer) GetLackingBlobs() []string {
 	if x != nil {
 		return x.LackingBlobs
+	}
+	return nil
+}
+
+func (x *SiteAnswer) GetRevoked() []string {
+	if x != nil {
+		return x.Revoked
 	}
 	return nil
 }
@@ -1058,16 +1076,18 @@ const file_standbywire_proto_rawDesc = "" +
 	"tagDeleted\x12!\n" +
 	"\fdeleted_part\x18\a \x01(\tR\vdeletedPart\x12#\n" +
 	"\rimage_deleted\x18\b \x01(\bR\fimageDeleted\x12\x1c\n" +
-	"\tunchanged\x18\t \x01(\bR\tunchanged\"\xba\x01\n" +
+	"\tunchanged\x18\t \x01(\bR\tunchanged\"\xd9\x01\n" +
 	"\vRescueOffer\x120\n" +
 	"\x06record\x18\x01 \x01(\v2\x18.atoll.v1.StrandedRecordR\x06record\x12.\n" +
 	"\bmanifest\x18\x02 \x01(\v2\x12.atoll.v1.ManifestR\bmanifest\x12\x14\n" +
 	"\x05force\x18\x03 \x01(\bR\x05force\x12\x17\n" +
 	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12\x1a\n" +
-	"\breplaces\x18\x05 \x01(\tR\breplaces\"l\n" +
+	"\breplaces\x18\x05 \x01(\tR\breplaces\x12\x1d\n" +
+	"\n" +
+	"keeps_bans\x18\x06 \x01(\bR\tkeepsBans\"l\n" +
 	"\aSiteUse\x12)\n" +
 	"\x05pulls\x18\x01 \x03(\v2\x13.atoll.v1.PullCountR\x05pulls\x126\n" +
-	"\baccounts\x18\x02 \x01(\v2\x1a.atoll.v1.RecordAccountUseR\baccounts\"\xa1\x02\n" +
+	"\baccounts\x18\x02 \x01(\v2\x1a.atoll.v1.RecordAccountUseR\baccounts\"\xbb\x02\n" +
 	"\n" +
 	"SiteAnswer\x12*\n" +
 	"\x04from\x18\x01 \x01(\v2\x16.atoll.v1.SiteGreetingR\x04from\x121\n" +
@@ -1076,7 +1096,8 @@ const file_standbywire_proto_rawDesc = "" +
 	"\vregistry_ca\x18\x04 \x01(\v2\x1d.atoll.v1.RegistryCertificateR\n" +
 	"registryCa\x12*\n" +
 	"\x05fates\x18\x05 \x03(\v2\x14.atoll.v1.RecordFateR\x05fates\x12#\n" +
-	"\rlacking_blobs\x18\x06 \x03(\tR\flackingBlobs\"\xf6\x01\n" +
+	"\rlacking_blobs\x18\x06 \x03(\tR\flackingBlobs\x12\x18\n" +
+	"\arevoked\x18\a \x03(\tR\arevoked\"\xf6\x01\n" +
 	"\fRecordsQuery\x12\x1f\n" +
 	"\vrules_after\x18\x01 \x01(\x04R\n" +
 	"rulesAfter\x12#\n" +

@@ -48,7 +48,9 @@ type StrandedRecord struct {
 	// The primary has the project, but not its members.
 	OnlyMembers bool `protobuf:"varint,13,opt,name=only_members,json=onlyMembers,proto3" json:"only_members,omitempty"`
 	// Who has made the change, if the record or the trail tells. From level 6 on.
-	Account       string `protobuf:"bytes,14,opt,name=account,proto3" json:"account,omitempty"`
+	Account string `protobuf:"bytes,14,opt,name=account,proto3" json:"account,omitempty"`
+	// Of an account, a project or a group of edges. From level 6 on.
+	Grants        *Grants `protobuf:"bytes,15,opt,name=grants,proto3" json:"grants,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -181,6 +183,130 @@ func (x *StrandedRecord) GetAccount() string {
 	return ""
 }
 
+func (x *StrandedRecord) GetGrants() *Grants {
+	if x != nil {
+		return x.Grants
+	}
+	return nil
+}
+
+// Grants is what a site's record still allows. The primary revokes all else.
+type Grants struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Each is the hash of the name of a secret, a member's role or the like (metadata/standby_grants.go).
+	Hashes        []uint64       `protobuf:"fixed64,1,rep,packed,name=hashes,proto3" json:"hashes,omitempty"`
+	EdgeRemovals  []*EdgeRemoval `protobuf:"bytes,2,rep,name=edge_removals,json=edgeRemovals,proto3" json:"edge_removals,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Grants) Reset() {
+	*x = Grants{}
+	mi := &file_stranded_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Grants) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Grants) ProtoMessage() {}
+
+func (x *Grants) ProtoReflect() protoreflect.Message {
+	mi := &file_stranded_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Grants.ProtoReflect.Descriptor instead.
+func (*Grants) Descriptor() ([]byte, []int) {
+	return file_stranded_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Grants) GetHashes() []uint64 {
+	if x != nil {
+		return x.Hashes
+	}
+	return nil
+}
+
+func (x *Grants) GetEdgeRemovals() []*EdgeRemoval {
+	if x != nil {
+		return x.EdgeRemovals
+	}
+	return nil
+}
+
+// Unchanged is what the proposer of a removal has seen of its record.
+type Unchanged struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Key   *FollowedKey           `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// The hash of a tag or a rule.
+	Hash uint64 `protobuf:"fixed64,2,opt,name=hash,proto3" json:"hash,omitempty"`
+	// A manifest must not have been used since then.
+	SinceUnixMs   int64 `protobuf:"varint,3,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Unchanged) Reset() {
+	*x = Unchanged{}
+	mi := &file_stranded_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Unchanged) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Unchanged) ProtoMessage() {}
+
+func (x *Unchanged) ProtoReflect() protoreflect.Message {
+	mi := &file_stranded_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Unchanged.ProtoReflect.Descriptor instead.
+func (*Unchanged) Descriptor() ([]byte, []int) {
+	return file_stranded_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Unchanged) GetKey() *FollowedKey {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *Unchanged) GetHash() uint64 {
+	if x != nil {
+		return x.Hash
+	}
+	return 0
+}
+
+func (x *Unchanged) GetSinceUnixMs() int64 {
+	if x != nil {
+		return x.SinceUnixMs
+	}
+	return 0
+}
+
 // PutStranded changes the list of stranded records.
 type PutStranded struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
@@ -196,7 +322,7 @@ type PutStranded struct {
 
 func (x *PutStranded) Reset() {
 	*x = PutStranded{}
-	mi := &file_stranded_proto_msgTypes[1]
+	mi := &file_stranded_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -208,7 +334,7 @@ func (x *PutStranded) String() string {
 func (*PutStranded) ProtoMessage() {}
 
 func (x *PutStranded) ProtoReflect() protoreflect.Message {
-	mi := &file_stranded_proto_msgTypes[1]
+	mi := &file_stranded_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -221,7 +347,7 @@ func (x *PutStranded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutStranded.ProtoReflect.Descriptor instead.
 func (*PutStranded) Descriptor() ([]byte, []int) {
-	return file_stranded_proto_rawDescGZIP(), []int{1}
+	return file_stranded_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *PutStranded) GetSiteRevision() uint64 {
@@ -257,7 +383,8 @@ var File_stranded_proto protoreflect.FileDescriptor
 const file_stranded_proto_rawDesc = "" +
 	"\n" +
 	"\x0estranded.proto\x12\batoll.v1\x1a\n" +
-	"gate.proto\x1a\rproject.proto\x1a\rstandby.proto\"\xc1\x03\n" +
+	"edge.proto\x1a\n" +
+	"gate.proto\x1a\rproject.proto\x1a\rstandby.proto\"\xeb\x03\n" +
 	"\x0eStrandedRecord\x12'\n" +
 	"\x03key\x18\x01 \x01(\v2\x15.atoll.v1.FollowedKeyR\x03key\x12\x17\n" +
 	"\aunix_ms\x18\x02 \x01(\x03R\x06unixMs\x12\x18\n" +
@@ -273,7 +400,15 @@ const file_stranded_proto_rawDesc = "" +
 	" \x01(\v2\x11.atoll.v1.ProjectR\aproject\x12\x1a\n" +
 	"\breported\x18\v \x01(\bR\breported\x12!\n" +
 	"\fonly_members\x18\r \x01(\bR\vonlyMembers\x12\x18\n" +
-	"\aaccount\x18\x0e \x01(\tR\aaccount\"\x9c\x01\n" +
+	"\aaccount\x18\x0e \x01(\tR\aaccount\x12(\n" +
+	"\x06grants\x18\x0f \x01(\v2\x10.atoll.v1.GrantsR\x06grants\"\\\n" +
+	"\x06Grants\x12\x16\n" +
+	"\x06hashes\x18\x01 \x03(\x06R\x06hashes\x12:\n" +
+	"\redge_removals\x18\x02 \x03(\v2\x15.atoll.v1.EdgeRemovalR\fedgeRemovals\"l\n" +
+	"\tUnchanged\x12'\n" +
+	"\x03key\x18\x01 \x01(\v2\x15.atoll.v1.FollowedKeyR\x03key\x12\x12\n" +
+	"\x04hash\x18\x02 \x01(\x06R\x04hash\x12\"\n" +
+	"\rsince_unix_ms\x18\x03 \x01(\x03R\vsinceUnixMs\"\x9c\x01\n" +
 	"\vPutStranded\x12#\n" +
 	"\rsite_revision\x18\x01 \x01(\x04R\fsiteRevision\x122\n" +
 	"\arecords\x18\x02 \x03(\v2\x18.atoll.v1.StrandedRecordR\arecords\x12\x18\n" +
@@ -292,25 +427,31 @@ func file_stranded_proto_rawDescGZIP() []byte {
 	return file_stranded_proto_rawDescData
 }
 
-var file_stranded_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_stranded_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_stranded_proto_goTypes = []any{
 	(*StrandedRecord)(nil), // 0: atoll.v1.StrandedRecord
-	(*PutStranded)(nil),    // 1: atoll.v1.PutStranded
-	(*FollowedKey)(nil),    // 2: atoll.v1.FollowedKey
-	(*Project)(nil),        // 3: atoll.v1.Project
-	(*Ruling)(nil),         // 4: atoll.v1.Ruling
+	(*Grants)(nil),         // 1: atoll.v1.Grants
+	(*Unchanged)(nil),      // 2: atoll.v1.Unchanged
+	(*PutStranded)(nil),    // 3: atoll.v1.PutStranded
+	(*FollowedKey)(nil),    // 4: atoll.v1.FollowedKey
+	(*Project)(nil),        // 5: atoll.v1.Project
+	(*Ruling)(nil),         // 6: atoll.v1.Ruling
+	(*EdgeRemoval)(nil),    // 7: atoll.v1.EdgeRemoval
 }
 var file_stranded_proto_depIdxs = []int32{
-	2, // 0: atoll.v1.StrandedRecord.key:type_name -> atoll.v1.FollowedKey
-	3, // 1: atoll.v1.StrandedRecord.within:type_name -> atoll.v1.Project
-	4, // 2: atoll.v1.StrandedRecord.ban:type_name -> atoll.v1.Ruling
-	3, // 3: atoll.v1.StrandedRecord.project:type_name -> atoll.v1.Project
-	0, // 4: atoll.v1.PutStranded.records:type_name -> atoll.v1.StrandedRecord
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	4, // 0: atoll.v1.StrandedRecord.key:type_name -> atoll.v1.FollowedKey
+	5, // 1: atoll.v1.StrandedRecord.within:type_name -> atoll.v1.Project
+	6, // 2: atoll.v1.StrandedRecord.ban:type_name -> atoll.v1.Ruling
+	5, // 3: atoll.v1.StrandedRecord.project:type_name -> atoll.v1.Project
+	1, // 4: atoll.v1.StrandedRecord.grants:type_name -> atoll.v1.Grants
+	7, // 5: atoll.v1.Grants.edge_removals:type_name -> atoll.v1.EdgeRemoval
+	4, // 6: atoll.v1.Unchanged.key:type_name -> atoll.v1.FollowedKey
+	0, // 7: atoll.v1.PutStranded.records:type_name -> atoll.v1.StrandedRecord
+	8, // [8:8] is the sub-list for method output_type
+	8, // [8:8] is the sub-list for method input_type
+	8, // [8:8] is the sub-list for extension type_name
+	8, // [8:8] is the sub-list for extension extendee
+	0, // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_stranded_proto_init() }
@@ -318,6 +459,7 @@ func file_stranded_proto_init() {
 	if File_stranded_proto != nil {
 		return
 	}
+	file_edge_proto_init()
 	file_gate_proto_init()
 	file_project_proto_init()
 	file_standby_proto_init()
@@ -327,7 +469,7 @@ func file_stranded_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_stranded_proto_rawDesc), len(file_stranded_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

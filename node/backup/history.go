@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"slices"
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/socket"
@@ -81,10 +84,17 @@ func (r *restore) history(ctx context.Context, repository string, digests []stri
 	if err != nil {
 		return err
 	}
+	kept, err := r.inHistory(ctx, repository)
+	if err != nil {
+		return err
+	}
 	var records []*atoll.ImportedRecord
 	err = eachDeleted(r.archive, repository, digests, func(image *metadata.ArchivedImage) (err error) {
-		if images.has(image.Manifest.GetDigest()) { // Of the others, the import concerns only those that have not gone into history yet.
+		switch digest := image.Manifest.GetDigest(); {
+		case images.has(digest):
 			err = r.pushDeleted(ctx, repository, image)
+		case !kept[digest]: // An earlier run may have stopped between the push and the import.
+			_, err = r.digestOf(ctx, repository, digest)
 		}
 		if err == nil {
 			records = append(records, image.Record)
@@ -114,4 +124,21 @@ func (r *restore) pushDeleted(ctx context.Context, repository string, image *met
 		}
 	}
 	return r.put(ctx, repository, image.Manifest.GetDigest(), image.Manifest, nil)
+}
+
+// inHistory returns the digests that the cluster's history of a repository has. It returns none if the cluster has no list.
+func (r *restore) inHistory(ctx context.Context, repository string) (map[string]bool, error) {
+	digests := map[string]bool{}
+	for after, more := "", r.listed; more; more = after != "" {
+		var page api.List[contents.UntaggedImage]
+		query := url.Values{"repository": {repository}, "after": {after}}
+		if err := r.get(ctx, contents.ListDeletedImages.Path+"?"+query.Encode(), &page); err != nil {
+			return nil, err
+		}
+		for _, image := range page.Items {
+			digests[image.Digest] = true
+		}
+		after = page.Next
+	}
+	return digests, nil
 }

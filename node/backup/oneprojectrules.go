@@ -264,5 +264,5 @@ func (p *projectRestore) define(ctx context.Context, kind, name string, record p
 	if err != nil {
 		return err
 	}
-	return p.definitions(ctx, []metadata.Definition{{Kind: kind, Name: name, Record: encoded}})
+	return p.definitions(ctx, []metadata.Definition{{Kind: kind, Name: name, Record: encoded}}, nil)
 }

@@ -30,7 +30,11 @@ func (r *restore) access(ctx context.Context) error {
 		return err
 	}
 	projects := r.archive.LocalPolicy().Projects().Len() // They are the first definitions.
-	if err := r.definitions(ctx, definitions[:projects]); err != nil {
+	if err := r.definitions(ctx, definitions[:projects], nil); err != nil {
+		return err
+	}
+	owners, err := r.awaited(ctx, metadata.AwaitedRule(metadata.DefinesProject), "")
+	if err != nil {
 		return err
 	}
 	current, err := r.archive.Policy(ctx)
@@ -61,8 +65,9 @@ func (r *restore) access(ctx context.Context) error {
 			return fmt.Errorf("read accounts: %w", err)
 		}
 		var part access.RestoredAccess
+		var names []string
 		for _, account := range accounts {
-			if after = account.Name; !r.awaitsRule(awaitedAccounts, "account", account.Name) {
+			if after = account.Name; !r.awaitsRule(awaitedAccounts, "account", account.Name, owners[account.GetProject()].GetRemoved()) {
 				continue
 			}
 			encoded, err := pb.Marshal(account)
@@ -70,33 +75,35 @@ func (r *restore) access(ctx context.Context) error {
 				return fmt.Errorf("encode account %s: %w", account.Name, err)
 			}
 			part.Accounts = append(part.Accounts, encoded)
+			names = append(names, account.Name)
 		}
 		if len(part.Accounts) == 0 {
 			continue
 		}
-		if err := r.sendAccess(ctx, part); err != nil {
+		if err := r.sendRules(ctx, part, awaitedAccounts, names...); err != nil {
 			return fmt.Errorf("restore accounts up to %s: %w", after, err)
 		}
 	}
-	return r.definitions(ctx, definitions[projects:])
+	return r.definitions(ctx, definitions[projects:], owners)
 }
 
 // definitions restores projects, upstreams, mirrors, webhooks and the like. They come before all images, which may be private, and since
 // the manifests of a cached repository may lack layers.
-func (r *restore) definitions(ctx context.Context, all []metadata.Definition) error {
+func (r *restore) definitions(ctx context.Context, all []metadata.Definition, owners awaited) error {
 	var rules awaited
 	for i, d := range all {
 		var err error
 		if i == 0 || d.Kind != all[i-1].Kind {
 			rules, err = r.awaited(ctx, metadata.AwaitedRule(d.Kind), "")
 		}
-		if err == nil && r.awaitsRule(rules, d.Kind, d.Name) {
-			err = r.sendAccess(ctx, access.PartOf(d))
+		isOrphan := owners[projectOf(d)].GetRemoved()
+		if err == nil && r.awaitsRule(rules, d.Kind, d.Name, isOrphan) {
+			err = r.sendRules(ctx, access.PartOf(d), rules, d.Name)
 		}
 		if err != nil {
 			return fmt.Errorf("restore %s %s: %w", d.Kind, d.Name, err)
 		}
-		if rules[d.Name].GetRemoved() {
+		if rules[d.Name].GetRemoved() || isOrphan {
 			continue
 		}
 		switch d.Kind {

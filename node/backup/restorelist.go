@@ -6,6 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
+
+	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/operator/access"
@@ -123,7 +126,9 @@ func (r *restore) eachLink(ctx context.Context, repository string, visit func(di
 // awaited has the entries of one kind and repository, by name. Nil stands for a cluster without a list, to which everything is sent.
 type awaited map[string]*atoll.AwaitedName
 
-func (a awaited) has(name string) bool { return a == nil || a[name] != nil && !a[name].GetRemoved() }
+func (a awaited) has(name string) bool {
+	return a == nil || a[name] != nil && !a[name].GetRemoved() && !a[name].GetWritten()
+}
 
 func (r *restore) awaited(ctx context.Context, kind, repository string) (awaited, error) {
 	if !r.listed || kind == "" {
@@ -144,12 +149,43 @@ func (r *restore) awaited(ctx context.Context, kind, repository string) (awaited
 	}
 }
 
-// awaitsRule reports whether a rule is to be sent, and names it if it was removed. The kind is for people.
-func (r *restore) awaitsRule(rules awaited, kind, name string) bool {
-	if rules[name].GetRemoved() {
+// awaitsRule reports whether a rule is to be sent, and otherwise names it, unless an earlier run has sent it. The kind is for people.
+// isOrphan says that its project was removed.
+func (r *restore) awaitsRule(rules awaited, kind, name string, isOrphan bool) bool {
+	switch {
+	case rules[name].GetRemoved():
 		r.leaveOut(kind + " " + name + ", which was removed")
+	case rules[name].GetWritten():
+		r.leaveOut(kind + " " + name + ", which was changed")
+	case isOrphan:
+		r.leaveOut(kind + " " + name + ", whose project was removed")
 	}
-	return rules.has(name)
+	return rules.has(name) && !isOrphan
+}
+
+// projectOf returns the project that a webhook, a ban or an exception belongs to; empty for none.
+func projectOf(d metadata.Definition) string {
+	var ruling atoll.Ruling
+	if d.Kind == metadata.DefinesRuling && pb.Unmarshal(d.Record, &ruling) == nil { // The node refuses a damaged one.
+		return ruling.GetProject()
+	}
+	if project, _, found := strings.Cut(d.Name, "+"); found && d.Kind == metadata.DefinesWebhook {
+		return project
+	}
+	return ""
+}
+
+// sendRules sends some, and takes them off the list.
+func (r *restore) sendRules(ctx context.Context, part access.RestoredAccess, rules awaited, names ...string) error {
+	if err := r.sendAccess(ctx, part); err != nil || rules == nil {
+		return err
+	}
+	var sent []*atoll.AwaitedName
+	for _, name := range names {
+		sent = append(sent, rules[name])
+	}
+	_, err := r.askList(ctx, access.AwaitedRequest{Drop: sent})
+	return err
 }
 
 // errDeletedSince says that a tag or manifest has been in the cluster, and somebody has deleted it.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/attachment"
 	"github.com/atollregistry/atoll/node/operator/access"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -37,14 +38,33 @@ func (r *restore) bringOne(ctx context.Context, repository, reference string) er
 	if err != nil {
 		return err
 	}
-	if strings.Contains(reference, ":") {
-		return r.bringImage(ctx, repository, reference, manifests)
-	}
 	manifest, err := r.archive.ManifestByTag(ctx, repository, reference)
-	if err == nil {
-		err = r.bringImage(ctx, repository, manifest.GetDigest(), manifests)
+	if strings.Contains(reference, ":") {
+		manifest, err = r.archive.Manifest(ctx, repository, reference)
 	}
 	if err != nil {
+		return err
+	}
+	r.bringAttached(ctx, repository, manifest.GetDigest(), manifests)
+	return r.bringAs(ctx, repository, reference, manifest, manifests)
+}
+
+// bringAttached comes before the image, which would otherwise count as unsigned. What fails is left to its ordinary turn.
+func (r *restore) bringAttached(ctx context.Context, repository, digest string, manifests awaited) {
+	referrers, _, _ := r.archive.Referrers(ctx, repository, digest, "", listPage)
+	for _, referrer := range referrers {
+		_ = r.bringImage(ctx, repository, referrer.GetDigest(), manifests)
+	}
+	for _, tag := range attachment.Tags(digest) {
+		if manifest, err := r.archive.ManifestByTag(ctx, repository, tag); err == nil {
+			_ = r.bringAs(ctx, repository, tag, manifest, manifests)
+		}
+	}
+}
+
+// bringAs restores an image by a tag or by its digest.
+func (r *restore) bringAs(ctx context.Context, repository, reference string, manifest *atoll.Manifest, manifests awaited) error {
+	if err := r.bringImage(ctx, repository, manifest.GetDigest(), manifests); err != nil || reference == manifest.GetDigest() {
 		return err
 	}
 	return r.put(ctx, repository, reference, manifest, http.Header{"If-None-Match": {"*"}})

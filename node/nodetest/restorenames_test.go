@@ -14,6 +14,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -45,9 +46,16 @@ func testRestoreGivesNothingAway(t *testing.T) {
 	secret := from.pushSeeded("app", "secret", 2, size)
 	from.pushSeeded("app", "untagged", 3, size)
 	from.pushSeeded("doomed", "v1", 1, size)
+	former, err := from.cluster.PushImage("former", "v1", [][]byte{Bytes(1, size), Bytes(6, size)}, from)
+	from.cluster.must(err)
+	from.pushSeeded("former", "v2", 7, size)
 	old := from.running().Metadata()
-	_, err := node.CreateAccount(ctx, from.Config.Home(), node.NewAccount{Name: "leaked", Kind: node.KindRobot})
-	from.cluster.must(err, old.PutRuling(ctx, &proto.Ruling{Id: "lifted", Repositories: "**", Digest: Digest(nil), Ban: true, Reason: "a mistake"}))
+	_, err = node.CreateAccount(ctx, from.Config.Home(), node.NewAccount{Name: "leaked", Kind: node.KindRobot})
+	from.cluster.must(err)
+	_, err = node.CreateAccount(ctx, from.Config.Home(), node.NewAccount{Name: "ci", Kind: node.KindRobot})
+	past := from.pushSeeded("app", "past", 5, size)
+	from.cluster.must(err, old.DeleteManifest(ctx, "app", past, nil), old.PutRuling(ctx, &proto.Ruling{Id: "lifted", Repositories: "**", Digest: Digest(nil), Ban: true, Reason: "a mistake"}))
+	from.cluster.must(old.DeleteRepository(ctx, "former"), old.ChangeSettings(ctx, func(s *proto.Settings) { s.StaleAsAnonymous = true }))
 	dir, file := from.backUpAndHide(Bytes(1, size))
 
 	c := Start(t, 1)
@@ -66,7 +74,12 @@ func testRestoreGivesNothingAway(t *testing.T) {
 	}
 	to.pushSeeded("app", "other", 4, 100)
 	c.must(store.DeleteForever(ctx, "app", secret, nil), store.DeleteTag(ctx, "app", "untagged", nil), store.DeleteRepository(ctx, "doomed"),
-		store.DeleteAccount(ctx, "leaked"), store.DeleteRuling(ctx, "lifted"))
+		store.DeleteAccount(ctx, "leaked"), store.DeleteRuling(ctx, "lifted"), store.DeleteForever(ctx, "app", past, nil))
+	_, err = store.ChangeAccount(ctx, "ci", func(account *proto.Account) error {
+		account.Secrets = nil
+		return nil
+	})
+	c.must(err, store.ChangeSettings(ctx, func(s *proto.Settings) { s.StaleAsAnonymous = false }))
 
 	c.must(os.WriteFile(file, Bytes(1, size), 0o600))
 	summary, err := node.Restore(ctx, to.Config.Home(), dir, true)
@@ -80,7 +93,13 @@ func testRestoreGivesNothingAway(t *testing.T) {
 	if _, err := store.Account(ctx, "leaked"); err == nil || store.LocalRulings().Names(Digest(nil)) {
 		t.Errorf("the account or the ban is back: %v", err)
 	}
-	for _, name := range []string{"account leaked", "ruling lifted", "app:secret", "app@" + secret, "app:untagged", "doomed:v1"} {
+	if account, err := store.Account(ctx, "ci"); err != nil || len(account.GetSecrets()) > 0 || store.LocalSettings().GetStaleAsAnonymous() {
+		t.Errorf("the revoked secret or the setting is back: %v", err)
+	}
+	if _, err := store.LocalKeptManifest("former", former); err != nil {
+		t.Errorf("the history of a deleted repository: %v", err)
+	}
+	for _, name := range []string{"account ci", "deleted image app@" + past, "account leaked", "ruling lifted", "app:secret", "app@" + secret, "app:untagged", "doomed:v1"} {
 		if !strings.Contains(fmt.Sprint(summary.LeftOut), name) {
 			t.Errorf("the restore does not name %s: %q", name, summary.LeftOut)
 		}
@@ -90,6 +109,37 @@ func testRestoreGivesNothingAway(t *testing.T) {
 	}
 }
 
+func TestRestoreLeavesOutWhatWentWithItsProject(t *testing.T) {
+	nettest.Run(t, testRestoreLeavesOutWhatWentWithItsProject)
+}
+
+func testRestoreLeavesOutWhatWentWithItsProject(t *testing.T) {
+	ctx := t.Context()
+	edit := func(store *metadata.Store, next *proto.Project) error {
+		return store.EditProject(ctx, "pay", func(*policy.Compiled, *proto.Project) (metadata.ProjectEdit, error) {
+			return metadata.ProjectEdit{Next: next}, nil
+		})
+	}
+	from := Start(t, 1).Members[0]
+	release := from.pushSeeded("app", "v1", 1, 100<<10)
+	old := from.running().Metadata()
+	from.cluster.must(edit(old, &proto.Project{}), old.PutAccount(ctx, &proto.Account{Name: "pay+ci", Kind: proto.AccountKind_ACCOUNT_KIND_ROBOT, Project: "pay"}, nil))
+	dir, file := from.backUpAndHide(Bytes(1, 100<<10))
+
+	c := Start(t, 1)
+	to := c.Members[0]
+	store := to.running().Metadata()
+	_, err := node.Restore(ctx, to.Config.Home(), dir, false)
+	c.must(err, edit(store, nil), os.WriteFile(file, Bytes(1, 100<<10), 0o600))
+	c.must(store.ChangeAwaited(ctx, []*proto.AwaitedName{{Kind: metadata.AwaitedAccount, Name: "pay+ci"}}, nil)) // as if the run had ended before the robot
+	summary, err := node.Restore(ctx, to.Config.Home(), dir, true)
+	c.must(err)
+	if got := fmt.Sprint(summary.LeftOut); got != "[project pay, which was removed account pay+ci, whose project was removed]" {
+		t.Errorf("the restore has left out %s", got)
+	}
+	to.wantTag("app", "v1", release)
+}
+
 // This runs in real time, since the restore waits for a pipe.
 func TestWantedImageOvertakesTheRestore(t *testing.T) {
 	needtest.Slow(t, "takes two clusters")
@@ -97,7 +147,8 @@ func TestWantedImageOvertakesTheRestore(t *testing.T) {
 	const size = 100 << 10
 	from := Start(t, 1).Members[0]
 	from.pushSeeded("a/first", "v1", 1, size)
-	from.pushSeeded("z/last", "v1", 2, size)
+	signature := strings.Replace(from.pushSeeded("z/last", "v1", 2, size), ":", "-", 1) + ".sig"
+	from.pushSeeded("z/last", signature, 3, size)
 	dir, file := from.backUpAndHide(Bytes(1, size))
 	c := Start(t, 1)
 	to := c.Members[0]
@@ -114,6 +165,7 @@ func TestWantedImageOvertakesTheRestore(t *testing.T) {
 	if _, err := to.running().Metadata().ManifestByTag(t.Context(), "a/first", "v1"); !errors.Is(err, metadata.ErrAwaited) {
 		t.Errorf("the restore has not waited: %v", err)
 	}
+	to.wantAnswer(http.StatusOK, http.MethodGet, "/v2/z/last/manifests/"+signature)
 	pipe, err := os.OpenFile(file, os.O_WRONLY, 0)
 	c.must(err)
 	c.must(pipe.Close(), <-ended)

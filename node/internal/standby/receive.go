@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -48,8 +49,10 @@ func (r ownReceiver) ask(ctx context.Context, request *proto.SiteRequest) (answe
 		answer.Records, err = r.Store.Records(ctx, &proto.RecordsQuery{Compare: request.GetRecords().GetCompare()})
 	case offer == nil:
 		answer.Fates, err = r.Store.Fates(ctx, request.GetStranded())
-	case offer.GetRecord().GetRemoved() && !offer.GetDryRun():
-		err = r.takeRemoval(ctx, offer.GetRecord())
+	case offer.GetRecord().GetRemoved():
+		err = r.takeRemoval(ctx, offer)
+	case offer.GetRecord().GetGrants() != nil:
+		answer.Revoked, err = r.Store.RepeatRevocations(ctx, offer.GetRecord(), offer.GetDryRun())
 	case offer.GetManifest() != nil:
 		answer.LackingBlobs, err = r.takeManifest(ctx, offer)
 	case offer.GetRecord().GetProject() != nil:
@@ -87,15 +90,16 @@ func (r ownReceiver) takeBan(ctx context.Context, ban *proto.Ruling) error {
 	return r.Store.PutRuling(ctx, ban)
 }
 
-// takeRemoval looks at the record's fate again, since the other site may have asked seconds ago.
-func (r ownReceiver) takeRemoval(ctx context.Context, record *proto.StrandedRecord) error {
-	switch fates, err := r.Store.Fates(ctx, []*proto.StrandedRecord{record}); {
-	case err != nil:
-		return err
-	case !fates[0].GetUnchanged():
-		return refused("the primary has just changed it")
+func (r ownReceiver) takeRemoval(ctx context.Context, offer *proto.RescueOffer) error {
+	if key := offer.GetRecord().GetKey(); offer.GetKeepsBans() && key.GetKind() == kindRulings {
+		if own, err := r.Store.DescribeOwn(ctx, []*proto.FollowedKey{key}); err != nil || len(own) > 0 && own[0].GetBan() != nil {
+			return cmp.Or(err, refused("the ban stays, since the primary still has an image or a project that this site has removed"))
+		}
 	}
-	return r.Store.RepeatRemoval(ctx, record)
+	if offer.GetDryRun() {
+		return nil
+	}
+	return r.Store.RepeatRemoval(ctx, offer.GetRecord())
 }
 
 func (r ownReceiver) takeProject(ctx context.Context, offer *proto.RescueOffer) error {

@@ -28,9 +28,9 @@ const (
 // rescuedKinds has restrictions before images, and signatures before the tags that need them.
 var rescuedKinds = slices.Concat(ruleKinds, []string{kindManifests, kindTags})
 
-// lastKinds are those whose removals follow all else: an image must have no tag, a project no image, and the rescue may be using
-// a token.
-var lastKinds = []string{kindManifests, kindHistory, kindProjects, kindTokens}
+// lastKinds are those whose removals follow all else. An image must have no tag, and a project no image. A ban may have been lifted only
+// because its image was gone. An account's removal changes its projects, and the rescue may be using a token.
+var lastKinds = []string{kindManifests, kindHistory, kindProjects, kindRulings, kindAccounts, kindTokens}
 
 // rescuer takes a record off the list only once the primary has it, so a rescue can be cut off and repeated.
 type rescuer struct {
@@ -43,6 +43,8 @@ type rescuer struct {
 	missing map[string]string
 	// refusedBans have not reached the primary.
 	refusedBans []*proto.Ruling
+	// leftImages is set once the primary has not taken the removal of an image or a project.
+	leftImages bool
 	// matched is set once an image was among the repositories.
 	matched bool
 	// created has the projects that it has brought.
@@ -180,6 +182,9 @@ func (r *rescuer) rescueAll(ctx context.Context, records []*proto.StrandedRecord
 }
 
 func (r *rescuer) noteMissing(record *proto.StrandedRecord) {
+	if kind := record.GetKey().GetKind(); record.GetRemoved() && slices.Contains([]string{kindManifests, kindHistory, kindProjects}, kind) {
+		r.leftImages = true
+	}
 	switch name, _ := namesOf(record); {
 	case record.GetBan() != nil:
 		r.refusedBans = append(r.refusedBans, record.GetBan())
@@ -204,12 +209,14 @@ func (r *rescuer) rescueOne(ctx context.Context, record *proto.StrandedRecord, f
 		return standbys.Discarded, "the primary has deleted it", nil
 	case record.GetRemoved() && fate.GetUnchanged():
 		return r.sendRemoval(ctx, record)
+	case record.GetGrants() != nil && fate.GetUnchanged():
+		return r.sendRevocations(ctx, record)
 	case isImage(record):
 		err = r.sendImage(ctx, record, fate)
 	case record.GetBan() != nil || record.GetProject() != nil && !fate.GetExists():
 		_, err = r.offer(ctx, &proto.RescueOffer{Record: record})
 	default:
-		return standbys.Manual, "repeat it at the primary if you need it", nil
+		return standbys.Manual, repeatIt, nil
 	}
 	switch name, _ := namesOf(record); {
 	case errors.Is(err, metadata.ErrManifestUnknown):

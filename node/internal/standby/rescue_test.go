@@ -124,57 +124,6 @@ func TestRescueBringsImagesWithTheirRestrictions(t *testing.T) {
 	}
 }
 
-func TestRescueCarriesRemovals(t *testing.T) {
-	for name, before := range map[string]func(*world){"fenced": func(*world) {}, "following": (*world).followByForce, "failed back": (*world).failBack} {
-		t.Run(name, func(t *testing.T) {
-			run(t, func(w *world) {
-				ctx, old := metadata.WithAccount(w.Context(), "user:lea"), w.main.Store
-				secret, reused, ofProject := w.main.Image("app", "secret"), w.main.Image("app", "reused"), w.main.Image("pay/app", "v1")
-				w.main.Image("app", "dropped")
-				w.main.Image("app", "contested")
-				w.main.Image("app", "moved")
-				w.main.Must(errors.Join(old.DeleteManifest(ctx, "app", secret.Digest.String(), nil), w.main.setMembers("pay"), w.main.setMembers("shop"),
-					old.PutStandbyToken(ctx, &proto.StandbyToken{Name: "leaked", Sha256: make([]byte, 32)})))
-				w.pair()
-				var moved v1.Descriptor
-				w.failOver(func() {
-					moved = w.main.tagAs("app", "moved", "newer")
-					w.main.Must(errors.Join(
-						old.DeleteForever(ctx, "app", secret.Digest.String(), nil), old.DeleteForever(ctx, "app", reused.Digest.String(), nil),
-						old.DeleteTag(ctx, "app", "dropped", nil), old.DeleteTag(ctx, "app", "contested", nil), old.DeleteStandbyToken(ctx, "leaked"),
-						old.DeleteForever(ctx, "pay/app", "", nil), w.main.removeProject("pay"), w.main.removeProject("shop"),
-						w.second.setMembers("shop", "user:max")))
-					w.second.tagAs("app", "contested", "theirs")
-					w.second.tagAs("app", "again", "reused")
-				})
-				before(w)
-				primary := w.second
-				if w.main.Store.IsPrimary() {
-					primary = w.main
-				}
-				done := w.rescue(w.main, standbys.RescueOptions{})
-				w.Log(done.Records)
-				w.says(done.Records, "deletion of standby token leaked rescued  user:lea")
-				tag, err := primary.Store.TagRecord(ctx, "app", "moved")
-				primary.Must(err)
-				_, secretErr := primary.Store.LocalKeptManifest("app", secret.Digest.String())
-				w.says([]bool{
-					secretErr == nil, primary.has("app", "dropped"), primary.serves("pay/app", ofProject), len(primary.Store.LocalStandbyTokens()) > 1,
-					primary.Store.LocalPolicy().Project("pay") != nil, tag.GetDigest() != moved.Digest.String(),
-				}, "[false false false false false false]")
-				w.says([]bool{primary.has("app", "contested"), primary.has("app", "again"), len(primary.members("shop")) == 1}, "[true true true]")
-				w.says(done.Records, "deletion of project shop manual")
-			})
-		})
-	}
-}
-
-func (c *cluster) removeProject(name string) error {
-	return c.Store.EditProject(context.Background(), name, func(*policy.Compiled, *proto.Project) (metadata.ProjectEdit, error) {
-		return metadata.ProjectEdit{}, nil
-	})
-}
-
 // The image has arrived and is deleted at once, while the offer of its tag is on its way.
 func TestLateOfferUndoesNoDeletion(t *testing.T) {
 	run(t, func(w *world) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 	"time"
 
 	pb "google.golang.org/protobuf/proto"
@@ -15,16 +16,30 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
+const repeatIt = "repeat it at the primary if you need it"
+
 // movesTag reports whether only this site has moved a tag, so that the primary's follows.
 func movesTag(record *proto.StrandedRecord, fate *proto.RecordFate) bool {
 	return record.GetKey().GetKind() == kindTags && fate.GetExists() && fate.GetUnchanged()
 }
 
 func (r *rescuer) sendRemoval(ctx context.Context, record *proto.StrandedRecord) (outcome, reason string, err error) {
-	if _, err = r.offer(ctx, &proto.RescueOffer{Record: record}); isRefused(err) {
-		return standbys.Manual, err.Error() + "; repeat it at the primary if you need it", nil
+	if _, err = r.offer(ctx, &proto.RescueOffer{Record: record, KeepsBans: r.leftImages}); isRefused(err) {
+		return standbys.Manual, err.Error() + "; " + repeatIt, nil
 	}
 	return standbys.Rescued, "", err
+}
+
+// sendRevocations leaves a record to the operator all the same, since it may differ in more.
+func (r *rescuer) sendRevocations(ctx context.Context, record *proto.StrandedRecord) (outcome, reason string, _ error) {
+	answer, err := r.primary.ask(ctx, &proto.SiteRequest{From: r.greeting(nil), Rescue: &proto.RescueOffer{Record: record, DryRun: r.DryRun}})
+	switch {
+	case isRefused(err):
+		return standbys.Manual, err.Error() + "; " + repeatIt, nil
+	case len(answer.GetRevoked()) > 0:
+		return standbys.Manual, "revoked at the primary too: " + strings.Join(answer.GetRevoked(), ", ") + "; repeat any other change there", nil
+	}
+	return standbys.Manual, repeatIt, err
 }
 
 // offer completes an offer, and sends it.

@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 
+	pb "google.golang.org/protobuf/proto"
+
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -15,6 +17,7 @@ const (
 	kindManifests = "manifests"
 	kindHistory   = "deleted-manifests"
 	kindProjects  = "projects"
+	kindAccounts  = "accounts"
 	kindPolicy    = "policy"
 	kindRulings   = "rulings"
 	kindTokens    = "standby-tokens"
@@ -109,6 +112,8 @@ func (s *Site) strandedAmong(ctx context.Context, primary *partner, keys []*prot
 		for i, record := range records {
 			if fates[i].GetExists() {
 				record.Project = nil // Only an operator can join two values.
+			} else {
+				record.Grants = nil
 			}
 			if fates[i].GetImageDeleted() && record.GetKey().GetKind() == kindTags { // The tag is only named, and the image stays deleted.
 				record.Keeps = nil
@@ -150,7 +155,11 @@ func (s *Site) askFates(ctx context.Context, primary receiver, records []*proto.
 	if len(records) == 0 {
 		return nil, nil
 	}
-	answer, err := primary.ask(ctx, &proto.SiteRequest{From: s.greeting(nil), Stranded: records})
+	request := pb.CloneOf(&proto.SiteRequest{From: s.greeting(nil), Stranded: records})
+	for _, record := range request.GetStranded() {
+		record.Grants = nil // They can be large, and decide no fate.
+	}
+	answer, err := primary.ask(ctx, request)
 	fates := make([]*proto.RecordFate, len(records))
 	copy(fates, answer.GetFates())
 	return fates, err

@@ -1,0 +1,53 @@
+package metadata
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/atollregistry/atoll/proto"
+)
+
+// Somebody writes between the look of a rescue and its command.
+func TestLateWriteRefusesARepeatedRemoval(t *testing.T) {
+	image := manifestOf("image")
+	push := func(s *Store, repository string, tags ...string) error {
+		return s.PutManifest(t.Context(), &proto.PutManifest{Repository: repository, Manifest: image, Tags: tags})
+	}
+	for name, c := range map[string]struct {
+		kind  bucket
+		key   []byte
+		write func(*Store) error
+	}{
+		"tag": {bucketTags, keyOf("app", "v1"), func(s *Store) error {
+			return s.PutManifest(t.Context(), &proto.PutManifest{Repository: "app", Manifest: manifestOf("other"), Tags: []string{"v1"}})
+		}},
+		"image that gets a tag": {bucketManifests, keyOf("untagged", image.GetDigest()), func(s *Store) error { return push(s, "untagged", "v1") }},
+		"image in history":      {bucketDeleted, keyOf("untagged", image.GetDigest()), func(s *Store) error { return push(s, "untagged", "v1") }},
+		"account": {bucketAccounts, keyOf("lea"), func(s *Store) error {
+			_, err := s.ChangeAccount(t.Context(), "lea", func(a *proto.Account) error {
+				a.Description = "stays"
+				return nil
+			})
+			return err
+		}},
+	} {
+		for _, isWritten := range []bool{false, true} {
+			s, _ := openStore(t, StoreConfig{})
+			theirs := &proto.StrandedRecord{Key: &proto.FollowedKey{Kind: string(c.kind), Key: c.key}, Removed: true, Forever: true}
+			err := errors.Join(s.InitCluster(t.Context(), "cluster"), push(s, "app", "v1"), push(s, "untagged"),
+				s.PutAccount(t.Context(), &proto.Account{Name: "lea", Kind: proto.AccountKind_ACCOUNT_KIND_USER}, nil))
+			hash, hashErr := readLocal(s, func(v view) (uint64, error) { return v.hashOf(theirs.GetKey()) })
+			seen := &proto.Unchanged{Key: theirs.GetKey(), Hash: hash, SinceUnixMs: s.commandTime().UnixMilli()}
+			if isWritten {
+				err = errors.Join(err, c.write(s))
+			}
+			if err != nil || hashErr != nil {
+				t.Fatal(name, err, hashErr)
+			}
+			err = (&Store{s.storeCore, writeOrigin{unchanged: seen}}).remove(t.Context(), theirs)
+			if errors.Is(err, ErrInvalid) != isWritten || !isWritten && err != nil {
+				t.Errorf("%s, written %t: the removal answers %v", name, isWritten, err)
+			}
+		}
+	}
+}
