@@ -2,6 +2,7 @@
 package audit
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -34,6 +35,8 @@ type AuditLog struct {
 	file *os.File // nil for standard output
 	// failure is why the last line could not be written; nil if it was.
 	failure atomic.Pointer[error]
+	// forecast is why the last call of Ready has expected the next lines to fail; nil if it has not.
+	forecast atomic.Pointer[error]
 }
 
 // Open opens the file, or creates it, readable by its owner only. Each line names the node. The result can be used despite an error:
@@ -67,17 +70,17 @@ func (l *AuditLog) inTurn(do func() error) error {
 
 var errAuditHangs = fmt.Errorf("audit log hangs: its disk or reader %w", outside.ErrSilent)
 
-// Fault returns why the last line could not be written; nil if it was. It does not wait.
+// Fault returns why the last line could not be written, or the next ones may not be; nil if all is well. It does not wait.
 func (l *AuditLog) Fault() error {
 	if l.disk.IsSilent() {
 		return errAuditHangs
 	}
-	return l.lastFailure()
+	return cmp.Or(errorIn(&l.failure), errorIn(&l.forecast))
 }
 
-func (l *AuditLog) lastFailure() error {
-	if failure := l.failure.Load(); failure != nil {
-		return *failure
+func errorIn(stored *atomic.Pointer[error]) error {
+	if err := stored.Load(); err != nil {
+		return *err
 	}
 	return nil
 }
@@ -130,7 +133,7 @@ func (l *AuditLog) write(line []byte) (err error) {
 			return err
 		}
 	}
-	if l.lastFailure() != nil {
+	if errorIn(&l.failure) != nil {
 		line = append([]byte{'\n'}, line...) // the last line may be incomplete
 	}
 	if _, err := l.out.Write(append(line, '\n')); err != nil {
@@ -157,9 +160,22 @@ func (l *AuditLog) Ready(now time.Time) error {
 	return l.inTurn(func() error { return l.ready(now) })
 }
 
-func (l *AuditLog) ready(now time.Time) error {
-	if l.lastFailure() == nil {
+// prepare makes room for the next lines, so that a change is refused before its record could be lost.
+func (l *AuditLog) prepare() error {
+	if l.path == Stdout {
 		return nil
+	}
+	if err := l.follow(); err != nil {
+		return err
+	}
+	return reserve(l.file)
+}
+
+func (l *AuditLog) ready(now time.Time) error {
+	forecast := l.prepare()
+	l.forecast.Store(&forecast)
+	if forecast != nil || errorIn(&l.failure) == nil {
+		return forecast
 	}
 	line, err := json.Marshal(AuditRecord{Time: now, Event: "audit log", Result: "ok", Reason: "recovered", Node: l.node})
 	if err != nil {

@@ -73,6 +73,8 @@ type Operations struct {
 	Join []string
 	// DownAfter is how long a node may be unreachable before its shards are rebuilt elsewhere.
 	DownAfter time.Duration
+	// AuditPulls says that pulls need the audit log too.
+	AuditPulls bool
 	// Logins are the directory and the issuers.
 	Logins []LoginSource
 	// MeasureLink measures the network from this node to the one with that id.
@@ -108,6 +110,7 @@ func (o *Operations) status(ctx context.Context, patience time.Duration) (*Statu
 	o.describeRoom(status)
 	in := situation{writes: o.Ready(), placement: o.Blobs.CheckPush(), staleTags: o.Store.AvailableReads(), downAfter: o.DownAfter}
 	in.unaudited = o.Trail.Audit != nil && o.Trail.Audit.Fault() != nil
+	in.auditsPulls = o.AuditPulls
 	in.onlyMaintenance = o.onlyMaintenance(status.Nodes)
 	p, err := o.prospects(ctx, status.Nodes, votesOf(status.Nodes).hasQuorum(in.writes), patience)
 	if err != nil {

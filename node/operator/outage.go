@@ -27,14 +27,16 @@ type situation struct {
 	writes error
 	// placement is why new blobs find no nodes; nil if they do.
 	placement error
-	// unaudited says that this node refuses changes, since it can't write its audit log.
-	unaudited bool
+	// unaudited says that this node refuses changes, since it can't write its audit log. With auditsPulls, it refuses those too.
+	unaudited, auditsPulls bool
 	// staleTags says that this node answers reads of tags without a quorum.
 	staleTags bool
 	// onlyMaintenance says that all shards that are out of reach are on nodes in maintenance.
 	onlyMaintenance bool
 	downAfter       time.Duration
 }
+
+func (in situation) refusesPulls() bool { return in.unaudited && in.auditsPulls }
 
 // votes is the state of the voters, as one node sees it.
 type votes struct {
@@ -87,7 +89,7 @@ func (s *Status) judgeWorks(in situation, v votes) {
 	quorum := v.hasQuorum(in.writes)
 	serves := quorum && in.writes == nil
 	s.Works = &Works{
-		Quorum: quorum, Tags: serves || in.staleTags, StaleTags: in.staleTags && !quorum,
+		Quorum: quorum, Tags: (serves || in.staleTags) && !in.refusesPulls(), StaleTags: in.staleTags && !quorum,
 		Pushes: serves && in.placement == nil && !in.unaudited, Repair: quorum && in.placement == nil,
 	}
 }
@@ -193,7 +195,7 @@ func (s *Status) judgeAway(in situation) {
 // conclude sets the condition, the summary and the remedy, once all problems are known.
 func (s *Status) conclude(in situation) {
 	electing := votesOf(s.Nodes).isElecting(in)
-	s.Summary, s.Remedy = s.summary(electing), s.remedy(in)
+	s.Summary, s.Remedy = s.summary(in, electing), s.remedy(in)
 	switch w := s.Works; {
 	case slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.LostWrites != nil }):
 		s.Condition = conditionRescue
@@ -214,9 +216,11 @@ func (s *Status) conclude(in situation) {
 }
 
 // summary says what clients can do, what they can't, and whether data is gone.
-func (s *Status) summary(electing bool) string {
+func (s *Status) summary(in situation, electing bool) string {
 	var first string
 	switch w := s.Works; {
+	case in.refusesPulls():
+		return "without its audit log, this node refuses pulls and pushes"
 	case electing:
 		first = "tags and pushes wait for an election"
 	case w.StaleTags:
@@ -227,6 +231,8 @@ func (s *Status) summary(electing bool) string {
 		first = "tags and pushes fail at this node"
 	case s.Standby:
 		first = "pushes go to the primary"
+	case in.unaudited:
+		first = "without its audit log, this node refuses pushes"
 	case !w.Pushes:
 		first = "pushes of new layers fail"
 	case s.Blobs.Lost == 0 && s.Blobs.AgeMS >= 0:

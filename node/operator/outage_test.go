@@ -178,6 +178,14 @@ var outages = []struct {
 		remedy:  "start n2 again, with the same data, and mend the link from this node to n1,",
 	},
 	{
+		name: "the audit log fails", nodes: "_* _ _", in: situation{unaudited: true},
+		health: HealthOK, condition: "read-only", summary: "without its audit log, this node refuses pushes; pulls work",
+	},
+	{
+		name: "pulls need it too", nodes: "_* _ _", in: situation{unaudited: true, auditsPulls: true},
+		health: HealthOK, condition: "unavailable", summary: "without its audit log, this node refuses pulls and pushes",
+	},
+	{
 		name: "this node stops", nodes: "_* _ _", in: situation{writes: errors.New("shutting down")},
 		health: HealthReadOnly, condition: "unavailable", summary: "tags and pushes fail at this node; pulls by digest work",
 	},

@@ -21,6 +21,8 @@ type logFile struct {
 	// fallback gets the lines that the file does not take; failing is set while it does.
 	fallback io.Writer
 	failing  bool
+	// torn says that the file ends with a part of a line.
+	torn bool
 }
 
 // openLogFile returns a file that can be used despite an error: it tries again with each line.
@@ -51,11 +53,22 @@ func (l *logFile) follow() error {
 	return nil
 }
 
+func (l *logFile) append(line []byte) error {
+	if l.torn {
+		line = append([]byte{'\n'}, line...)
+	}
+	written, err := l.file.Write(line)
+	if written > 0 {
+		l.torn = line[written-1] != '\n'
+	}
+	return err
+}
+
 // Write implements io.Writer. It returns the file's error also if the fallback has taken the line.
 func (l *logFile) Write(line []byte) (int, error) {
 	err := l.follow()
 	if err == nil {
-		_, err = l.file.Write(line)
+		err = l.append(line)
 	}
 	if err != nil && !l.failing {
 		fmt.Fprintf(l.fallback, "atoll: log.file: %v; logging here until it can be written again\n", err)

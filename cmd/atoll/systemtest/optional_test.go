@@ -103,7 +103,7 @@ func TestOptionalFilesKeepNoMemberDown(t *testing.T) {
 	needtest.Root(t)
 	unreadable := []string{
 		"log.file", "audit.file", "auth.htpasswd", "password-folder", "backup", "tracing.ca", "auth.ldap.ca", "auth.ldap.bind-password-file",
-		"auth.issuers", "registry.tls.client-ca",
+		"auth.issuers:", "registry.tls.client-ca",
 	}
 	for name, fault := range map[string]struct {
 		begin func(t *testing.T, share string) (end func())
@@ -135,7 +135,12 @@ func TestOptionalFilesKeepNoMemberDown(t *testing.T) {
 			c.makeToken()
 			c.add(atoll, flags(c.spare[0])...)
 			n3 := c.add(atoll, flags(c.spare[0])...)
-			c.waitWell()
+			c.settle("all nodes vote, and the status names the silent issuer", func(all []*node.Status) error {
+				if slices.ContainsFunc(all[2].Nodes, func(n node.NodeStatus) bool { return !n.Voter }) || !strings.Contains(fmt.Sprint(all[2].Problems), "can't log in") {
+					return fmt.Errorf("it has %+v", all[2])
+				}
+				return nil
+			})
 			secret := c.operate("robot", "create", "ci", "--push=app")
 			pushes := 0
 			serves := func() {

@@ -90,24 +90,29 @@ func nameIn(address string) string {
 // LookupNetIP implements dial.Resolver.
 func (b *Book) LookupNetIP(ctx context.Context, _, name string) ([]netip.Addr, error) {
 	b.mu.Lock()
-	h := b.hosts[name]
-	if h == nil || len(h.addresses()) == 0 {
-		b.mu.Unlock()
-		return b.network.LookUp(ctx, name)
+	if b.hosts[name] == nil { // Its lookup may outlast the first connection, as when one of several name servers is dead.
+		b.hosts[name] = &host{}
 	}
+	h := b.hosts[name]
 	b.ask(name, h)
 	pending, patience := h.pending, lateAfter-time.Since(h.asked)
+	if len(h.addresses()) == 0 {
+		patience = 2 * lookupTimeout
+	}
 	b.mu.Unlock()
 	select {
 	case <-pending:
 	case <-time.After(patience):
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return nil, &net.DNSError{Name: name, Err: "the name server is late", IsTimeout: true, UnwrapErr: ctx.Err()}
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if h.pending == nil && h.fault == nil {
+	switch {
+	case h.pending == nil && h.fault == nil:
 		return slices.Clone(h.answer), nil
+	case len(h.addresses()) == 0:
+		return nil, h.fault
 	}
 	return h.addresses(), nil
 }

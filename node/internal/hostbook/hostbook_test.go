@@ -87,3 +87,20 @@ func TestBook(t *testing.T) {
 		}
 	})
 }
+
+func TestSlowLookupOfANewNameServesTheNextConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dns := &resolver{}
+		dns.Store(&nameServer{address: "10.0.0.2", delay: 5 * time.Second})
+		book := New(dial.Network{Resolver: dns}, nil)
+		var got []string
+		for range 2 {
+			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+			got = append(got, book.Resolve(ctx, "n2:5100"))
+			cancel()
+		}
+		if fmt.Sprint(got) != "[n2:5100 10.0.0.2:5100]" {
+			t.Errorf("two tries of 3 s have found %v", got)
+		}
+	})
+}
