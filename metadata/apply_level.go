@@ -34,6 +34,7 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 
 	"atoll.v1.PutManifest.must_be_known":           RemovalsLevel,
 	"atoll.v1.Command.unchanged":                   RemovalsLevel,
+	"atoll.v1.StrandedRecord.essence":              RemovalsLevel,
 	"atoll.v1.StrandedRecord.grants":               RemovalsLevel,
 	"atoll.v1.StrandedRecord.account":              RemovalsLevel,
 	"atoll.v1.CHANGE_ACTION_STANDBY_TOKEN_ADDED":   RemovalsLevel,

@@ -60,6 +60,7 @@ func (s *Store) describeOwn(v view, key *proto.FollowedKey) (*proto.StrandedReco
 	decoded, err := k.decode(key.GetKey(), value)
 	if s.Level() >= RemovalsLevel {
 		record.Grants = s.grantsOf(decoded)
+		record.Essence = essenceOf(decoded)
 	}
 	switch own := decoded.(type) {
 	case *proto.Tag:
@@ -221,6 +222,8 @@ func isSameValue(own, theirs *proto.StrandedRecord) bool {
 	case own.GetRemoved() || theirs.GetRemoved():
 		return own.GetRemoved() == theirs.GetRemoved()
 	case theirs.GetBan() != nil: // No ban changes.
+		return true
+	case theirs.GetEssence() != 0 && theirs.GetEssence() == own.GetEssence():
 		return true
 	case theirs.GetProject() != nil: // A rescue keeps these, but not its members and its revision.
 		a, b := own.GetProject(), theirs.GetProject()

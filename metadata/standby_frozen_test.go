@@ -22,6 +22,7 @@ var freezeFollowed = flag.Bool("freeze-followed", false, "at a release, write "+
 var optionalFields = []protoreflect.FullName{
 	"atoll.v1.RecordFate.unchanged", "atoll.v1.RescueOffer.replaces", "atoll.v1.SiteAnswer.revoked", "atoll.v1.StrandedRecord.account",
 	"atoll.v1.StrandedRecord.grants", "atoll.v1.Grants.hashes", "atoll.v1.Grants.edge_removals", "atoll.v1.RescueOffer.keeps_bans",
+	"atoll.v1.StrandedRecord.essence", "atoll.v1.SiteAnswer.equal",
 }
 
 func describeFollowed() string {

@@ -36,8 +36,8 @@ func (s *Store) sift(record pb.Message, keep sieve) bool {
 	return true
 }
 
-// hashOfGrant keeps the list of a large project small. Sites of different releases compare these, so names must not change.
-func hashOfGrant(name string) uint64 {
+// shortHash keeps the list of a large project small. Sites of different releases compare these, so names must not change.
+func shortHash(name string) uint64 {
 	sum := sha256.Sum256([]byte(name))
 	return binary.BigEndian.Uint64(sum[:])
 }
@@ -49,7 +49,7 @@ func markOf(secret []byte) string {
 }
 
 func siftAccount(account *proto.Account, now int64, keep sieve) {
-	account.Disabled = account.GetDisabled() || !keep("its logins")
+	account.Disabled = account.GetDisabled() || !keep("the right to log in")
 	password := account.GetPasswordHash()
 	if imported := account.GetImportFingerprint(); len(imported) > 0 { // The first login replaces an imported hash.
 		password = imported
@@ -92,14 +92,14 @@ func siftRule(rule *proto.PolicyRule, keep sieve) (left []*proto.PolicyRule) {
 
 // siftProject takes a role or a visibility to include all lower ones, so that a raised one revokes nothing.
 func siftProject(project *proto.Project, keep sieve) {
-	for step := project.GetVisibility(); step > proto.Visibility_VISIBILITY_PRIVATE; step-- {
-		if !keep("visibility %s", lastWord(step)) {
+	for step := proto.Visibility_VISIBILITY_INTERNAL; step <= project.GetVisibility(); step++ {
+		if !keep("visibility %s or wider", lastWord(step)) {
 			project.Visibility = step - 1
 		}
 	}
 	for _, member := range project.GetMembers() {
-		for step := member.GetRole(); step > proto.Role_ROLE_UNSPECIFIED; step-- {
-			if !keep("%s as %s", member.GetSubject(), lastWord(step)) {
+		for step := proto.Role_ROLE_READER; step <= member.GetRole(); step++ {
+			if !keep("%s as %s or higher", member.GetSubject(), lastWord(step)) {
 				member.Role = step - 1
 			}
 		}
@@ -130,7 +130,7 @@ func (s *Store) siftEdgeGroup(group *proto.EdgeGroup, keep sieve) {
 func (s *Store) grantsOf(record pb.Message) *proto.Grants {
 	grants := &proto.Grants{}
 	list := func(format string, args ...any) bool {
-		grants.Hashes = append(grants.Hashes, hashOfGrant(fmt.Sprintf(format, args...)))
+		grants.Hashes = append(grants.Hashes, shortHash(fmt.Sprintf(format, args...)))
 		return true
 	}
 	if !s.sift(record, list) {
@@ -140,6 +140,29 @@ func (s *Store) grantsOf(record pb.Message) *proto.Grants {
 		grants.EdgeRemovals = group.GetRemovals()
 	}
 	return grants
+}
+
+// essenceOf hashes a record that has grants, apart from what says when it was changed. It returns 0 for other kinds.
+func essenceOf(record pb.Message) uint64 {
+	record = pb.Clone(record)
+	switch record := record.(type) {
+	case *proto.Account:
+		record.Generation, record.UpdatedUnixMs = 0, 0
+	case *proto.Project:
+		record.Id, record.Revision, record.UpdatedUnixMs, record.RetentionChangedUnixMs = 0, 0, 0, 0
+	case *proto.EdgeGroup:
+		record.Revision, record.Epoch = 0, 0
+		for _, removal := range record.GetRemovals() {
+			removal.UntilUnixMs = 0
+		}
+	default:
+		return 0
+	}
+	encoded, err := encode(record)
+	if err != nil {
+		return 0
+	}
+	return shortHash(string(encoded))
 }
 
 // revoke takes from a record what another site's no longer grants, and names that.
@@ -156,26 +179,39 @@ func (s *Store) revoke(record pb.Message, theirs *proto.Grants) (revoked []strin
 			}
 		}
 	}
+	account, _ := record.(*proto.Account)
+	hadLogin := hasLogin(account)
 	s.sift(record, func(format string, args ...any) bool {
 		name := fmt.Sprintf(format, args...)
-		kept := slices.Contains(theirs.GetHashes(), hashOfGrant(name))
+		kept := slices.Contains(theirs.GetHashes(), shortHash(name))
 		if !kept {
 			revoked = append(revoked, name)
 		}
 		return kept
 	})
+	if hadLogin && !hasLogin(account) {
+		revoked[len(revoked)-1] += " (which leaves no password or secret: set a new one)"
+	}
 	return revoked
 }
 
+func hasLogin(account *proto.Account) bool {
+	return len(account.GetPasswordHash()) > 0 || len(account.GetSecrets()) > 0
+}
+
 // RepeatRevocations revokes what another site's account, project or group of edges no longer grants, unless this site has written that
-// record since. It names what it has revoked. Errors: ErrInvalid, and those of the commands.
-func (s *Store) RepeatRevocations(ctx context.Context, theirs *proto.StrandedRecord, dryRun bool) (revoked []string, _ error) {
-	guarded, err := s.ifUnchanged(ctx, theirs)
+// record since. It names what it has revoked, and reports whether the records are equal then. A dry run tells that also of a record
+// that was written. Errors: ErrInvalid, and those of the commands.
+func (s *Store) RepeatRevocations(ctx context.Context, theirs *proto.StrandedRecord, dryRun bool) (revoked []string, equal bool, _ error) {
+	k, err := kindOfKey(theirs.GetKey())
+	guarded := s
+	if err == nil && !dryRun {
+		guarded, err = s.ifUnchanged(ctx, theirs)
+	}
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	key := theirs.GetKey().GetKey()
-	k := followedKinds()[theirs.GetKey().GetKind()]
 	own, err := readLocal(s, func(v view) (pb.Message, error) {
 		value, found, err := v.Value(bucket(k.Bucket), key)
 		if err != nil || !found || k.Message == nil {
@@ -184,11 +220,13 @@ func (s *Store) RepeatRevocations(ctx context.Context, theirs *proto.StrandedRec
 		return k.decode(key, value)
 	})
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	next := pb.Clone(own)
-	if revoked = s.revoke(next, theirs.GetGrants()); len(revoked) == 0 || dryRun {
-		return revoked, nil
+	revoked = s.revoke(next, theirs.GetGrants())
+	equal = essenceOf(next) == theirs.GetEssence()
+	if len(revoked) == 0 || dryRun {
+		return revoked, equal, nil
 	}
 	switch next := next.(type) {
 	case *proto.Account:
@@ -198,5 +236,5 @@ func (s *Store) RepeatRevocations(ctx context.Context, theirs *proto.StrandedRec
 	case *proto.EdgeGroup:
 		err = guarded.PutEdgeGroup(ctx, next)
 	}
-	return revoked, err
+	return revoked, equal, err
 }

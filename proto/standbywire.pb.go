@@ -562,8 +562,10 @@ type SiteAnswer struct {
 	Fates []*RecordFate `protobuf:"bytes,5,rep,name=fates,proto3" json:"fates,omitempty"`
 	// The blobs that must come before the offered manifest.
 	LackingBlobs []string `protobuf:"bytes,6,rep,name=lacking_blobs,json=lackingBlobs,proto3" json:"lacking_blobs,omitempty"`
-	// What the offered record no longer grants, and the primary did. From level 6 on.
-	Revoked       []string `protobuf:"bytes,7,rep,name=revoked,proto3" json:"revoked,omitempty"`
+	// What the primary's record grants, and the offered one does not. Unless that is a dry run, it is revoked. From level 6 on.
+	Revoked []string `protobuf:"bytes,7,rep,name=revoked,proto3" json:"revoked,omitempty"`
+	// Without those, the two records are the same.
+	Equal         bool `protobuf:"varint,8,opt,name=equal,proto3" json:"equal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -645,6 +647,13 @@ func (x *SiteAnswer) GetRevoked() []string {
 		return x.Revoked
 	}
 	return nil
+}
+
+func (x *SiteAnswer) GetEqual() bool {
+	if x != nil {
+		return x.Equal
+	}
+	return false
 }
 
 // RecordsQuery asks for records. One transaction answers all of it.
@@ -1087,7 +1096,7 @@ const file_standbywire_proto_rawDesc = "" +
 	"keeps_bans\x18\x06 \x01(\bR\tkeepsBans\"l\n" +
 	"\aSiteUse\x12)\n" +
 	"\x05pulls\x18\x01 \x03(\v2\x13.atoll.v1.PullCountR\x05pulls\x126\n" +
-	"\baccounts\x18\x02 \x01(\v2\x1a.atoll.v1.RecordAccountUseR\baccounts\"\xbb\x02\n" +
+	"\baccounts\x18\x02 \x01(\v2\x1a.atoll.v1.RecordAccountUseR\baccounts\"\xd1\x02\n" +
 	"\n" +
 	"SiteAnswer\x12*\n" +
 	"\x04from\x18\x01 \x01(\v2\x16.atoll.v1.SiteGreetingR\x04from\x121\n" +
@@ -1097,7 +1106,8 @@ const file_standbywire_proto_rawDesc = "" +
 	"registryCa\x12*\n" +
 	"\x05fates\x18\x05 \x03(\v2\x14.atoll.v1.RecordFateR\x05fates\x12#\n" +
 	"\rlacking_blobs\x18\x06 \x03(\tR\flackingBlobs\x12\x18\n" +
-	"\arevoked\x18\a \x03(\tR\arevoked\"\xf6\x01\n" +
+	"\arevoked\x18\a \x03(\tR\arevoked\x12\x14\n" +
+	"\x05equal\x18\b \x01(\bR\x05equal\"\xf6\x01\n" +
 	"\fRecordsQuery\x12\x1f\n" +
 	"\vrules_after\x18\x01 \x01(\x04R\n" +
 	"rulesAfter\x12#\n" +

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -18,19 +19,35 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// wantedInterval is the pause between two looks at what clients have asked for.
-const wantedInterval = time.Second
+const (
+	// wantedInterval is the pause between two looks at what clients have asked for.
+	wantedInterval = time.Second
+	// wantedAtOnce is how many of those are restored side by side, so that a large image holds up no other.
+	wantedAtOnce = 4
+)
 
 // bringWanted restores the images that clients ask for, beside all others, until ctx ends. It reports nothing: each image still has its
 // ordinary turn.
 func (r *restore) bringWanted(ctx context.Context) {
+	var group errgroup.Group
+	group.SetLimit(wantedAtOnce)
+	var begun sync.Map
 	for r.listed && loop.Sleep(ctx, wantedInterval) == nil {
 		answer, _ := r.askList(ctx, access.AwaitedRequest{After: &atoll.AwaitedName{Kind: metadata.AwaitedWanted}})
 		for _, wanted := range answer.Names {
-			_ = r.bringOne(ctx, wanted.GetRepository(), wanted.GetName())
-			_, _ = r.askList(ctx, access.AwaitedRequest{Drop: []*atoll.AwaitedName{wanted}})
+			name := wanted.GetRepository() + " " + wanted.GetName()
+			if _, isBegun := begun.LoadOrStore(name, true); isBegun {
+				continue
+			}
+			group.Go(func() error {
+				defer begun.Delete(name)
+				_ = r.bringOne(ctx, wanted.GetRepository(), wanted.GetName())
+				_, _ = r.askList(ctx, access.AwaitedRequest{Drop: []*atoll.AwaitedName{wanted}})
+				return nil
+			})
 		}
 	}
+	_ = group.Wait() // None fails.
 }
 
 func (r *restore) bringOne(ctx context.Context, repository, reference string) error {

@@ -172,7 +172,7 @@ func (w *world) confirmStranded() {
 		isPush := stranded.kind == ofImage && stranded.value == present
 		isExcused := slices.ContainsFunc(w.pair.reported, func(r standbys.RescuedRecord) bool {
 			names := stranded.name != "" && strings.Contains(r.What, short(stranded.name)) || slices.Contains(strings.Fields(r.What), stranded.scope)
-			isCarried := stranded.value == revoked && strings.HasPrefix(r.Reason, "revoked at the primary")
+			isCarried := stranded.value == revoked && strings.HasPrefix(r.Reason, "revokes ")
 			return names && r.Outcome != standbys.Rescued && r.Outcome != standbys.Conflict && !isCarried
 		})
 		if stranded.ended != never && (isRemoval || isPush) && !isExcused {

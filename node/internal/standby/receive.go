@@ -52,7 +52,7 @@ func (r ownReceiver) ask(ctx context.Context, request *proto.SiteRequest) (answe
 	case offer.GetRecord().GetRemoved():
 		err = r.takeRemoval(ctx, offer)
 	case offer.GetRecord().GetGrants() != nil:
-		answer.Revoked, err = r.Store.RepeatRevocations(ctx, offer.GetRecord(), offer.GetDryRun())
+		answer.Revoked, answer.Equal, err = r.Store.RepeatRevocations(ctx, offer.GetRecord(), offer.GetDryRun())
 	case offer.GetManifest() != nil:
 		answer.LackingBlobs, err = r.takeManifest(ctx, offer)
 	case offer.GetRecord().GetProject() != nil:

@@ -151,6 +151,21 @@ func TestRescueRemovesEveryKindOfRule(t *testing.T) {
 	})
 }
 
+func TestCarriedRevocationHoldsNothingBack(t *testing.T) {
+	run(t, func(w *world) {
+		w.main.Must(w.main.setMembers("pay", "user:ann", "user:lea"))
+		w.pair()
+		w.failOver(func() {
+			w.main.Must(w.main.setMembers("pay", "user:ann"))
+			w.main.Image("pay/app", "v1")
+		})
+		w.says(w.rescue(w.main, standbys.RescueOptions{}).Summary(), "rescued: 3")
+		w.main.Must(w.follow(w.main, "second", false))
+		w.awaitEqual(w.second, w.main)
+		w.says([]any{w.main.members("pay"), w.main.has("pay/app", "v1"), w.main.status().OnlyHere}, "[[user:ann] true []]")
+	})
+}
+
 func TestRescueRevokesGrantsAndAddsNone(t *testing.T) {
 	for name, before := range map[string]func(*world){"fenced": func(*world) {}, "following": (*world).followByForce, "failed back": (*world).failBack} {
 		t.Run(name, func(t *testing.T) {
@@ -191,8 +206,9 @@ func TestRescueRevokesGrantsAndAddsNone(t *testing.T) {
 						p.Members[1].Role, p.Members[2].Subject = proto.Role_ROLE_READER, "user:tom"
 						return metadata.ProjectEdit{Next: p}, nil
 					})
-					w.main.Must(errors.Join(robotErr, userErr, groupErr, projectErr,
-						w.main.setMembers("shop", "user:ann"), w.second.setMembers("shop", "user:ann", "user:lea", "user:max")))
+					w.main.Must(errors.Join(robotErr, userErr, groupErr, projectErr, w.main.setMembers("shop", "user:ann")))
+					time.Sleep(time.Second)
+					w.second.Must(w.second.setMembers("shop", "user:ann", "user:lea", "user:max"))
 				})
 				before(w)
 				primary := w.second
@@ -205,7 +221,10 @@ func TestRescueRevokesGrantsAndAddsNone(t *testing.T) {
 				if !slices.Equal(planned.Records, done.Records) {
 					w.Errorf("planned %v, done %v", planned.Records, done.Records)
 				}
-				w.says(done.Records, "revoked at the primary too: secret leaked, group admins, pull in prod, push in prod;")
+				w.says(done.Records, "manual revokes secret leaked, group admins, pull in prod, push in prod;")
+				w.says(done.Records, "(which leaves no password or secret: set a new one)")
+				w.says(done.Records, "change of edge group ship rescued revokes edge stolen, token 1")
+				w.says(done.Records, "NOT revoked, since the primary has changed it too: revoke there what it should not grant of user:lea as reader")
 				robot, robotErr := primary.Store.Account(ctx, "ci")
 				user, userErr := primary.Store.Account(ctx, "lea")
 				project, projectErr := primary.Store.LocalProject("pay")

@@ -209,8 +209,10 @@ func (r *rescuer) rescueOne(ctx context.Context, record *proto.StrandedRecord, f
 		return standbys.Discarded, "the primary has deleted it", nil
 	case record.GetRemoved() && fate.GetUnchanged():
 		return r.sendRemoval(ctx, record)
-	case record.GetGrants() != nil && fate.GetUnchanged():
-		return r.sendRevocations(ctx, record)
+	case record.GetRemoved() && r.Store.Level() >= metadata.RemovalsLevel:
+		return standbys.Manual, "not removed, since the primary may have changed or used it since: check that, and remove it there", nil
+	case record.GetGrants() != nil:
+		return r.sendRevocations(ctx, record, fate)
 	case isImage(record):
 		err = r.sendImage(ctx, record, fate)
 	case record.GetBan() != nil || record.GetProject() != nil && !fate.GetExists():

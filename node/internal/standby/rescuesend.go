@@ -30,16 +30,22 @@ func (r *rescuer) sendRemoval(ctx context.Context, record *proto.StrandedRecord)
 	return standbys.Rescued, "", err
 }
 
-// sendRevocations leaves a record to the operator all the same, since it may differ in more.
-func (r *rescuer) sendRevocations(ctx context.Context, record *proto.StrandedRecord) (outcome, reason string, _ error) {
-	answer, err := r.primary.ask(ctx, &proto.SiteRequest{From: r.greeting(nil), Rescue: &proto.RescueOffer{Record: record, DryRun: r.DryRun}})
+// sendRevocations leaves a record to the operator if the primary has changed it too, or if it differs in more.
+func (r *rescuer) sendRevocations(ctx context.Context, record *proto.StrandedRecord, fate *proto.RecordFate) (outcome, reason string, _ error) {
+	offer := &proto.RescueOffer{Record: record, DryRun: r.DryRun || !fate.GetUnchanged()}
+	answer, err := r.primary.ask(ctx, &proto.SiteRequest{From: r.greeting(nil), Rescue: offer})
+	grants := strings.Join(answer.GetRevoked(), ", ")
 	switch {
 	case isRefused(err):
 		return standbys.Manual, err.Error() + "; " + repeatIt, nil
-	case len(answer.GetRevoked()) > 0:
-		return standbys.Manual, "revoked at the primary too: " + strings.Join(answer.GetRevoked(), ", ") + "; repeat any other change there", nil
+	case err != nil || grants == "":
+		return standbys.Manual, repeatIt, err
+	case !fate.GetUnchanged():
+		return standbys.Manual, "NOT revoked, since the primary has changed it too: revoke there what it should not grant of " + grants, nil
+	case answer.GetEqual():
+		return standbys.Rescued, "revokes " + grants, nil
 	}
-	return standbys.Manual, repeatIt, err
+	return standbys.Manual, "revokes " + grants + "; repeat its other changes at the primary", nil
 }
 
 // offer completes an offer, and sends it.
