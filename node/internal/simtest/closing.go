@@ -13,10 +13,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/standbys"
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -267,9 +269,20 @@ func (s *step) orphansAmong(m *machine, paths []string) (orphans []string) {
 	var err error
 	s.unlocked(func() { live, _, err = n.Metadata().LiveShards(context.Background(), shards) })
 	for i, path := range paths {
-		if err != nil || !live[i] {
+		if err != nil || !live[i] && !s.standsIn(n.Metadata(), shards[i]) {
 			orphans = append(orphans, path)
 		}
 	}
 	return orphans
+}
+
+// standsIn reports whether a replaced shard has to stay, since its replacement is damaged. At a site that says ok, no blob has that one.
+func (s *step) standsIn(records *metadata.Store, shard *proto.ShardRef) bool {
+	id := shard.GetExtentId()
+	next, err := records.Extents(id[:layout.OriginBytes], 1)
+	isDamaged := err == nil && len(next) > 0 && layout.SameOrigin(next[0].GetId(), id) && len(next[0].GetDamagedShards()) > 0
+	if isDamaged {
+		s.say("a shard of extent %x stays for the damaged %v", id, next[0])
+	}
+	return isDamaged
 }
