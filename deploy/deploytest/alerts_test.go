@@ -344,7 +344,7 @@ func TestAlertsOfANode(t *testing.T) {
 	p.expectAnswers("all panels show something", dashboardQueries(t))
 
 	check(t, os.RemoveAll(filepath.Dir(sound.Audit.File)))
-	p.expect("the audit log's folder is gone", "AtollAuditFailing", "AtollRequestsFailing")
+	p.expect("the audit log's folder is gone", "AtollAuditFailing", "AtollNodeProblem")
 	write(t, sound.Audit.File, "")
 	p.clients = nil
 
