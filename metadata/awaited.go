@@ -215,6 +215,17 @@ func (c *commandTx) noteRuleChange(change *proto.Change) error {
 	return cmp.Or(err, c.noteArrival(entry.GetName(), "", AwaitedRepository))
 }
 
+// giveUpAwaitedHistory takes some of a repository's history off the list, and reports whether there is more.
+func (c *commandTx) giveUpAwaitedHistory(repository string) (more bool, _ error) {
+	switch list, err := c.awaitedListOf(c.level); {
+	case err != nil || list == nil:
+		return false, err
+	case !list.GetWhole():
+		return false, c.checkArrived(repository, "", "")
+	}
+	return c.dropAwaited(keyOf(AwaitedDeleted, repository, ""))
+}
+
 // noteSettings reports whether an earlier run of the restore has imported them. An operator may have changed them since.
 func (c *commandTx) noteSettings() (again bool, _ error) {
 	if list, err := c.awaitedListOf(c.level); err != nil || list == nil {

@@ -212,6 +212,12 @@ func (c *commandTx) expireHistory(before int64, limit int) (dropped int, err err
 func (c *commandTx) dropHistory(command *proto.DropHistory) error {
 	scope := scopeOf(command.GetScope())
 	onRequest := !scope.Tree && command.GetReason() != droppedForQuota // Full disks evict from all repositories.
+	if command.GetReason() == "" {
+		if more, err := c.giveUpAwaitedHistory(command.GetScope()); err != nil || more {
+			c.result.Unfinished = true
+			return err
+		}
+	}
 	for dropped := 0; !c.isOverBudget(dropped); dropped++ {
 		usage, err := c.grownUsage(scope)
 		if err != nil || usage.GetBytes() <= command.GetDownToBytes() {
@@ -302,6 +308,12 @@ func (s *Store) dropHistory(ctx context.Context, command *proto.DropHistory) (re
 			return released, err
 		}
 	}
+}
+
+// DeleteHistory deletes a repository's history for good, with what a restore has yet to bring of it. Errors: those of GiveWay, ErrAwaited.
+func (s *Store) DeleteHistory(ctx context.Context, repository string) error {
+	_, err := s.dropHistory(ctx, &proto.DropHistory{Scope: repository})
+	return err
 }
 
 // GiveWay drops a scope's history, oldest first, until the scope has so many bytes fewer or no history. The blobs go after

@@ -49,13 +49,15 @@ func testRestoreGivesNothingAway(t *testing.T) {
 	former, err := from.cluster.PushImage("former", "v1", [][]byte{Bytes(1, size), Bytes(6, size)}, from)
 	from.cluster.must(err)
 	from.pushSeeded("former", "v2", 7, size)
+	leak := from.pushSeeded("leak", "v1", 1, size)
 	old := from.running().Metadata()
 	_, err = node.CreateAccount(ctx, from.Config.Home(), node.NewAccount{Name: "leaked", Kind: node.KindRobot})
 	from.cluster.must(err)
 	_, err = node.CreateAccount(ctx, from.Config.Home(), node.NewAccount{Name: "ci", Kind: node.KindRobot})
 	past := from.pushSeeded("app", "past", 5, size)
 	from.cluster.must(err, old.DeleteManifest(ctx, "app", past, nil), old.PutRuling(ctx, &proto.Ruling{Id: "lifted", Repositories: "**", Digest: Digest(nil), Ban: true, Reason: "a mistake"}))
-	from.cluster.must(old.DeleteRepository(ctx, "former"), old.ChangeSettings(ctx, func(s *proto.Settings) { s.StaleAsAnonymous = true }))
+	from.cluster.must(old.DeleteManifest(ctx, "leak", leak, nil), old.DeleteRepository(ctx, "former"),
+		old.ChangeSettings(ctx, func(s *proto.Settings) { s.StaleAsAnonymous = true }))
 	dir, file := from.backUpAndHide(Bytes(1, size))
 
 	c := Start(t, 1)
@@ -79,7 +81,7 @@ func testRestoreGivesNothingAway(t *testing.T) {
 		account.Secrets = nil
 		return nil
 	})
-	c.must(err, store.ChangeSettings(ctx, func(s *proto.Settings) { s.StaleAsAnonymous = false }))
+	c.must(err, store.DeleteHistory(ctx, "leak"), store.ChangeSettings(ctx, func(s *proto.Settings) { s.StaleAsAnonymous = false }))
 
 	c.must(os.WriteFile(file, Bytes(1, size), 0o600))
 	summary, err := node.Restore(ctx, to.Config.Home(), dir, true)
@@ -99,7 +101,10 @@ func testRestoreGivesNothingAway(t *testing.T) {
 	if _, err := store.LocalKeptManifest("former", former); err != nil {
 		t.Errorf("the history of a deleted repository: %v", err)
 	}
-	for _, name := range []string{"account ci", "deleted image app@" + past, "account leaked", "ruling lifted", "app:secret", "app@" + secret, "app:untagged", "doomed:v1"} {
+	for _, name := range []string{
+		"account ci", "deleted image app@" + past, "deleted image leak@" + leak, "account leaked", "ruling lifted", "app:secret", "app@" + secret,
+		"app:untagged", "doomed:v1",
+	} {
 		if !strings.Contains(fmt.Sprint(summary.LeftOut), name) {
 			t.Errorf("the restore does not name %s: %q", name, summary.LeftOut)
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"net/http"
 	"time"
 
@@ -128,8 +127,7 @@ func (c *Contents) deleteRepository(ctx context.Context, in *DeleteRepositoryInp
 func (c *Contents) deleteHistory(ctx context.Context, in *InRepository) (struct{}, error) {
 	what := ForGood{Forever: true}.deletion(in.Repository)
 	what.Object = "history"
-	_, err := c.store.GiveWay(ctx, in.Repository, math.MaxUint64)
-	return struct{}{}, c.record(ctx, what, err)
+	return struct{}{}, c.record(ctx, what, c.store.DeleteHistory(ctx, in.Repository))
 }
 
 // record writes the route's audit event with the result of a change, and returns that result.

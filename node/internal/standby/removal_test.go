@@ -24,6 +24,7 @@ func TestRescueCarriesRemovals(t *testing.T) {
 				secret, reused, ofProject := w.main.Image("app", "secret"), w.main.Image("app", "reused"), w.main.Image("pay/app", "v1")
 				past := w.main.Image("pay/app", "past")
 				w.main.Must(old.DeleteManifest(ctx, "pay/app", past.Digest.String(), nil))
+				w.main.Must(old.DeleteManifest(ctx, "tool", w.main.Image("tool", "past").Digest.String(), nil))
 				w.main.Image("app", "dropped")
 				w.main.Image("app", "contested")
 				w.main.Image("app", "moved")
@@ -36,7 +37,7 @@ func TestRescueCarriesRemovals(t *testing.T) {
 					w.main.Must(errors.Join(
 						old.DeleteForever(ctx, "app", secret.Digest.String(), nil), old.DeleteForever(ctx, "app", reused.Digest.String(), nil),
 						old.DeleteTag(ctx, "app", "dropped", nil), old.DeleteTag(ctx, "app", "contested", nil), old.DeleteStandbyToken(ctx, "leaked"),
-						old.DeleteForever(ctx, "pay/app", "", nil), w.main.removeProject("pay"), w.main.removeProject("shop"),
+						old.DeleteForever(ctx, "pay/app", "", nil), w.main.removeProject("pay"), w.main.removeProject("shop"), old.DeleteHistory(ctx, "tool"),
 						w.second.setMembers("shop", "user:max")))
 					w.second.tagAs("app", "contested", "theirs")
 					w.second.tagAs("app", "again", "reused")
@@ -58,6 +59,7 @@ func TestRescueCarriesRemovals(t *testing.T) {
 				}, "[false false false false false false]")
 				w.says([]bool{primary.has("app", "contested"), primary.has("app", "again"), len(primary.members("shop")) == 1}, "[true true true]")
 				w.says(done.Records, "deletion of project shop manual")
+				w.says(primary.inHistory("tool"), "0")
 			})
 		})
 	}
