@@ -122,7 +122,7 @@ func TestServeReloads(t *testing.T) {
 	}
 	n.reload(t, syscall.SIGHUP, "cannot use new certificate; keeping the old one")
 	out, err := status()
-	if err == nil || !strings.Contains(out, "can't use the new file of registry.tls.cert") || !strings.Contains(err.Error(), "exit status 1") {
+	if err == nil || !strings.Contains(out, "can't use the file of registry.tls.cert") || !strings.Contains(err.Error(), "exit status 1") {
 		t.Errorf("status --check says %v", err)
 	}
 }
