@@ -293,6 +293,7 @@ func TestAlertsOfANode(t *testing.T) {
 		certify(t, cfg, 15*day)
 		cfg.Capacity, cfg.CacheBytes, cfg.Limits.Connections, cfg.Auth.Enabled = capacity, capacity, 8, true
 		cfg.Audit.File, cfg.ShutdownTimeout = filepath.Join(t.TempDir(), "audit"), time.Second
+		cfg.Audit.Pulls = true
 		cfg.Backup.To = t.TempDir()
 	})
 	p, m := watch(t, c), c.Members[0]
@@ -344,7 +345,7 @@ func TestAlertsOfANode(t *testing.T) {
 	p.expectAnswers("all panels show something", dashboardQueries(t))
 
 	check(t, os.RemoveAll(filepath.Dir(sound.Audit.File)))
-	p.expect("the audit log's folder is gone", "AtollAuditFailing", "AtollNodeProblem")
+	p.expect("the audit log's folder is gone", "AtollAuditFailing", "AtollNodeProblem", "AtollRequestsFailing")
 	write(t, sound.Audit.File, "")
 	p.clients = nil
 
