@@ -49,11 +49,24 @@ func (s *session) sendWanted(ctx context.Context, digest string) error {
 	if held == 0 || held < size {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, sendTimeout*time.Duration(1+size/sendStep))
+	sending, cancel := context.WithTimeout(ctx, sendTimeout*time.Duration(1+size/sendStep))
 	defer cancel()
 	body, to := io.Pipe()
-	defer func() { _ = body.Close() }()                                  // A pipe's Close does not fail.
-	go func() { to.CloseWithError(s.copyHeld(ctx, to, digest, size)) }() // ends with body, or when a hung disk answers
+	copied := make(chan struct{})
+	go func() { // ends with body, or when a hung disk answers
+		defer close(copied)
+		to.CloseWithError(s.copyHeld(sending, to, digest, size))
+	}()
+	err := s.post(sending, digest, size, body)
+	_ = body.Close() // A pipe's Close does not fail.
+	select {
+	case <-copied: // So a hung disk holds one goroutine, however often the blob is wanted.
+	case <-ctx.Done():
+	}
+	return err
+}
+
+func (s *session) post(ctx context.Context, digest string, size uint64, body io.Reader) error {
 	request, err := s.client.NewRequest(ctx, http.MethodPost, edgewire.Prefix+edgewire.PathWanted+digest, body)
 	if err != nil {
 		return err

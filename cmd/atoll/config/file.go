@@ -3,13 +3,11 @@ package config
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/metadata/yamltext"
 )
@@ -29,18 +27,10 @@ func (d document) Read() (map[string]any, error) { return d.values, nil }
 // ReadBytes implements koanf.Provider.
 func (d document) ReadBytes() ([]byte, error) { return nil, errors.ErrUnsupported }
 
-// readConfigText gives up on a file whose disk does not answer. The program behind a pipe may take any time.
-func readConfigText(path string) (string, error) {
-	if info, err := outside.Read(path, os.Stat); err == nil && !info.Mode().IsRegular() {
-		return textfile.ReadText(path)
-	}
-	return outside.Read(path, textfile.ReadText)
-}
-
 // readConfigFile returns the documents of a file. Unreadable ones after the first are doubts, not errors, since the first
 // release ignored them.
 func readConfigFile(path string) (documents []document, doubts []error, err error) {
-	text, err := readConfigText(path)
+	text, err := textfile.ReadText(path)
 	if err != nil {
 		return nil, nil, fmt.Errorf("read configuration file: %w", err)
 	}

@@ -1,14 +1,19 @@
 package serve
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/config"
+	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/consensus/outside"
+	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -34,6 +39,9 @@ there are errors. Without any file, variable or flag, /etc/atoll.yaml is checked
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := takeFile(cmd, args); err != nil {
+				return err
+			}
+			if err := silentConfigFile(cmd.Flags()); err != nil {
 				return err
 			}
 			cfg, loadErr := config.Load(cmd.Flags(), os.Environ())
@@ -67,6 +75,23 @@ there are errors. Without any file, variable or flag, /etc/atoll.yaml is checked
 	config.AddFlags(cmd.Flags())
 	cmd.Flags().BoolVar(&reload, "reload", false, "check for a reload: only warn of files that don't answer, and if the folder of backup.to is missing or can't be written")
 	return cmd
+}
+
+// silentConfigFile returns an error if the disk of the configuration file does not answer. Only a start waits for it, since that can't do
+// without. The program behind a pipe may take any time.
+func silentConfigFile(flags *pflag.FlagSet) error {
+	named := input.Unquote(cmp.Or(flags.Lookup(config.FlagName).Value.String(), os.Getenv(config.Variable)))
+	err := outside.Check(named, func(path string) error {
+		info, err := os.Stat(path)
+		if err == nil && info.Mode().IsRegular() {
+			_, err = textfile.Read(path)
+		}
+		return err
+	})
+	if errors.Is(err, outside.ErrSilent) {
+		return fmt.Errorf("read configuration file: %w", err)
+	}
+	return nil
 }
 
 // checkForClients prints warnings, and fails if clients could not connect.

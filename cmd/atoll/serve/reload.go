@@ -40,8 +40,15 @@ func (r *reloader) Run(ctx context.Context, hangups <-chan os.Signal) {
 	}
 }
 
+func (r *reloader) load() (node.Config, config.Sources, error) {
+	if err := silentConfigFile(r.flags); err != nil {
+		return node.Config{}, nil, err
+	}
+	return config.LoadWithSources(r.flags, os.Environ())
+}
+
 func (r *reloader) reload() {
-	next, sources, err := config.LoadWithSources(r.flags, os.Environ())
+	next, sources, err := r.load()
 	if err == nil {
 		checked := next // Validate fills in what follows from other settings.
 		if err = checked.Validate(); err == nil {
