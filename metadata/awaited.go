@@ -215,6 +215,27 @@ func (c *commandTx) noteRuleChange(change *proto.Change) error {
 	return cmp.Or(err, c.noteArrival(entry.GetName(), "", AwaitedRepository))
 }
 
+// giveUpAwaited takes a repository off the list, unless an immutable tag is awaited in it: a push could then take that name.
+func (c *commandTx) giveUpAwaited(repository string) error {
+	entry, err := c.awaited(c.level, repository, "")
+	switch {
+	case err != nil || entry == nil || !c.mayProtect(repository):
+	case entry.GetKind() == "": // The list is not whole yet.
+		err = c.checkArrived(repository, "", "")
+	default:
+		err = scanRecords(c.view, bucketAwaited, span{Prefix: keyOf(AwaitedTag, repository, "")}, func(_ []byte, tag *proto.AwaitedName) error {
+			if c.policy.Immutable(repository, tag.GetName()) {
+				return refuseImmutable(repository, tag.GetName())
+			}
+			return nil
+		})
+	}
+	if err != nil {
+		return err
+	}
+	return c.noteArrival(repository, "", AwaitedRepository)
+}
+
 // giveUpAwaitedHistory takes some of a repository's history off the list, and reports whether there is more.
 func (c *commandTx) giveUpAwaitedHistory(repository string) (more bool, _ error) {
 	switch list, err := c.awaitedListOf(c.level); {

@@ -28,7 +28,7 @@ func (c *commandTx) deleteRepository(command *proto.DeleteRepository) error {
 	}
 	err := c.spareFeed(repository, "")
 	if err == nil && !c.command.GetFromBackup() { // The restore may still owe it some history.
-		err = c.noteArrival(repository, "", AwaitedRepository)
+		err = c.giveUpAwaited(repository)
 	}
 	if err != nil {
 		return err

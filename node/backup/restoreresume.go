@@ -54,7 +54,11 @@ func (r *restore) requireCutOff(ctx context.Context) error {
 	defer release() // now, not after the restore: it is secret and large
 	last := cluster.LocalSettings().GetRestore()
 	r.complete = last.GetComplete() && last.GetClusterId() == r.archive.ClusterID() && last.GetLogIndex() == r.archive.LogIndex()
-	return checkCutOff(ctx, r.archive, cluster)
+	err = checkCutOff(ctx, r.archive, cluster)
+	if r.complete && errors.Is(err, ErrNotCutOff) { // Only its last answer was lost, and clients have gone on.
+		return fmt.Errorf("%w: the restore of it is complete, so there is nothing to resume", ErrNotCutOff)
+	}
+	return err
 }
 
 // clusterState opens a copy of the state of the cluster that is restored into.

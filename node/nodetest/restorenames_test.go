@@ -175,3 +175,25 @@ func TestWantedImageOvertakesTheRestore(t *testing.T) {
 	c.must(err)
 	c.must(pipe.Close(), <-ended)
 }
+
+// A push makes the repository exist, so that it can be deleted. That would give up the tags that are still awaited there.
+func TestRestoreKeepsAnImmutableNameThroughADeletion(t *testing.T) {
+	nettest.Run(t, func(t *testing.T) {
+		ctx := t.Context()
+		from := Start(t, 1).Members[0]
+		rules, err := policy.Parse([]byte(`immutable: [{repositories: ["**"], tags: ["v*"]}]`))
+		from.cluster.must(err, from.running().Metadata().PutPolicy(ctx, from.running().Metadata().LocalPolicy().Revision(), rules))
+		from.pushSeeded("app", "v1", 1, 100<<10)
+		dir, _ := from.backUpAndHide(Bytes(1, 100<<10))
+
+		to := Start(t, 1).Members[0]
+		if summary, err := node.Restore(ctx, to.Config.Home(), dir, false); err != nil || summary.FaultCount == 0 {
+			t.Fatalf("the restore without a layer: %+v, %v", summary, err)
+		}
+		to.pushSeeded("app", "build-7", 2, 100)
+		if err := to.running().Metadata().DeleteRepository(ctx, "app"); !errors.Is(err, metadata.ErrTagImmutable) {
+			t.Errorf("deleting the repository: %v", err)
+		}
+		to.wantAnswer(http.StatusServiceUnavailable, http.MethodHead, "/v2/app/manifests/v1")
+	})
+}

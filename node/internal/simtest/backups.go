@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
@@ -128,6 +129,10 @@ func (s *step) runRestore(at *machine, resume bool) error {
 	r.running = false
 	r.alone = r.alone && s.stirs == r.stirs+2
 	r.stirs = s.stirs
+	if err != nil && strings.Contains(err.Error(), "is complete, so there is nothing to resume") { // The last answer of an earlier run was lost.
+		at.site.restore = nil
+		return nil
+	}
 	if err != nil {
 		return err
 	}
