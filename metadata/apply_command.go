@@ -100,6 +100,9 @@ func (c *commandTx) admit(command *proto.Command) error {
 	if err := c.checkRole(command); err != nil {
 		return err
 	}
+	if err := c.checkUnfrozen(command); err != nil {
+		return err
+	}
 	if err := c.checkUnchanged(command); err != nil {
 		return err
 	}

@@ -29,6 +29,8 @@ type commandKind struct {
 	// expects, the command is refused, and its details with it.
 	details func(*Store, *proto.Command) ([]string, error)
 
+	// changesImages marks the commands that a frozen cluster refuses.
+	changesImages bool
 	// addsContent marks pushes and imports. Full disks must not stop the others, which let people log in, pull, delete, and add nodes.
 	addsContent bool
 	// obeysQuotas marks pushes and restores of tags. Other commands make counters grow only while they are first filled.

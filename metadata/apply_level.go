@@ -40,6 +40,9 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.CHANGE_ACTION_STANDBY_TOKEN_ADDED":   RemovalsLevel,
 	"atoll.v1.CHANGE_ACTION_STANDBY_TOKEN_DELETED": RemovalsLevel,
 
+	"atoll.v1.CHANGE_ACTION_CLUSTER_FROZEN":   freezeLevel,
+	"atoll.v1.CHANGE_ACTION_CLUSTER_UNFROZEN": freezeLevel,
+
 	"atoll.v1.Node.maintenance_until_unix_ms": maintenanceLevel,
 
 	"atoll.v1.Settings.max_repositories":    sharesLevel,

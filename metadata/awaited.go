@@ -40,7 +40,9 @@ const (
 // bucketAwaited has the list by kind 0 repository 0 name.
 var bucketAwaited = declareBucket("awaited", AwaitedLevel, &proto.AwaitedName{}, leftOut(ofLog), NotDumped)
 
-func init() { declareCommand((*commandTx).awaitNames, commandKind{level: AwaitedLevel}) }
+func init() {
+	declareCommand((*commandTx).awaitNames, commandKind{changesImages: true, level: AwaitedLevel})
+}
 
 // AwaitedRule returns the kind on the list for a kind of Definition; empty if nobody can remove those by name.
 func AwaitedRule(definition string) string {

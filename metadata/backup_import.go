@@ -15,7 +15,7 @@ import (
 // A backup is restored by pushes, which check every byte. Import adds what they can't carry: times, counts, history and trail.
 
 func init() {
-	declareCommand((*commandTx).importPart, commandKind{level: historyLevel, addsContent: true, deletesManifests: true})
+	declareCommand((*commandTx).importPart, commandKind{changesImages: true, level: historyLevel, addsContent: true, deletesManifests: true})
 }
 
 // Import adds a part that an Archive has exported. Errors: ErrLevel, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.

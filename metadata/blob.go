@@ -8,7 +8,7 @@ import (
 )
 
 func init() {
-	declareCommand((*commandTx).commitBlob, commandKind{addsContent: true, obeysQuotas: true})
+	declareCommand((*commandTx).commitBlob, commandKind{changesImages: true, addsContent: true, obeysQuotas: true})
 }
 
 // commitBlob makes a blob from an upload, from extents in the command, or from both, and links it.

@@ -10,8 +10,8 @@ import (
 )
 
 func init() {
-	declareCommand((*commandTx).mountBlob, commandKind{addsContent: true, obeysQuotas: true})
-	declareCommand((*commandTx).unlinkBlob, commandKind{invalidatesEdges: true, record: (*commandTx).recordUnlink})
+	declareCommand((*commandTx).mountBlob, commandKind{changesImages: true, addsContent: true, obeysQuotas: true})
+	declareCommand((*commandTx).unlinkBlob, commandKind{changesImages: true, invalidatesEdges: true, record: (*commandTx).recordUnlink})
 	declareCommand((*commandTx).renewBlob, commandKind{})
 }
 

@@ -22,7 +22,7 @@ const (
 )
 
 func init() {
-	declareCommand((*commandTx).prune, commandKind{level: historyLevel, deletesManifests: true, deletesInBulk: true})
+	declareCommand((*commandTx).prune, commandKind{changesImages: true, level: historyLevel, deletesManifests: true, deletesInBulk: true})
 }
 
 // eachTarget handles targets as far as one command may, and at least one.

@@ -13,6 +13,7 @@ const deleteRepositoryLevel = 2
 
 func init() {
 	declareCommand((*commandTx).deleteRepository, commandKind{
+		changesImages:    true,
 		level:            deleteRepositoryLevel,
 		deletesManifests: true,
 		deletesInBulk:    true,

@@ -202,6 +202,8 @@ func refusalSentinel(refusal proto.Refusal) error {
 		return ErrFeedInUse
 	case proto.Refusal_REFUSAL_STANDBY:
 		return ErrStandby
+	case proto.Refusal_REFUSAL_FROZEN:
+		return ErrFrozen
 	case proto.Refusal_REFUSAL_AWAITED:
 		return ErrAwaited
 	case proto.Refusal_REFUSAL_CACHED:

@@ -24,6 +24,10 @@ func (c *commandTx) collectNow(command *proto.CollectNow) error {
 	if err != nil {
 		return err
 	}
+	collects, err := c.collectsImages()
+	if err != nil {
+		return err
+	}
 	c.result.Next = command.GetAfter()
 	for _, key := range keys {
 		c.result.Next = []byte(key)
@@ -33,7 +37,7 @@ func (c *commandTx) collectNow(command *proto.CollectNow) error {
 		}
 		repository, digest := splitRepositoryKey(id)
 		link, spared, err := c.sparedLink(repository, digest, command.GetSpareFromUnixMs())
-		if err == nil && !spared && isPrimary(c.site) {
+		if err == nil && !spared && collects {
 			err = c.collectLink(repository, digest, link, c.now)
 		}
 		if err != nil {

@@ -40,7 +40,9 @@ func (c *commandTx) expire(command *proto.Expire) error {
 	}
 	limit := int(command.GetLimit())
 	linksBefore := command.GetBlobsBeforeUnixMs()
-	if !isPrimary(c.site) { // The primary drops what a standby follows.
+	if collects, err := c.collectsImages(); err != nil {
+		return err
+	} else if !collects {
 		linksBefore = 0
 		command.ManifestsBeforeUnixMs = 0
 		command.HistoryBeforeUnixMs = 0
@@ -313,6 +315,7 @@ func (s *Store) expireNow() *proto.Expire {
 		command.SessionsBeforeUnixMs = now.UnixMilli() // What grants access ends by the calendar.
 	}
 	s.holdForSites(command)
+	s.holdForFreeze(command, now)
 	return command
 }
 

@@ -16,7 +16,7 @@ import (
 const unfinishedLevel = 3
 
 func init() {
-	declareCommand((*commandTx).dropUnfinished, commandKind{level: unfinishedLevel, deletesInBulk: true})
+	declareCommand((*commandTx).dropUnfinished, commandKind{changesImages: true, level: unfinishedLevel, deletesInBulk: true})
 }
 
 func (c *commandTx) dropUnfinished(command *proto.DropUnfinished) error {

@@ -26,7 +26,7 @@ const (
 )
 
 func init() {
-	declareCommand((*commandTx).dropHistory, commandKind{level: historyLevel, deletesInBulk: true, invalidatesEdges: true})
+	declareCommand((*commandTx).dropHistory, commandKind{changesImages: true, level: historyLevel, deletesInBulk: true, invalidatesEdges: true})
 }
 
 // deletedPrefix is what a scope's keys in bucketDeletedByTime begin with.

@@ -18,8 +18,8 @@ import (
 const maxRestoredReferrers = 1000
 
 func init() {
-	declareCommand((*commandTx).restoreTag, commandKind{level: historyLevel, obeysQuotas: true})
-	declareCommand((*commandTx).restoreMissing, commandKind{level: historyLevel, obeysQuotas: true})
+	declareCommand((*commandTx).restoreTag, commandKind{changesImages: true, level: historyLevel, obeysQuotas: true})
+	declareCommand((*commandTx).restoreMissing, commandKind{changesImages: true, level: historyLevel, obeysQuotas: true})
 }
 
 // isRestorable reports whether the repository has a manifest, or history has all that it takes. known has earlier answers.

@@ -23,7 +23,9 @@ type TagChange struct {
 // ErrBeforeHistory is the ErrNotInHistory for a time before all history, whichever tag is asked for.
 var ErrBeforeHistory = fmt.Errorf("%w: it goes back", ErrNotInHistory)
 
-func init() { declareCommand((*commandTx).forgetTag, commandKind{level: historyLevel}) }
+func init() {
+	declareCommand((*commandTx).forgetTag, commandKind{changesImages: true, level: historyLevel})
+}
 
 // TagHistory returns at most limit changes of a tag from before a place, newest first. The zero place stands for the end.
 // Errors: ErrLevel, ErrUnavailable.

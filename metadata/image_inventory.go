@@ -28,6 +28,8 @@ type TagFacts struct {
 	// Copied says that an import or a mirror has set it, so that Pushed is only when it arrived. FirstPushed is as that function says.
 	Copied      bool
 	FirstPushed time.Time
+	// Restored says that it has come back from history, at the time Pushed.
+	Restored bool
 	// SubjectExists says that some repository has the image that it is named after.
 	SubjectExists bool
 }
@@ -153,7 +155,7 @@ func (v view) tagFacts(repository, name string, tag *proto.Tag, countingSince in
 	pushed := tag.GetUpdatedUnixMs()
 	facts := TagFacts{
 		Name: name, Digest: tag.GetDigest(), Pushed: time.UnixMilli(pushed), Pulled: pulledOf(activity, pushed, countingSince),
-		Copied: isCopy(tag), FirstPushed: FirstPushed(tag),
+		Copied: isCopy(tag), FirstPushed: FirstPushed(tag), Restored: tag.GetRestoration() != nil,
 	}
 	if named := attachment.NamedAfter(name); named != "" && err == nil {
 		facts.SubjectExists, err = v.isAnywhere(named)

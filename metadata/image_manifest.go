@@ -18,8 +18,8 @@ import (
 )
 
 func init() {
-	declareCommand((*commandTx).putManifest, commandKind{addsContent: true, obeysQuotas: true})
-	declareCommand((*commandTx).deleteManifest, commandKind{deletesManifests: true})
+	declareCommand((*commandTx).putManifest, commandKind{changesImages: true, addsContent: true, obeysQuotas: true})
+	declareCommand((*commandTx).deleteManifest, commandKind{changesImages: true, deletesManifests: true})
 	declareCommand((*commandTx).renewManifest, commandKind{})
 }
 

@@ -182,6 +182,7 @@ func (r *recordsReader) readWanted() error {
 // unfollowedActions are kept from standbys. They tell of one site's shards, or only the site that has written them needs them.
 var unfollowedActions = []proto.ChangeAction{
 	proto.ChangeAction_CHANGE_ACTION_IMAGE_BROKEN,
+	proto.ChangeAction_CHANGE_ACTION_CLUSTER_FROZEN, proto.ChangeAction_CHANGE_ACTION_CLUSTER_UNFROZEN,
 	proto.ChangeAction_CHANGE_ACTION_STANDBY_TOKEN_ADDED, proto.ChangeAction_CHANGE_ACTION_STANDBY_TOKEN_DELETED,
 }
 

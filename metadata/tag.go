@@ -9,8 +9,8 @@ import (
 )
 
 func init() {
-	declareCommand((*commandTx).deleteTag, commandKind{})
-	declareCommand((*commandTx).deleteManyTags, commandKind{deletesInBulk: true})
+	declareCommand((*commandTx).deleteTag, commandKind{changesImages: true})
+	declareCommand((*commandTx).deleteManyTags, commandKind{changesImages: true, deletesInBulk: true})
 }
 
 // putTag points a tag at a manifest of the repository.

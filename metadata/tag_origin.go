@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -15,6 +16,9 @@ import (
 // TagOriginLevel is the level from which a manifest may be put with a TagOrigin, and restores keep the account that pushed.
 const TagOriginLevel = 3
 
+// restoredRankLevel is the level from which a restored tag keeps its rank for retention, as a copy keeps that at its source.
+const restoredRankLevel = 6
+
 // pushedTag returns the record of a tag that the current command sets.
 func (c *commandTx) pushedTag(digest string, unixMS int64) *proto.Tag {
 	tag := &proto.Tag{Digest: digest, UpdatedUnixMs: unixMS}
@@ -28,14 +32,15 @@ func (c *commandTx) pushedTag(digest string, unixMS int64) *proto.Tag {
 }
 
 // restoredTag returns the record of a tag that the current command restores. earlier is its old record, or nil. A tag that gets
-// its old time back also keeps its age at the source; any other counts as new.
+// its old time back also keeps its age at the source, and from restoredRankLevel on any other does.
 func (c *commandTx) restoredTag(digest string, unixMS int64, earlier *proto.Tag) *proto.Tag {
 	tag := c.pushedTag(digest, unixMS)
 	if c.level < TagOriginLevel {
 		return tag
 	}
-	tag.Account, tag.Restoration = earlier.GetAccount(), &proto.TagRestoration{Account: c.account}
-	if unixMS == earlier.GetUpdatedUnixMs() && isCopy(earlier) {
+	tag.Account = earlier.GetAccount()
+	tag.Restoration = &proto.TagRestoration{Account: c.account}
+	if (unixMS == earlier.GetUpdatedUnixMs() || c.level >= restoredRankLevel) && isCopy(earlier) {
 		tag.Origin, tag.Imported = &proto.TagOrigin{PushedUnixMs: earlier.GetOrigin().GetPushedUnixMs()}, tag.GetImported() || earlier.GetImported()
 	}
 	return tag
@@ -51,22 +56,43 @@ func (c *commandTx) forHistory(old *proto.Tag) *proto.Tag {
 	return kept
 }
 
-// earlierRecord returns a tag's record from when it last pointed at a digest, as far as its history tells; nil if it does not.
-func (s *Store) earlierRecord(v view, repository, tag, digest string) (earlier *proto.Tag, err error) {
+// earlierRecord returns who pushed a tag when it last pointed at a digest, and its rank, as far as its history tells; nil if it does not.
+// A tag that is only moved back keeps the rank that it has now, or a rollback would make it the next to go.
+func (s *Store) earlierRecord(v view, repository, tag, digest string) (*proto.Tag, error) {
 	current := &proto.Tag{}
-	if _, err := v.Record(bucketTags, keyOf(repository, tag), current); err != nil || current.GetDigest() == digest {
-		return &proto.Tag{Account: current.GetAccount()}, err
+	if _, err := v.Record(bucketTags, keyOf(repository, tag), current); err != nil {
+		return nil, err
 	}
+	old, err := current, error(nil)
+	if current.GetDigest() != digest {
+		old, err = s.recordInHistory(v, repository, tag, digest)
+	}
+	if old == nil {
+		return nil, err
+	}
+	earlier := &proto.Tag{Account: old.GetAccount()}
+	if s.Level() >= restoredRankLevel {
+		earlier.Origin = &proto.TagOrigin{PushedUnixMs: cmp.Or(rankOf(current), rankOf(old))}
+	}
+	return earlier, err
+}
+
+func (s *Store) recordInHistory(v view, repository, tag, digest string) (old *proto.Tag, err error) {
 	err = s.eachTagChange(v, repository, tag, func(c RecordedChange) bool {
 		switch {
 		case c.GetOldDigest() == digest && c.GetOldTag() != nil:
-			earlier = &proto.Tag{Account: c.GetOldTag().GetAccount()}
-		case c.GetNewDigest() == digest && c.GetCause() != proto.ChangeCause_CHANGE_CAUSE_RESTORE: // from before the level
-			earlier = &proto.Tag{Account: c.GetAccount()}
+			old = c.GetOldTag()
+		case c.GetNewDigest() == digest && c.GetCause() != proto.ChangeCause_CHANGE_CAUSE_RESTORE: // from before TagOriginLevel
+			old = &proto.Tag{Account: c.GetAccount(), UpdatedUnixMs: c.GetTimeUnixMs()}
 		}
-		return earlier == nil
+		return old == nil
 	})
-	return earlier, err
+	return old, err
+}
+
+// rankOf returns the time by which retention ranks a tag among the newest; 0 for an empty record.
+func rankOf(tag *proto.Tag) int64 {
+	return cmp.Or(tag.GetOrigin().GetPushedUnixMs(), tag.GetUpdatedUnixMs())
 }
 
 // isCopy reports whether an import or a mirror has set a tag. Before TagOriginLevel they left other marks.

@@ -10,7 +10,7 @@ import (
 )
 
 func init() {
-	declareCommand((*commandTx).extendUpload, commandKind{addsContent: true})
+	declareCommand((*commandTx).extendUpload, commandKind{changesImages: true, addsContent: true})
 	declareCommand((*commandTx).cancelUpload, commandKind{atStandby: true})
 }
 

@@ -88,6 +88,8 @@ const (
 	Refusal_REFUSAL_PROJECT_LIMIT Refusal = 380
 	// An unfinished restore has yet to bring the name.
 	Refusal_REFUSAL_AWAITED Refusal = 430
+	// An operator has stopped all changes of images.
+	Refusal_REFUSAL_FROZEN Refusal = 440
 )
 
 // Enum value maps for Refusal.
@@ -129,6 +131,7 @@ var (
 		320: "REFUSAL_STANDBY",
 		380: "REFUSAL_PROJECT_LIMIT",
 		430: "REFUSAL_AWAITED",
+		440: "REFUSAL_FROZEN",
 	}
 	Refusal_value = map[string]int32{
 		"REFUSAL_UNSPECIFIED":        0,
@@ -167,6 +170,7 @@ var (
 		"REFUSAL_STANDBY":            320,
 		"REFUSAL_PROJECT_LIMIT":      380,
 		"REFUSAL_AWAITED":            430,
+		"REFUSAL_FROZEN":             440,
 	}
 )
 
@@ -262,6 +266,9 @@ const (
 	// The subject is the token's name. From level 6 on.
 	ChangeAction_CHANGE_ACTION_STANDBY_TOKEN_ADDED   ChangeAction = 430
 	ChangeAction_CHANGE_ACTION_STANDBY_TOKEN_DELETED ChangeAction = 431
+	// The subject is the reason. From level 6 on.
+	ChangeAction_CHANGE_ACTION_CLUSTER_FROZEN   ChangeAction = 440
+	ChangeAction_CHANGE_ACTION_CLUSTER_UNFROZEN ChangeAction = 441
 )
 
 // Enum value maps for ChangeAction.
@@ -311,6 +318,8 @@ var (
 		401: "CHANGE_ACTION_ISSUER_DELETED",
 		430: "CHANGE_ACTION_STANDBY_TOKEN_ADDED",
 		431: "CHANGE_ACTION_STANDBY_TOKEN_DELETED",
+		440: "CHANGE_ACTION_CLUSTER_FROZEN",
+		441: "CHANGE_ACTION_CLUSTER_UNFROZEN",
 	}
 	ChangeAction_value = map[string]int32{
 		"CHANGE_ACTION_UNSPECIFIED":           0,
@@ -357,6 +366,8 @@ var (
 		"CHANGE_ACTION_ISSUER_DELETED":        401,
 		"CHANGE_ACTION_STANDBY_TOKEN_ADDED":   430,
 		"CHANGE_ACTION_STANDBY_TOKEN_DELETED": 431,
+		"CHANGE_ACTION_CLUSTER_FROZEN":        440,
+		"CHANGE_ACTION_CLUSTER_UNFROZEN":      441,
 	}
 )
 
@@ -575,6 +586,8 @@ type Command struct {
 	//	*Command_ReviewLosses
 	//	*Command_NoteFailedRefill
 	//	*Command_AwaitNames
+	//	*Command_SetFreeze
+	//	*Command_AddTraffic
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1570,6 +1583,24 @@ func (x *Command) GetAwaitNames() *AwaitNames {
 	return nil
 }
 
+func (x *Command) GetSetFreeze() *SetFreeze {
+	if x != nil {
+		if x, ok := x.Body.(*Command_SetFreeze); ok {
+			return x.SetFreeze
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetAddTraffic() *AddTraffic {
+	if x != nil {
+		if x, ok := x.Body.(*Command_AddTraffic); ok {
+			return x.AddTraffic
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -1954,6 +1985,14 @@ type Command_AwaitNames struct {
 	AwaitNames *AwaitNames `protobuf:"bytes,430,opt,name=await_names,json=awaitNames,proto3,oneof"`
 }
 
+type Command_SetFreeze struct {
+	SetFreeze *SetFreeze `protobuf:"bytes,440,opt,name=set_freeze,json=setFreeze,proto3,oneof"`
+}
+
+type Command_AddTraffic struct {
+	AddTraffic *AddTraffic `protobuf:"bytes,441,opt,name=add_traffic,json=addTraffic,proto3,oneof"`
+}
+
 func (*Command_InitCluster) isCommand_Body() {}
 
 func (*Command_PutNode) isCommand_Body() {}
@@ -2143,6 +2182,10 @@ func (*Command_ReviewLosses) isCommand_Body() {}
 func (*Command_NoteFailedRefill) isCommand_Body() {}
 
 func (*Command_AwaitNames) isCommand_Body() {}
+
+func (*Command_SetFreeze) isCommand_Body() {}
+
+func (*Command_AddTraffic) isCommand_Body() {}
 
 // InitCluster gives the cluster its id. It is refused if the cluster has another one.
 type InitCluster struct {
@@ -6925,10 +6968,10 @@ var File_command_proto protoreflect.FileDescriptor
 const file_command_proto_rawDesc = "" +
 	"\n" +
 	"\rcommand.proto\x12\batoll.v1\x1a\raddress.proto\x1a\x0eadvisory.proto\x1a\vclock.proto\x1a\n" +
-	"edge.proto\x1a\vflood.proto\x1a\n" +
+	"edge.proto\x1a\vflood.proto\x1a\ffreeze.proto\x1a\n" +
 	"gate.proto\x1a\rlisting.proto\x1a\n" +
 	"days.proto\x1a\x0finventory.proto\x1a\fissuer.proto\x1a\n" +
-	"loss.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\x10provenance.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0estranded.proto\x1a\x0etimeline.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\x9a3\n" +
+	"loss.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\x10provenance.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0estranded.proto\x1a\x0etimeline.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\x8b4\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\fR\trequestId\x12 \n" +
@@ -7068,7 +7111,11 @@ const file_command_proto_rawDesc = "" +
 	"\rreview_losses\x18\xa5\x03 \x01(\v2\x16.atoll.v1.ReviewLossesH\x00R\freviewLosses\x12K\n" +
 	"\x12note_failed_refill\x18\xa6\x03 \x01(\v2\x1a.atoll.v1.NoteFailedRefillH\x00R\x10noteFailedRefill\x128\n" +
 	"\vawait_names\x18\xae\x03 \x01(\v2\x14.atoll.v1.AwaitNamesH\x00R\n" +
-	"awaitNamesB\x06\n" +
+	"awaitNames\x125\n" +
+	"\n" +
+	"set_freeze\x18\xb8\x03 \x01(\v2\x13.atoll.v1.SetFreezeH\x00R\tsetFreeze\x128\n" +
+	"\vadd_traffic\x18\xb9\x03 \x01(\v2\x14.atoll.v1.AddTrafficH\x00R\n" +
+	"addTrafficB\x06\n" +
 	"\x04bodyJ\x04\b\x14\x10\x15\"\x8c\x01\n" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
@@ -7481,7 +7528,7 @@ const file_command_proto_rawDesc = "" +
 	"\rsite_revision\x18\x01 \x01(\x04R\fsiteRevision\x122\n" +
 	"\arecords\x18\x02 \x03(\v2\x18.atoll.v1.FollowedRecordR\arecords\x12&\n" +
 	"\x05trail\x18\x03 \x03(\v2\x10.atoll.v1.ChangeR\x05trail\x125\n" +
-	"\bprogress\x18\x04 \x01(\v2\x19.atoll.v1.StandbyProgressR\bprogress*\xa7\a\n" +
+	"\bprogress\x18\x04 \x01(\v2\x19.atoll.v1.StandbyProgressR\bprogress*\xbc\a\n" +
 	"\aRefusal\x12\x17\n" +
 	"\x13REFUSAL_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aREFUSAL_REPOSITORY_UNKNOWN\x10\x01\x12\x18\n" +
@@ -7519,7 +7566,8 @@ const file_command_proto_rawDesc = "" +
 	"\x0eREFUSAL_CACHED\x10s\x12\x14\n" +
 	"\x0fREFUSAL_STANDBY\x10\xc0\x02\x12\x1a\n" +
 	"\x15REFUSAL_PROJECT_LIMIT\x10\xfc\x02\x12\x14\n" +
-	"\x0fREFUSAL_AWAITED\x10\xae\x03*\x99\f\n" +
+	"\x0fREFUSAL_AWAITED\x10\xae\x03\x12\x13\n" +
+	"\x0eREFUSAL_FROZEN\x10\xb8\x03*\xe1\f\n" +
 	"\fChangeAction\x12\x1d\n" +
 	"\x19CHANGE_ACTION_UNSPECIFIED\x10\x00\x12$\n" +
 	" CHANGE_ACTION_REPOSITORY_CREATED\x10\x01\x12!\n" +
@@ -7565,7 +7613,9 @@ const file_command_proto_rawDesc = "" +
 	"\x1cCHANGE_ACTION_ISSUER_CHANGED\x10\x90\x03\x12!\n" +
 	"\x1cCHANGE_ACTION_ISSUER_DELETED\x10\x91\x03\x12&\n" +
 	"!CHANGE_ACTION_STANDBY_TOKEN_ADDED\x10\xae\x03\x12(\n" +
-	"#CHANGE_ACTION_STANDBY_TOKEN_DELETED\x10\xaf\x03*~\n" +
+	"#CHANGE_ACTION_STANDBY_TOKEN_DELETED\x10\xaf\x03\x12!\n" +
+	"\x1cCHANGE_ACTION_CLUSTER_FROZEN\x10\xb8\x03\x12#\n" +
+	"\x1eCHANGE_ACTION_CLUSTER_UNFROZEN\x10\xb9\x03*~\n" +
 	"\vChangeCause\x12\x1c\n" +
 	"\x18CHANGE_CAUSE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14CHANGE_CAUSE_RESTORE\x10\x01\x12\x1a\n" +
@@ -7703,40 +7753,42 @@ var file_command_proto_goTypes = []any{
 	(*DeleteIssuer)(nil),           // 113: atoll.v1.DeleteIssuer
 	(*ReviewLosses)(nil),           // 114: atoll.v1.ReviewLosses
 	(*NoteFailedRefill)(nil),       // 115: atoll.v1.NoteFailedRefill
-	(*Policy)(nil),                 // 116: atoll.v1.Policy
-	(*Recovery)(nil),               // 117: atoll.v1.Recovery
-	(*Node)(nil),                   // 118: atoll.v1.Node
-	(NodeState)(0),                 // 119: atoll.v1.NodeState
-	(*Extent)(nil),                 // 120: atoll.v1.Extent
-	(*HashState)(nil),              // 121: atoll.v1.HashState
-	(*Manifest)(nil),               // 122: atoll.v1.Manifest
-	(*TagOrigin)(nil),              // 123: atoll.v1.TagOrigin
-	(*NameCheck)(nil),              // 124: atoll.v1.NameCheck
-	(*Tag)(nil),                    // 125: atoll.v1.Tag
-	(*Settings)(nil),               // 126: atoll.v1.Settings
-	(*ImportedDescription)(nil),    // 127: atoll.v1.ImportedDescription
-	(*ImportedDay)(nil),            // 128: atoll.v1.ImportedDay
-	(*Outage)(nil),                 // 129: atoll.v1.Outage
-	(*Activity)(nil),               // 130: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 131: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 132: atoll.v1.Usage
-	(*SigningKey)(nil),             // 133: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 134: atoll.v1.ShardRef
-	(Liveness)(0),                  // 135: atoll.v1.Liveness
-	(*Account)(nil),                // 136: atoll.v1.Account
-	(*AccountUse)(nil),             // 137: atoll.v1.AccountUse
-	(*Session)(nil),                // 138: atoll.v1.Session
-	(*LoginRecord)(nil),            // 139: atoll.v1.LoginRecord
-	(*TokenKey)(nil),               // 140: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),       // 141: atoll.v1.ClusterAuthority
-	(*JoinToken)(nil),              // 142: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),           // 143: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),    // 144: atoll.v1.RegistryCertificate
-	(*NewFindings)(nil),            // 145: atoll.v1.NewFindings
-	(*Ruling)(nil),                 // 146: atoll.v1.Ruling
-	(*WebhookAnswer)(nil),          // 147: atoll.v1.WebhookAnswer
-	(*FollowedRecord)(nil),         // 148: atoll.v1.FollowedRecord
-	(*StandbyProgress)(nil),        // 149: atoll.v1.StandbyProgress
+	(*SetFreeze)(nil),              // 116: atoll.v1.SetFreeze
+	(*AddTraffic)(nil),             // 117: atoll.v1.AddTraffic
+	(*Policy)(nil),                 // 118: atoll.v1.Policy
+	(*Recovery)(nil),               // 119: atoll.v1.Recovery
+	(*Node)(nil),                   // 120: atoll.v1.Node
+	(NodeState)(0),                 // 121: atoll.v1.NodeState
+	(*Extent)(nil),                 // 122: atoll.v1.Extent
+	(*HashState)(nil),              // 123: atoll.v1.HashState
+	(*Manifest)(nil),               // 124: atoll.v1.Manifest
+	(*TagOrigin)(nil),              // 125: atoll.v1.TagOrigin
+	(*NameCheck)(nil),              // 126: atoll.v1.NameCheck
+	(*Tag)(nil),                    // 127: atoll.v1.Tag
+	(*Settings)(nil),               // 128: atoll.v1.Settings
+	(*ImportedDescription)(nil),    // 129: atoll.v1.ImportedDescription
+	(*ImportedDay)(nil),            // 130: atoll.v1.ImportedDay
+	(*Outage)(nil),                 // 131: atoll.v1.Outage
+	(*Activity)(nil),               // 132: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 133: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 134: atoll.v1.Usage
+	(*SigningKey)(nil),             // 135: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 136: atoll.v1.ShardRef
+	(Liveness)(0),                  // 137: atoll.v1.Liveness
+	(*Account)(nil),                // 138: atoll.v1.Account
+	(*AccountUse)(nil),             // 139: atoll.v1.AccountUse
+	(*Session)(nil),                // 140: atoll.v1.Session
+	(*LoginRecord)(nil),            // 141: atoll.v1.LoginRecord
+	(*TokenKey)(nil),               // 142: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),       // 143: atoll.v1.ClusterAuthority
+	(*JoinToken)(nil),              // 144: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),           // 145: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),    // 146: atoll.v1.RegistryCertificate
+	(*NewFindings)(nil),            // 147: atoll.v1.NewFindings
+	(*Ruling)(nil),                 // 148: atoll.v1.Ruling
+	(*WebhookAnswer)(nil),          // 149: atoll.v1.WebhookAnswer
+	(*FollowedRecord)(nil),         // 150: atoll.v1.FollowedRecord
+	(*StandbyProgress)(nil),        // 151: atoll.v1.StandbyProgress
 }
 var file_command_proto_depIdxs = []int32{
 	73,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
@@ -7836,84 +7888,86 @@ var file_command_proto_depIdxs = []int32{
 	114, // 94: atoll.v1.Command.review_losses:type_name -> atoll.v1.ReviewLosses
 	115, // 95: atoll.v1.Command.note_failed_refill:type_name -> atoll.v1.NoteFailedRefill
 	40,  // 96: atoll.v1.Command.await_names:type_name -> atoll.v1.AwaitNames
-	116, // 97: atoll.v1.InitCluster.policy:type_name -> atoll.v1.Policy
-	117, // 98: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
-	118, // 99: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
-	119, // 100: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
-	120, // 101: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
-	121, // 102: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
-	9,   // 103: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
-	120, // 104: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
-	9,   // 105: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
-	122, // 106: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
-	120, // 107: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
-	16,  // 108: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
-	20,  // 109: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
-	123, // 110: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
-	18,  // 111: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
-	124, // 112: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
-	16,  // 113: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
-	16,  // 114: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
-	16,  // 115: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
-	16,  // 116: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
-	125, // 117: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
-	125, // 118: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
-	27,  // 119: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
-	27,  // 120: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
-	30,  // 121: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
-	36,  // 122: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
-	69,  // 123: atoll.v1.Import.changes:type_name -> atoll.v1.Change
-	38,  // 124: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
-	41,  // 125: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
-	126, // 126: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
-	127, // 127: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
-	128, // 128: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
-	129, // 129: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
-	27,  // 130: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	130, // 131: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	131, // 132: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	39,  // 133: atoll.v1.AwaitNames.add:type_name -> atoll.v1.AwaitedName
-	39,  // 134: atoll.v1.AwaitNames.drop:type_name -> atoll.v1.AwaitedName
-	132, // 135: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	133, // 136: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	44,  // 137: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	120, // 138: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	134, // 139: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	135, // 140: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	126, // 141: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	126, // 142: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	136, // 143: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	136, // 144: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	136, // 145: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	137, // 146: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	116, // 147: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	138, // 148: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	139, // 149: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	140, // 150: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	141, // 151: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	142, // 152: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	143, // 153: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	144, // 154: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
-	129, // 155: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
-	0,   // 156: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	67,  // 157: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	1,   // 158: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
-	2,   // 159: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
-	125, // 160: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
-	145, // 161: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
-	73,  // 162: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
-	146, // 163: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
-	69,  // 164: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
-	147, // 165: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
-	70,  // 166: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
-	148, // 167: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
-	69,  // 168: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
-	149, // 169: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
-	170, // [170:170] is the sub-list for method output_type
-	170, // [170:170] is the sub-list for method input_type
-	170, // [170:170] is the sub-list for extension type_name
-	170, // [170:170] is the sub-list for extension extendee
-	0,   // [0:170] is the sub-list for field type_name
+	116, // 97: atoll.v1.Command.set_freeze:type_name -> atoll.v1.SetFreeze
+	117, // 98: atoll.v1.Command.add_traffic:type_name -> atoll.v1.AddTraffic
+	118, // 99: atoll.v1.InitCluster.policy:type_name -> atoll.v1.Policy
+	119, // 100: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
+	120, // 101: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
+	121, // 102: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
+	122, // 103: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
+	123, // 104: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
+	9,   // 105: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
+	122, // 106: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
+	9,   // 107: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
+	124, // 108: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
+	122, // 109: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
+	16,  // 110: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
+	20,  // 111: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
+	125, // 112: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
+	18,  // 113: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
+	126, // 114: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
+	16,  // 115: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
+	16,  // 116: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
+	16,  // 117: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
+	16,  // 118: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
+	127, // 119: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
+	127, // 120: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
+	27,  // 121: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
+	27,  // 122: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
+	30,  // 123: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
+	36,  // 124: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
+	69,  // 125: atoll.v1.Import.changes:type_name -> atoll.v1.Change
+	38,  // 126: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
+	41,  // 127: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
+	128, // 128: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
+	129, // 129: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
+	130, // 130: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
+	131, // 131: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
+	27,  // 132: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	132, // 133: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	133, // 134: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	39,  // 135: atoll.v1.AwaitNames.add:type_name -> atoll.v1.AwaitedName
+	39,  // 136: atoll.v1.AwaitNames.drop:type_name -> atoll.v1.AwaitedName
+	134, // 137: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	135, // 138: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	44,  // 139: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	122, // 140: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	136, // 141: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	137, // 142: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	128, // 143: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	128, // 144: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	138, // 145: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	138, // 146: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	138, // 147: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	139, // 148: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	118, // 149: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	140, // 150: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	141, // 151: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	142, // 152: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	143, // 153: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	144, // 154: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	145, // 155: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	146, // 156: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	131, // 157: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
+	0,   // 158: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
+	67,  // 159: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	1,   // 160: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
+	2,   // 161: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
+	127, // 162: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
+	147, // 163: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
+	73,  // 164: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
+	148, // 165: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
+	69,  // 166: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
+	149, // 167: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
+	70,  // 168: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
+	150, // 169: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
+	69,  // 170: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
+	151, // 171: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
+	172, // [172:172] is the sub-list for method output_type
+	172, // [172:172] is the sub-list for method input_type
+	172, // [172:172] is the sub-list for extension type_name
+	172, // [172:172] is the sub-list for extension extendee
+	0,   // [0:172] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -7926,6 +7980,7 @@ func file_command_proto_init() {
 	file_clock_proto_init()
 	file_edge_proto_init()
 	file_flood_proto_init()
+	file_freeze_proto_init()
 	file_gate_proto_init()
 	file_listing_proto_init()
 	file_days_proto_init()
@@ -8038,6 +8093,8 @@ func file_command_proto_init() {
 		(*Command_ReviewLosses)(nil),
 		(*Command_NoteFailedRefill)(nil),
 		(*Command_AwaitNames)(nil),
+		(*Command_SetFreeze)(nil),
+		(*Command_AddTraffic)(nil),
 	}
 	file_command_proto_msgTypes[23].OneofWrappers = []any{}
 	file_command_proto_msgTypes[44].OneofWrappers = []any{}

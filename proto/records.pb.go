@@ -1491,7 +1491,7 @@ type Tag struct {
 	Account string `protobuf:"bytes,3,opt,name=account,proto3" json:"account,omitempty"`
 	// The last push had PutManifest.tag_import.
 	Imported bool `protobuf:"varint,110,opt,name=imported,proto3" json:"imported,omitempty"`
-	// Set if an import or a mirror has copied the tag. From level 3 on, as is the next.
+	// Set if an import or a mirror has copied the tag. From level 3 on, as is the next. From level 6 on, a restored tag has its former rank here.
 	Origin *TagOrigin `protobuf:"bytes,4,opt,name=origin,proto3" json:"origin,omitempty"`
 	// Set if the tag came back from history.
 	Restoration   *TagRestoration `protobuf:"bytes,5,opt,name=restoration,proto3" json:"restoration,omitempty"`

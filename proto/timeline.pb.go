@@ -716,6 +716,149 @@ func (x *TrafficCounts) GetReceivedBytes() uint64 {
 	return 0
 }
 
+// TrafficDay has what all nodes together have served in the last day. From level 6 on.
+type TrafficDay struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Oldest first. Periods without requests are missing.
+	Periods       []*TrafficPeriod `protobuf:"bytes,1,rep,name=periods,proto3" json:"periods,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrafficDay) Reset() {
+	*x = TrafficDay{}
+	mi := &file_timeline_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrafficDay) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrafficDay) ProtoMessage() {}
+
+func (x *TrafficDay) ProtoReflect() protoreflect.Message {
+	mi := &file_timeline_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrafficDay.ProtoReflect.Descriptor instead.
+func (*TrafficDay) Descriptor() ([]byte, []int) {
+	return file_timeline_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *TrafficDay) GetPeriods() []*TrafficPeriod {
+	if x != nil {
+		return x.Periods
+	}
+	return nil
+}
+
+type TrafficPeriod struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	StartUnixMs   int64                  `protobuf:"varint,1,opt,name=start_unix_ms,json=startUnixMs,proto3" json:"start_unix_ms,omitempty"`
+	Counts        *TrafficCounts         `protobuf:"bytes,2,opt,name=counts,proto3" json:"counts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrafficPeriod) Reset() {
+	*x = TrafficPeriod{}
+	mi := &file_timeline_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrafficPeriod) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrafficPeriod) ProtoMessage() {}
+
+func (x *TrafficPeriod) ProtoReflect() protoreflect.Message {
+	mi := &file_timeline_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrafficPeriod.ProtoReflect.Descriptor instead.
+func (*TrafficPeriod) Descriptor() ([]byte, []int) {
+	return file_timeline_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *TrafficPeriod) GetStartUnixMs() int64 {
+	if x != nil {
+		return x.StartUnixMs
+	}
+	return 0
+}
+
+func (x *TrafficPeriod) GetCounts() *TrafficCounts {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
+// AddTraffic adds the periods that are not on record yet.
+type AddTraffic struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Periods       []*TrafficPeriod       `protobuf:"bytes,1,rep,name=periods,proto3" json:"periods,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddTraffic) Reset() {
+	*x = AddTraffic{}
+	mi := &file_timeline_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddTraffic) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddTraffic) ProtoMessage() {}
+
+func (x *AddTraffic) ProtoReflect() protoreflect.Message {
+	mi := &file_timeline_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddTraffic.ProtoReflect.Descriptor instead.
+func (*AddTraffic) Descriptor() ([]byte, []int) {
+	return file_timeline_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *AddTraffic) GetPeriods() []*TrafficPeriod {
+	if x != nil {
+		return x.Periods
+	}
+	return nil
+}
+
 var File_timeline_proto protoreflect.FileDescriptor
 
 const file_timeline_proto_rawDesc = "" +
@@ -782,7 +925,16 @@ const file_timeline_proto_rawDesc = "" +
 	"latency_us\x18\x03 \x01(\x04R\tlatencyUs\x12\x1d\n" +
 	"\n" +
 	"sent_bytes\x18\x04 \x01(\x04R\tsentBytes\x12%\n" +
-	"\x0ereceived_bytes\x18\x05 \x01(\x04R\rreceivedBytes2\x86\x01\n" +
+	"\x0ereceived_bytes\x18\x05 \x01(\x04R\rreceivedBytes\"?\n" +
+	"\n" +
+	"TrafficDay\x121\n" +
+	"\aperiods\x18\x01 \x03(\v2\x17.atoll.v1.TrafficPeriodR\aperiods\"d\n" +
+	"\rTrafficPeriod\x12\"\n" +
+	"\rstart_unix_ms\x18\x01 \x01(\x03R\vstartUnixMs\x12/\n" +
+	"\x06counts\x18\x02 \x01(\v2\x17.atoll.v1.TrafficCountsR\x06counts\"?\n" +
+	"\n" +
+	"AddTraffic\x121\n" +
+	"\aperiods\x18\x01 \x03(\v2\x17.atoll.v1.TrafficPeriodR\aperiods2\x86\x01\n" +
 	"\bTimeline\x12;\n" +
 	"\x06Recall\x12\x19.atoll.v1.TimelineRequest\x1a\x16.atoll.v1.Recollection\x12=\n" +
 	"\aTraffic\x12\x19.atoll.v1.TimelineRequest\x1a\x17.atoll.v1.TrafficReportB&Z$github.com/atollregistry/atoll/protob\x06proto3"
@@ -799,7 +951,7 @@ func file_timeline_proto_rawDescGZIP() []byte {
 	return file_timeline_proto_rawDescData
 }
 
-var file_timeline_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_timeline_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_timeline_proto_goTypes = []any{
 	(*TimelineEntry)(nil),   // 0: atoll.v1.TimelineEntry
 	(*TimelineBasis)(nil),   // 1: atoll.v1.TimelineBasis
@@ -811,27 +963,33 @@ var file_timeline_proto_goTypes = []any{
 	(*LastAnswer)(nil),      // 7: atoll.v1.LastAnswer
 	(*TrafficReport)(nil),   // 8: atoll.v1.TrafficReport
 	(*TrafficCounts)(nil),   // 9: atoll.v1.TrafficCounts
-	nil,                     // 10: atoll.v1.TimelineBasis.AddressesEntry
-	nil,                     // 11: atoll.v1.Recollection.LostEntry
+	(*TrafficDay)(nil),      // 10: atoll.v1.TrafficDay
+	(*TrafficPeriod)(nil),   // 11: atoll.v1.TrafficPeriod
+	(*AddTraffic)(nil),      // 12: atoll.v1.AddTraffic
+	nil,                     // 13: atoll.v1.TimelineBasis.AddressesEntry
+	nil,                     // 14: atoll.v1.Recollection.LostEntry
 }
 var file_timeline_proto_depIdxs = []int32{
 	2,  // 0: atoll.v1.TimelineBasis.nodes:type_name -> atoll.v1.TimelineNode
-	10, // 1: atoll.v1.TimelineBasis.addresses:type_name -> atoll.v1.TimelineBasis.AddressesEntry
+	13, // 1: atoll.v1.TimelineBasis.addresses:type_name -> atoll.v1.TimelineBasis.AddressesEntry
 	1,  // 2: atoll.v1.PutTimeline.basis:type_name -> atoll.v1.TimelineBasis
 	0,  // 3: atoll.v1.PutTimeline.entries:type_name -> atoll.v1.TimelineEntry
 	6,  // 4: atoll.v1.Recollection.gap:type_name -> atoll.v1.QuorumGap
-	11, // 5: atoll.v1.Recollection.lost:type_name -> atoll.v1.Recollection.LostEntry
+	14, // 5: atoll.v1.Recollection.lost:type_name -> atoll.v1.Recollection.LostEntry
 	9,  // 6: atoll.v1.TrafficReport.minutes:type_name -> atoll.v1.TrafficCounts
-	7,  // 7: atoll.v1.Recollection.LostEntry.value:type_name -> atoll.v1.LastAnswer
-	4,  // 8: atoll.v1.Timeline.Recall:input_type -> atoll.v1.TimelineRequest
-	4,  // 9: atoll.v1.Timeline.Traffic:input_type -> atoll.v1.TimelineRequest
-	5,  // 10: atoll.v1.Timeline.Recall:output_type -> atoll.v1.Recollection
-	8,  // 11: atoll.v1.Timeline.Traffic:output_type -> atoll.v1.TrafficReport
-	10, // [10:12] is the sub-list for method output_type
-	8,  // [8:10] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	11, // 7: atoll.v1.TrafficDay.periods:type_name -> atoll.v1.TrafficPeriod
+	9,  // 8: atoll.v1.TrafficPeriod.counts:type_name -> atoll.v1.TrafficCounts
+	11, // 9: atoll.v1.AddTraffic.periods:type_name -> atoll.v1.TrafficPeriod
+	7,  // 10: atoll.v1.Recollection.LostEntry.value:type_name -> atoll.v1.LastAnswer
+	4,  // 11: atoll.v1.Timeline.Recall:input_type -> atoll.v1.TimelineRequest
+	4,  // 12: atoll.v1.Timeline.Traffic:input_type -> atoll.v1.TimelineRequest
+	5,  // 13: atoll.v1.Timeline.Recall:output_type -> atoll.v1.Recollection
+	8,  // 14: atoll.v1.Timeline.Traffic:output_type -> atoll.v1.TrafficReport
+	13, // [13:15] is the sub-list for method output_type
+	11, // [11:13] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_timeline_proto_init() }
@@ -845,7 +1003,7 @@ func file_timeline_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_timeline_proto_rawDesc), len(file_timeline_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

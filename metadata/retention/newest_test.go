@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/metadata/policy"
 )
 
 // described is a tag with an image of its own. Times are days ago, and 0 is unknown.
@@ -73,6 +75,21 @@ func TestSignaturesOfAnotherRepository(t *testing.T) {
 		signed.SubjectExists, bundle.SubjectExists = exists, exists
 		if got := Decide(rulesOf(t, "keep: {newest: 1}, untagged-after: 1d"), []Tag{signed}, []Image{image("S"), bundle}, now); len(got) != want {
 			t.Errorf("the image exists: %t, and %v go", exists, got)
+		}
+	}
+}
+
+func TestARestoredTagStaysForAWeek(t *testing.T) {
+	t.Parallel()
+	rules := &policy.Retention{Newest: 1, TagRules: []int{1}}
+	now := time.Now()
+	for days, want := range map[time.Duration]int{6: 0, 8: 1} {
+		tags := []Tag{
+			{Name: "old", Digest: "a", Pushed: now.Add(-days * day), Restored: true, Copied: true, FirstPushed: now.Add(-90 * day)},
+			{Name: "new", Digest: "b", Pushed: now.Add(-20 * day)},
+		}
+		if got := Decide(rules, tags, nil, now); len(got) != want || want > 0 && got[0].Tag != "old" {
+			t.Errorf("%d days after the restore, %v go", days, got)
 		}
 	}
 }

@@ -25,6 +25,8 @@ type Tag struct {
 	// there; zero if that is not known.
 	Copied      bool
 	FirstPushed time.Time
+	// Restored says that it has come back from history, at the time Pushed. If it has kept its rank, it counts as Copied.
+	Restored bool
 	// SubjectExists says that some repository has the image that it is named after.
 	SubjectExists bool
 	// NameDecides has a tag that is named after another digest count as attached, whatever its manifest is, as below level 3.
@@ -96,6 +98,9 @@ type Decision struct {
 // Reference returns the tag, or else the digest.
 func (d Decision) Reference() string { return cmp.Or(d.Tag, d.Digest) }
 
+// restoredFor is how long a restored tag stays, whatever its rank.
+const restoredFor = 7 * 24 * time.Hour
+
 // forever is later than any time in the records.
 var forever = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
 
@@ -157,6 +162,9 @@ func (g *graph) keepTags(rules *policy.Retention, tags []Tag) {
 			n.Since = forever
 		case n.attached: // Its image is gone, or in another registry.
 			n.Since = latest(n.Since, g.untaggedUntil(rules, latest(tag.Pushed, pulled)))
+		}
+		if tag.Restored && tag.Copied && !n.attached {
+			n.Since = latest(n.Since, g.due(tag.Pushed, restoredFor))
 		}
 		if !n.attached && (rules.Newest > 0 || len(rules.NewestOf) > 0) {
 			own = append(own, newRanked(n, tag))
