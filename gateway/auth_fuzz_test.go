@@ -59,7 +59,7 @@ func tokenOfNobody(s *authServer, w *httptest.ResponseRecorder) bool {
 	return err == nil && claims.Method == login.MethodNone
 }
 
-// FuzzScopes parses arbitrary scopes: the result has valid repositories and actions, and is bounded.
+// FuzzScopes parses arbitrary scopes: the result has valid repositories and actions.
 func FuzzScopes(f *testing.F) {
 	for _, text := range []string{"repository:a/app:pull,push", "registry:catalog:*", "repository(plugin):a:*", ":::", "a:b", strings.Repeat("x:y:z ", 100)} {
 		f.Add(text)
@@ -67,9 +67,6 @@ func FuzzScopes(f *testing.F) {
 	s := startAuth(f)
 	f.Fuzz(func(t *testing.T, text string) {
 		scopes := parseScopes([]string{text, url.QueryEscape(text)})
-		if len(scopes) > maxScopes {
-			t.Errorf("%d scopes", len(scopes))
-		}
 		for _, access := range s.gateway.grant(metadata.SubjectOf(s.accounts.accounts["root"]), scopes) {
 			if access.Type == scopeRepository && !reference.ValidRepository(access.Name) || len(access.Actions) == 0 || len(access.Actions) > 3 {
 				t.Errorf("%+v", access)

@@ -190,7 +190,7 @@ var actionRights = map[string]policy.Rights{
 // claimedRights returns the rights that a token's scope allows in a repository.
 func claimedRights(c *login.Claims, repository string) (rights policy.Rights) {
 	for _, access := range c.Access {
-		if access.Type == scopeRepository && access.Name == repository {
+		if coversRepository(access, repository) {
 			for _, action := range access.Actions {
 				rights |= actionRights[action]
 			}

@@ -83,7 +83,9 @@ type Config struct {
 	IsBuildCache func(ctx context.Context, repository string, manifest *proto.Manifest) (bool, error)
 	// IsBroken reports whether a manifest needs a blob that is lost. It may be nil.
 	IsBroken func(repository string, manifest *proto.Manifest) (bool, error)
-	// RequirePrimary refuses pushes and deletions at a standby; nil for never.
+	// Level returns the cluster's level. With nil, all nodes are taken to run this release.
+	Level func() uint32
+	// RequirePrimary refuses pushes and deletions at a standby, and in a frozen cluster; nil for never.
 	RequirePrimary func(context.Context) error
 	// Edges knows the edges; nil for none.
 	Edges Edges

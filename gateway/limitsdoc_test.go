@@ -53,7 +53,7 @@ func TestLimitsOfRequests(t *testing.T) {
 		{"repositories that are looked at for a blob to mount, without `from`", maxMountSources, "the client pushes the blob"},
 		{"bytes of a request's header", connection.MaxHeaderBytes, fmt.Sprint(http.StatusRequestHeaderFieldsTooLarge)},
 		{"bytes of a form that asks for a token", maxTokenFormBytes, refused(refusal.ErrTokenRequest)},
-		{"scopes that a token is asked for", maxScopes, "the others are not granted"},
+		{"bytes of the scopes in a token", maxAccessBytes, "it covers their repositories by common prefixes, as far as the account may use them"},
 	} {
 		want = append(want, fmt.Sprintf("| %s | %d | %s |", row.what, row.most, row.beyond))
 	}

@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 	"context"
+	"strings"
 
 	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/gateway/limit"
@@ -27,7 +28,7 @@ func (g *gateway) withParty(ctx context.Context, x *exchange) context.Context {
 		party.Name = "project " + who.Subject.Project
 		party.Account = who.Name()
 	case who.Subject.Workload && len(who.Subject.Groups) > 0:
-		party.Name = "group:" + who.Subject.Groups[0]
+		party.Name = g.teamOf(who.Subject, x.repository)
 		party.Account = who.Name()
 	case who.Presented && who.Subject.Kind != policy.Anonymous:
 		party.Name = who.Name()
@@ -45,4 +46,20 @@ func (g *gateway) withParty(ctx context.Context, x *exchange) context.Context {
 		x.party = party.Name
 	}
 	return share.WithParty(ctx, party)
+}
+
+// teamOf returns the share of a workload: that of the project in which it may push, or else that of its namespace or of the path at the
+// top. A team can make any number of repositories and subgroups below that.
+func (g *gateway) teamOf(workload policy.Subject, repository string) string {
+	rules := g.auth.Accounts.LocalPolicy()
+	if project := rules.Project(repository); project != nil && rules.Rights(workload, repository).Has(policy.Push) {
+		return "project " + policy.ProjectName(repository)
+	}
+	team := workload.Groups[0]
+	for _, group := range workload.Groups {
+		if strings.HasPrefix(team, group+"/") {
+			team = group
+		}
+	}
+	return "group:" + team
 }

@@ -3,6 +3,8 @@ package gateway
 import (
 	"slices"
 	"strings"
+
+	"github.com/atollregistry/atoll/gateway/login"
 )
 
 // scope is TYPE:NAME:ACTION[,ACTION]..., as in distribution's token specification.
@@ -14,8 +16,10 @@ type scope struct {
 // Types of scopes, and the only name of a registry scope.
 const (
 	scopeRepository = "repository"
-	scopeRegistry   = "registry"
-	scopeCatalog    = "catalog"
+	// scopeRepositories is only in tokens. Its name is a prefix with anyBelow behind it.
+	scopeRepositories = "repositories"
+	scopeRegistry     = "registry"
+	scopeCatalog      = "catalog"
 )
 
 // Actions of scopes. actionAll stands for all of them.
@@ -26,8 +30,15 @@ const (
 	actionAll    = "*"
 )
 
-// maxScopes limits the scopes of a request. Clients ask for one repository, and those that they mount from.
-const maxScopes = 64
+const (
+	// maxAccessBytes is the room for scopes in a token, which must pass proxies that allow a header 4 KiB. Each takes accessBytes beside
+	// its name.
+	maxAccessBytes = 1536
+	accessBytes    = 64
+	anyBelow       = "**"
+	// Below prefixLevel, a node may not know scopeRepositories, but takes a token with scopesBelowLevel others.
+	prefixLevel, scopesBelowLevel = 6, 64
+)
 
 // parseScopes parses scope parameters, each of which may hold several scopes. Malformed ones are ignored. Names may
 // have colons, as with a registry's port; no repository has such a name.
@@ -35,7 +46,7 @@ func parseScopes(parameters []string) (scopes []scope) {
 	for _, parameter := range parameters {
 		for text := range strings.FieldsSeq(parameter) {
 			first, last := strings.Index(text, ":"), strings.LastIndex(text, ":")
-			if first == last || len(scopes) == maxScopes {
+			if first == last {
 				continue
 			}
 			kind, _, _ := strings.Cut(text[:first], "(") // repository(plugin) is a repository
@@ -50,4 +61,51 @@ func (s scope) String() string { return s.kind + ":" + s.name + ":" + strings.Jo
 
 func (s scope) wants(action string) bool {
 	return slices.Contains(s.actions, action) || slices.Contains(s.actions, actionAll)
+}
+
+// fitAccess returns what was granted, unless that is too much for a token, as with a client that asks for all scopes that it has ever
+// needed. Then the names are cut back to the longest prefixes that fit. Each request is still checked against the policy.
+func fitAccess(granted []login.Access) []login.Access {
+	for _, elements := range []int{3, 2, 1, 0} {
+		bytes := 0
+		for _, access := range granted {
+			bytes += len(access.Name) + accessBytes
+		}
+		if bytes <= maxAccessBytes {
+			break
+		}
+		for i, access := range granted {
+			if parts := strings.SplitAfterN(access.Name, "/", elements+1); access.Type != scopeRegistry && len(parts) > elements {
+				granted[i].Type, granted[i].Name = scopeRepositories, strings.Join(parts[:elements], "")+anyBelow
+			}
+		}
+		granted = mergeAccess(granted)
+	}
+	return granted
+}
+
+// mergeAccess returns one entry for each name that has actions.
+func mergeAccess(all []login.Access) (merged []login.Access) {
+	places := map[[2]string]int{}
+	for _, access := range all {
+		for _, action := range access.Actions {
+			at, found := places[[2]string{access.Type, access.Name}]
+			if !found {
+				at, places[[2]string{access.Type, access.Name}] = len(merged), len(merged)
+				merged = append(merged, login.Access{Type: access.Type, Name: access.Name})
+			}
+			if !slices.Contains(merged[at].Actions, action) {
+				merged[at].Actions = append(merged[at].Actions, action)
+			}
+		}
+	}
+	return merged
+}
+
+// coversRepository reports whether an entry of a token is about a repository.
+func coversRepository(access login.Access, repository string) bool {
+	if access.Type == scopeRepositories {
+		return strings.HasPrefix(repository, strings.TrimSuffix(access.Name, anyBelow))
+	}
+	return access.Type == scopeRepository && access.Name == repository
 }

@@ -21,8 +21,8 @@ import (
 	"github.com/atollregistry/atoll/metadata/policy"
 )
 
-// maxTokenFormBytes limits the form of a POST for a token.
-const maxTokenFormBytes = 64 << 10
+// maxTokenFormBytes limits the form of a POST for a token. It has room for some 10,000 scopes.
+const maxTokenFormBytes = 1 << 20
 
 // minIssuedLife is the shortest life of a token: clients rely on it.
 const minIssuedLife = time.Minute
@@ -186,26 +186,12 @@ func (g *gateway) grant(subject policy.Subject, scopes []scope) (granted []login
 				}
 			}
 		}
-		granted = mergeAccess(granted, login.Access{Type: asked.kind, Name: asked.name, Actions: actions})
+		granted = append(granted, login.Access{Type: asked.kind, Name: asked.name, Actions: actions})
 	}
-	return granted
-}
-
-// mergeAccess adds an entry, or its actions to the entry for the same name.
-func mergeAccess(granted []login.Access, more login.Access) []login.Access {
-	if len(more.Actions) == 0 {
+	if granted = mergeAccess(granted); len(granted) <= scopesBelowLevel && g.cfg.Level != nil && g.cfg.Level() < prefixLevel {
 		return granted
 	}
-	i := slices.IndexFunc(granted, func(have login.Access) bool { return have.Type == more.Type && have.Name == more.Name })
-	if i < 0 {
-		return append(granted, more)
-	}
-	for _, action := range more.Actions {
-		if !slices.Contains(granted[i].Actions, action) {
-			granted[i].Actions = append(granted[i].Actions, action)
-		}
-	}
-	return granted
+	return fitAccess(granted)
 }
 
 // formatAccess formats granted access as scopes.

@@ -73,10 +73,28 @@ func TestGetToken(t *testing.T) {
 
 func TestManyScopes(t *testing.T) {
 	s := startAuth(t)
-	scopes := strings.Repeat("repository:a/app:pull ", 1000) + "repository:a/late:pull"
-	if got := s.tokens(user("alice"), url.Values{"scope": {scopes}}).Scope; got != "repository:a/app:pull" {
-		t.Errorf("%q", got)
+	numbered := func(form string, count int) (scopes string) {
+		for i := range count {
+			scopes += fmt.Sprintf(form+" ", i)
+		}
+		return scopes
 	}
+	for _, c := range []struct{ who, scopes, want string }{
+		{"alice", strings.Repeat("repository:a/app:pull ", 1000) + "repository:a/late:pull", "repository:a/app:pull repository:a/late:pull"},
+		{"alice", "repository:a/**:pull repositories:**:pull", ""},
+		{"root", numbered("repository:a/b/tool-%d:pull", 500) + "repository:c/app:push", "repositories:a/b/**:pull repository:c/app:push"},
+		{"root", numbered("repository:a/team-%d/app:pull", 500) + "registry:catalog:*", "repositories:a/**:pull registry:catalog:*"},
+		{"root", numbered("repository:team-%d/app:pull,push", 500), "repositories:**:pull,push"},
+	} {
+		if got := s.tokens(user(c.who), url.Values{"scope": {c.scopes}}).Scope; got != c.want {
+			t.Errorf("for %.60s: %q, want %q", c.scopes, got, c.want)
+		}
+	}
+
+	token := bearer(s.token(user("root"), numbered("repository:a/tool-%d:pull,push", 500)))
+	s.want(http.StatusAccepted, http.MethodPost, "/v2/a/tool-499/blobs/uploads/", "", token)
+	s.want(http.StatusUnauthorized, http.MethodPost, "/v2/ab/app/blobs/uploads/", "", token)
+	s.want(http.StatusUnauthorized, http.MethodDelete, "/v2/a/tool-1/manifests/v1", "", token)
 }
 
 func TestPostToken(t *testing.T) {
@@ -188,18 +206,16 @@ func TestNoLoginNoTokens(t *testing.T) {
 	}
 }
 
-// TestLargestToken requests the largest possible token, which is accepted.
-func TestLargestToken(t *testing.T) {
+func TestTokensStaySmall(t *testing.T) {
 	s := startAuth(t)
 	var scopes []string
-	for i := range maxScopes {
+	for i := range 64 {
 		name := fmt.Sprintf("a/%02d/", i)
 		scopes = append(scopes, "repository:"+name+strings.Repeat("x", reference.MaxRepositoryBytes-len(name))+":pull,push,delete")
 	}
 	token := s.token(user("root"), scopes...)
 	s.want(http.StatusOK, http.MethodGet, "/v2/", "", bearer(token))
-	if len(token) < 20<<10 {
-		t.Errorf("a token of %d bytes is not the largest", len(token))
+	if len(token) > 4<<10 {
+		t.Errorf("a token of %d bytes does not pass proxies", len(token))
 	}
-
 }

@@ -108,7 +108,8 @@ func (w *Workloads) admit(token *workloadToken, issuer *proto.Issuer, who extern
 	case now.Add(issuerSkew).Before(who.from):
 		return who, refuseToken(ErrTokenMalformed, "the token is not valid before %s: check the clocks", who.from.UTC().Format(time.RFC3339))
 	case !now.Before(who.until):
-		return who, refuseToken(ErrTokenExpired, "the token of %s expired at %s: get a new one", who.subject, who.until.UTC().Format(time.RFC3339))
+		return who, refuseToken(ErrTokenExpired, "the token of %s expired at %s: get a new one, or for longer jobs, "+
+			"have an operator run 'atoll issuer change %s --login-life TIME'", who.subject, who.until.UTC().Format(time.RFC3339), issuer.GetName())
 	}
 	return who, nil
 }

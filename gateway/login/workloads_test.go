@@ -42,6 +42,7 @@ func TestTokensOfWorkloads(t *testing.T) {
 	shadowed := records.add(t, &proto.Issuer{Name: "ldap", Kind: Kubernetes})
 	github := records.add(t, &proto.Issuer{Name: "gh", Kind: GitHub, Url: "https://issuer", Required: []string{"id=1", "id=123456789"}})
 	gitlab := records.add(t, &proto.Issuer{Name: "ci", Kind: GitLab, Required: []string{"ref.protected=true"}})
+	lax := records.add(t, &proto.Issuer{Name: "lax", Kind: GitLab})
 	stranger := new(recordedIssuers).add(t, &proto.Issuer{})
 	workloads := &Workloads{Keys: &records}
 	now := func() time.Time { return time.Unix(10000, 0) }
@@ -72,6 +73,15 @@ func TestTokensOfWorkloads(t *testing.T) {
 		{github, claims{"repository": "a/b", "id": "1", "iss": "https://issuer/other"}, "not the issuer's URL"},
 		{github, claims{"id": "1"}, "lacks the claims"},
 		{gitlab, claims{"project_path": "a/b/c", "ref": claims{"protected": true}}, "[ci:a/b/c ci:a/b ci:a] <nil>"},
+		{github, claims{"repository": "a/b", "id": []string{"7", "1"}}, "<nil>"},
+		{github, claims{"repository": "a/b", "id": []string{"7", "8"}}, `its claim id is "7, 8"`},
+		{github, claims{"repository": "a/b", "id": "1", "ref": "refs/heads/main", "environment": "prod"}, "[gh:a/b gh:a gh:a/b:branch:main gh:a/b:environment:prod]"},
+		{github, claims{"repository": "a/b", "id": "1", "ref": "refs/tags/main"}, "[gh:a/b gh:a gh:a/b:tags]"},
+		{github, claims{"repository": "a/b", "id": "1", "ref": "refs/heads/main", "event_name": "pull_request_target"}, "[gh:a/b gh:a]"},
+		{github, claims{"repository": "a/b", "id": "1", "exp": 10000}, "'atoll issuer change gh --login-life TIME'"},
+		{lax, claims{"project_path": "a/b", "ref": "main", "ref_type": "branch"}, "[lax:a/b lax:a lax:a/b:branch:main]"},
+		{lax, claims{"project_path": "a/b", "ref": "main", "ref_type": "tag"}, "[lax:a/b lax:a lax:a/b:tags]"},
+		{lax, claims{"project_path": "a/b", "ref": "main", "ref_type": "branch", "pipeline_source": "merge_request_event"}, "[lax:a/b lax:a]"},
 		{gitlab, claims{"project_path": "a/b/c"}, "its claim ref.protected"},
 	} {
 		all := claims{"iss": "https://issuer", "aud": "registry", "sub": "system:serviceaccount:shop:web", "iat": 9000, "exp": 11000}

@@ -75,8 +75,10 @@ func (t *workloadToken) isSignedBy(public []byte) bool {
 }
 
 // claim returns a text, a number or a truth value as text. It is empty for anything else.
-func (t *workloadToken) claim(name string) string {
-	switch value := findClaim(t.claims, name).(type) {
+func (t *workloadToken) claim(name string) string { return claimText(findClaim(t.claims, name)) }
+
+func claimText(claim any) string {
+	switch value := claim.(type) {
 	case string:
 		return value
 	case bool:
@@ -85,6 +87,20 @@ func (t *workloadToken) claim(name string) string {
 		return strconv.FormatFloat(value, 'f', -1, 64)
 	}
 	return ""
+}
+
+// claimValues returns the entries of a claim that is a list, or else its one value.
+func (t *workloadToken) claimValues(name string) (values []string) {
+	list, isList := findClaim(t.claims, name).([]any)
+	if !isList {
+		list = []any{findClaim(t.claims, name)}
+	}
+	for _, entry := range list {
+		if text := claimText(entry); text != "" {
+			values = append(values, text)
+		}
+	}
+	return values
 }
 
 // subjectAt returns the workload that the claims name, if they meet an issuer's terms.
@@ -97,11 +113,12 @@ func (t *workloadToken) subjectAt(issuer *proto.Issuer) (none policy.Subject, er
 		return none, fmt.Errorf("it is from %.100q, which is not the issuer's URL", named)
 	}
 	for claim, values := range metadata.RequiredClaims(issuer) {
-		if t.claim(claim) == "" {
-			return none, fmt.Errorf("its claim %s, which the issuer requires, is missing or is no single value", claim)
+		has := t.claimValues(claim)
+		if len(has) == 0 {
+			return none, fmt.Errorf("its claim %s, which the issuer requires, is missing or is no value or list of values", claim)
 		}
-		if !slices.Contains(values, t.claim(claim)) {
-			return none, fmt.Errorf("its claim %s is %.100q, and the issuer requires another value", claim, t.claim(claim))
+		if !slices.ContainsFunc(has, func(value string) bool { return slices.Contains(values, value) }) {
+			return none, fmt.Errorf("its claim %s is %.100q, and the issuer requires another value", claim, strings.Join(has, ", "))
 		}
 	}
 	name, groups, err := t.names(issuer.GetKind())
@@ -113,13 +130,13 @@ func (t *workloadToken) subjectAt(issuer *proto.Issuer) (none policy.Subject, er
 	return subject, err
 }
 
-// names returns a workload's name and its groups, the smallest first.
+// names returns a workload's name and its groups.
 func (t *workloadToken) names(kind string) (name string, groups []string, err error) {
 	switch kind {
 	case GitHub:
-		return t.pipelineNames("repository")
+		return t.pipelineNames("repository", t.gitHubRef())
 	case GitLab:
-		return t.pipelineNames("project_path")
+		return t.pipelineNames("project_path", t.gitLabRef())
 	}
 	name, isAccount := strings.CutPrefix(t.claim("sub"), "system:serviceaccount:")
 	if groups = podGroups(name); !isAccount || groups == nil {
@@ -155,8 +172,9 @@ func GroupsOfPod(store *metadata.Store, subject string) ([]string, error) {
 	return nil, fmt.Errorf("%s names no pod: a pod is user:%[2]s:NAMESPACE:SERVICEACCOUNT, in group:%[2]s:NAMESPACE", subject, issuer)
 }
 
-// pipelineNames makes a group of a pipeline's repository, and of each path above it.
-func (t *workloadToken) pipelineNames(pathClaim string) (name string, groups []string, err error) {
+// pipelineNames makes a group of a pipeline's repository, of each path above it, and of the job's branch, its being for a tag, and its
+// environment. These come from fixed claims, since the form of sub depends on the repository's age and settings.
+func (t *workloadToken) pipelineNames(pathClaim, ref string) (name string, groups []string, err error) {
 	name, path := t.claim("sub"), t.claim(pathClaim)
 	if name == "" || path == "" || len(path) > maxPathBytes {
 		return "", nil, fmt.Errorf("it lacks the claims sub and %s of a pipeline", pathClaim)
@@ -164,5 +182,30 @@ func (t *workloadToken) pipelineNames(pathClaim string) (name string, groups []s
 	for end := len(path); end > 0; end = strings.LastIndexByte(path[:end], '/') {
 		groups = append(groups, path[:end])
 	}
+	if branch, isBranch := strings.CutPrefix(ref, "refs/heads/"); isBranch {
+		groups = append(groups, path+":branch:"+branch)
+	} else if strings.HasPrefix(ref, "refs/tags/") {
+		groups = append(groups, path+":tags")
+	}
+	if environment := t.claim("environment"); environment != "" {
+		groups = append(groups, path+":environment:"+environment)
+	}
 	return name, groups, nil
+}
+
+// gitHubRef is empty for the job of a pull request: with pull_request_target, that has the ref of the branch that it wants to change.
+func (t *workloadToken) gitHubRef() string {
+	if strings.HasPrefix(t.claim("event_name"), "pull_request") {
+		return ""
+	}
+	return t.claim("ref")
+}
+
+// gitLabRef is empty for the job of a merge request, whose ref is the branch that it comes from.
+func (t *workloadToken) gitLabRef() string {
+	prefix := map[string]string{"branch": "refs/heads/", "tag": "refs/tags/"}[t.claim("ref_type")]
+	if prefix == "" || strings.Contains(t.claim("pipeline_source"), "_request_event") {
+		return ""
+	}
+	return cmp.Or(t.claim("ref_path"), prefix+t.claim("ref"))
 }

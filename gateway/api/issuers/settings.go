@@ -18,6 +18,8 @@ import (
 const (
 	maxLoginLife = 24 * time.Hour
 	maxRequired  = 100
+	// pipelineLoginLife lets a job log in, build for an hour, and push. GitHub's tokens last five minutes.
+	pipelineLoginLife = 2 * time.Hour
 )
 
 // publicServices give tokens to anybody, for any audience. They are the default for their kind.
@@ -31,7 +33,7 @@ type IssuerSettings struct {
 	Kind      string   `json:"kind,omitempty" enum:"kubernetes,github,gitlab"`
 	Audience  string   `json:"audience,omitempty" maxLength:"255" doc:"What tokens must be for, usually the registry's host."`
 	Require   []string `json:"require,omitzero" required:"false" doc:"Each is CLAIM=VALUE. A token needs one of the values of each claim."`
-	LoginLife string   `json:"login_life,omitempty" doc:"A token counts for at least so long from when it was issued, like 1h. By default 0."`
+	LoginLife string   `json:"login_life,omitempty" doc:"A token counts for at least so long from when it was issued, like 1h. By default 2h for a new issuer of pipelines, and else 0."`
 	Keys      string   `json:"keys,omitempty" doc:"Fixed public keys, as the text of a JSON Web Key Set."`
 	URL       string   `json:"url,omitempty" maxLength:"1000" doc:"Instead of fixed keys, the API server or the issuer to fetch them from."`
 	CA        string   `json:"ca,omitempty" doc:"The CA of that server, in PEM. By default those of the system."`
@@ -43,6 +45,9 @@ func SettingsOf(record *proto.Issuer) IssuerSettings {
 	s := IssuerSettings{
 		Kind: record.GetKind(), Audience: record.GetAudience(), Require: record.GetRequired(),
 		URL: record.GetUrl(), CA: record.GetCa(), Token: record.GetToken(),
+	}
+	if defaultLoginLife(s.Kind, nil) > 0 {
+		s.LoginLife = "0"
 	}
 	if record.GetLoginLifeMs() > 0 {
 		s.LoginLife = policy.FormatAge(time.Duration(record.GetLoginLifeMs()) * time.Millisecond)
@@ -86,6 +91,9 @@ func (s IssuerSettings) Record(name string, old *proto.Issuer) (next *proto.Issu
 	if err != nil || life > maxLoginLife {
 		return nil, fmt.Errorf("the login life %.40q is no time from 0 to 24h: write it like 30m", s.LoginLife)
 	}
+	if s.LoginLife == "" {
+		life = defaultLoginLife(s.Kind, old)
+	}
 	next.LoginLifeMs = life.Milliseconds()
 	if s.Keys != "" {
 		if s.URL+s.CA+s.Token != "" {
@@ -105,6 +113,17 @@ func (s IssuerSettings) Record(name string, old *proto.Issuer) (next *proto.Issu
 		next.Keys = old.GetKeys()
 	}
 	return next, checkSource(next)
+}
+
+// defaultLoginLife never lengthens the logins of a stored issuer, which may be nil.
+func defaultLoginLife(kind string, old *proto.Issuer) time.Duration {
+	switch {
+	case kind != login.GitHub && kind != login.GitLab:
+		return 0
+	case old != nil:
+		return min(pipelineLoginLife, time.Duration(old.GetLoginLifeMs())*time.Millisecond)
+	}
+	return pipelineLoginLife
 }
 
 func checkTerms(issuer *proto.Issuer) error {

@@ -81,3 +81,22 @@ func FuzzKeysSurviveADump(f *testing.F) {
 		}
 	})
 }
+
+func TestOnlyNewIssuersOfPipelinesGetALoginLife(t *testing.T) {
+	const hour = 3_600_000
+	for _, c := range []struct {
+		kind, given string
+		old         *proto.Issuer
+		want        int64
+	}{
+		{"github", "", nil, 2 * hour}, {"gitlab", "", nil, 2 * hour}, {"kubernetes", "", nil, 0}, {"github", "0", nil, 0},
+		{"github", "", &proto.Issuer{}, 0}, {"github", "", &proto.Issuer{LoginLifeMs: 5 * hour}, 2 * hour},
+	} {
+		settings := IssuerSettings{Kind: c.kind, Audience: "registry", URL: "https://issuer.example.net", LoginLife: c.given}
+		record, err := settings.Record("ci", c.old)
+		again, dumpErr := SettingsOf(record).Record("ci", nil)
+		if err != nil || dumpErr != nil || record.GetLoginLifeMs() != c.want || again.GetLoginLifeMs() != c.want {
+			t.Errorf("%+v: %v, %v; from a dump: %v, %v", c, record, err, again, dumpErr)
+		}
+	}
+}
