@@ -8,7 +8,7 @@ import (
 	"github.com/atollregistry/atoll/metadata"
 )
 
-// atPrimary refuses a write to a standby before its bytes come, and names the primary.
+// atPrimary refuses a write to a standby or a frozen cluster before its bytes come, and names the primary or the reason.
 func (g *gateway) atPrimary(write handler) handler {
 	if g.cfg.RequirePrimary == nil {
 		return write
@@ -18,8 +18,10 @@ func (g *gateway) atPrimary(write handler) handler {
 		if err == nil {
 			err = write(ctx, x)
 		}
-		if errors.Is(err, metadata.ErrStandby) {
-			return refusal.New(metadata.ErrStandby, err.Error(), nil)
+		for _, cause := range []error{metadata.ErrStandby, metadata.ErrFrozen} {
+			if errors.Is(err, cause) {
+				return refusal.New(cause, err.Error(), nil)
+			}
 		}
 		return err
 	}

@@ -122,6 +122,7 @@ var known = []struct {
 	{metadata.ErrNotInHistory, http.StatusNotFound, "not_in_history"},
 	{metadata.ErrFeedInUse, http.StatusConflict, "feed_in_use"},
 	{metadata.ErrStandby, http.StatusForbidden, "standby"},
+	{metadata.ErrFrozen, http.StatusForbidden, "frozen"},
 	{metadata.ErrCached, http.StatusForbidden, "cached"},
 	{metadata.ErrQuota, http.StatusForbidden, "quota_exceeded"},
 	{metadata.ErrTooManyChanges, http.StatusTooManyRequests, "too_many_changes"},

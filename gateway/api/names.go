@@ -11,6 +11,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -101,22 +102,43 @@ func (a *API) hasName(ctx context.Context, store *metadata.Store, name string) (
 	return false, nil
 }
 
-// DoubtHosts returns a warning for each pattern of a policy that begins with the registry's host, or lacks Docker Hub's library/.
-// Such a gate or rule would never apply.
-func (a *API) DoubtHosts(ctx context.Context, store *metadata.Store, rules *proto.Policy) (warnings []string) {
-	patterns := slices.Concat(patternsOf(rules.GetRules()), patternsOf(rules.GetImmutable()), patternsOf(rules.GetRetention()),
-		patternsOf(rules.GetQuotas()), patternsOf(rules.GetGates()))
-	slices.Sort(patterns)
-	for _, pattern := range slices.Compact(patterns) {
+// DoubtHosts is DoubtPatterns for all that a policy has. Such a gate or rule would never apply.
+func (a *API) DoubtHosts(ctx context.Context, store *metadata.Store, rules *proto.Policy) []string {
+	return a.DoubtPatterns(ctx, store, slices.Concat(PatternsOf(rules.GetRules()), PatternsOf(rules.GetImmutable()), PatternsOf(rules.GetRetention()),
+		PatternsOf(rules.GetQuotas()), PatternsOf(rules.GetGates()))...)
+}
+
+// DoubtPatterns returns a warning for each pattern that matches no repository where its author meant some: it begins with the registry's
+// host, lacks Docker Hub's library/, or is the bare name of a project. Whatever stores a pattern asks this, and so does the status.
+func (a *API) DoubtPatterns(ctx context.Context, store *metadata.Store, patterns ...string) (warnings []string) {
+	for _, pattern := range slices.Compact(slices.Sorted(slices.Values(patterns))) {
 		resolved, err := a.ResolveName(ctx, store, pattern, reference.ToChange)
 		if exact := cmp.Or(resolved.Repository, resolved.Name); err == nil && exact != pattern {
 			warnings = append(warnings, fmt.Sprintf("%s matches no repository, since rules take names as lists show them: write %s", pattern, exact))
+		} else if meant := a.WithProject(ctx, store, pattern); meant != pattern {
+			warnings = append(warnings, fmt.Sprintf("%s matches no repository, since it does not stand for those below it: write %s", pattern, meant))
 		}
 	}
 	return warnings
 }
 
-func patternsOf[Rule interface{ GetRepositories() []string }](rules []Rule) (patterns []string) {
+// WithProject returns NAME/** for the name of a project, or of another prefix with images, that is no repository. It returns any other
+// text as it is, and so it does for a caller who may not see all that.
+func (a *API) WithProject(ctx context.Context, store *metadata.Store, name string) string {
+	below := name + "/**"
+	if !reference.ValidRepository(name) || !a.Operates(ctx) && !a.PullsAll(ctx, below) {
+		return name
+	}
+	own, ownErr := store.LocalUsage(name)
+	all, allErr := store.LocalUsage(below)
+	if ownErr != nil || allErr != nil || own.GetBytes() > 0 || all.GetImages() == 0 && (name != policy.ProjectName(name) || store.LocalPolicy().Project(name) == nil) {
+		return name
+	}
+	return below
+}
+
+// PatternsOf returns the patterns of some rules or records.
+func PatternsOf[Rule interface{ GetRepositories() []string }](rules []Rule) (patterns []string) {
 	for _, rule := range rules {
 		patterns = append(patterns, rule.GetRepositories()...)
 	}

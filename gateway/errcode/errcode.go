@@ -133,6 +133,7 @@ var replies = []Reply{
 	{Err: metadata.ErrFeedInUse, Status: http.StatusForbidden, Code: Denied, Message: "this is part of the feed of advisories that is in use: load another one first, or run 'atoll security advisories unload'"},
 	{Err: metadata.ErrTagImmutable, Status: http.StatusForbidden, Code: Denied, Message: "the tag is immutable"},
 	{Err: metadata.ErrStandby, Status: http.StatusForbidden, Code: Denied, Message: "this cluster is not the primary: push there"},
+	{Err: metadata.ErrFrozen, Status: http.StatusForbidden, Code: Denied, Message: metadata.ErrFrozen.Error()},
 	{Err: metadata.ErrCached, Status: http.StatusForbidden, Code: Denied, Message: "the repository is filled from an upstream and takes no pushes"},
 	{Err: metadata.ErrQuota, Status: http.StatusForbidden, Code: Denied, Message: "the quota is used up"},
 	{Err: metadata.ErrTooManyUploads, Status: http.StatusTooManyRequests, Code: TooManyRequests, Message: "this account has too many uploads in progress", RetryAfter: retrySoon},

@@ -140,3 +140,36 @@ func TestSearchFindsWhatPeopleAskFor(t *testing.T) {
 		}
 	}
 }
+
+func TestWordsGetOnlyPointersThatFit(t *testing.T) {
+	for _, topics := range usualWords {
+		for topic := range strings.FieldsSeq(topics) {
+			if _, found := Find(topic); !found {
+				t.Errorf("the manual has no %s", topic)
+			}
+		}
+	}
+	for word, want := range map[string]string{
+		"purge": "space.md#garbage-collection retention.md", "readonly": "operations.md#freeze-the-registry", "quotas": "quotas.md",
+		"rollback": "undo.md#restore-an-overwritten-or-deleted-tag upgrade.md#go-back", "audit": "audit.md", "proxy": "upstreams.md proxies.md",
+		"immutable": "projects.md#immutable-tags-and-retention", "rename": "push.md#copy-or-rename-an-image", "can-i": "access.md#who-has-access",
+		"harbor": "harbor.md", "format": "", "verbose": "", "build": "", "the": "",
+	} {
+		var topics []string
+		for _, section := range About(word, "") {
+			topics = append(topics, section.Topic())
+		}
+		if got := strings.Join(topics, " "); got != want {
+			t.Errorf("%s leads to %q, want %q", word, got, want)
+		}
+	}
+}
+
+func TestExcerptsArePlainText(t *testing.T) {
+	const text = "- **Bold** and *slanted* [words](a.md) of `team/**`\n\n| a | b |\n|-|-|\n| `cell` | more |\n\n```sh\nrun this\n```\n"
+	for term, want := range map[string]string{"bold": "Bold and slanted words of team/**", "cell": "cell · more", "run": "run this"} {
+		if got := excerpt(text, []string{term}); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}

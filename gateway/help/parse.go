@@ -9,7 +9,9 @@ import (
 	"github.com/yuin/goldmark"
 	"github.com/yuin/goldmark/ast"
 	"github.com/yuin/goldmark/extension"
+	tables "github.com/yuin/goldmark/extension/ast"
 	"github.com/yuin/goldmark/text"
+	"github.com/yuin/goldmark/util"
 )
 
 // converter aligns cells by attributes, since the web UI's Content-Security-Policy allows no inline style.
@@ -61,6 +63,35 @@ func wordsOf(heading *ast.Heading, source []byte) string {
 var markup = regexp.MustCompile("!?\\[([^\\]]*)\\]\\([^)]*\\)|`|\\*\\*\\b|\\b\\*\\*|<!--.*-->")
 
 func plainText(markdown string) string { return markup.ReplaceAllString(markdown, "$1") }
+
+// plainLines returns the text of each paragraph, item, row of a table and line of code, without any markup.
+func plainLines(source []byte) (lines []string) {
+	for _, node := range nodesOf[ast.Node](parse(source)) {
+		switch node.(type) {
+		case *ast.Paragraph, *ast.TextBlock:
+			lines = append(lines, textOf(node, source))
+		case *tables.TableRow:
+			var cells []string
+			for _, cell := range nodesOf[*tables.TableCell](node) {
+				cells = append(cells, textOf(cell, source))
+			}
+			lines = append(lines, strings.Join(slices.DeleteFunc(cells, func(cell string) bool { return cell == "" }), " · "))
+		case *ast.FencedCodeBlock:
+			lines = slices.AppendSeq(lines, strings.Lines(string(node.Lines().Value(source))))
+		}
+	}
+	return lines
+}
+
+func textOf(node ast.Node, source []byte) string {
+	var all []byte
+	for _, piece := range nodesOf[*ast.Text](node) {
+		if all = append(all, piece.Value(source)...); piece.SoftLineBreak() {
+			all = append(all, ' ')
+		}
+	}
+	return string(util.UnescapePunctuations(all))
+}
 
 var punctuation = regexp.MustCompile(`[^\pL\pN _-]`)
 

@@ -129,14 +129,14 @@ func (x *termIndex) score(section indexedSection, terms []string) (score float64
 
 func excerpt(text string, terms []string) string {
 	best, mostTerms := "", -1
-	for line := range strings.Lines(strings.TrimSpace(text)) {
+	for _, line := range plainLines([]byte(text)) {
 		lower := strings.ToLower(line)
 		found := slices.DeleteFunc(slices.Clone(terms), func(term string) bool { return !strings.Contains(lower, term) })
-		if len(found) > mostTerms && !strings.HasPrefix(line, "```") {
+		if len(found) > mostTerms {
 			best, mostTerms = line, len(found)
 		}
 	}
-	words := strings.Fields(strings.Trim(plainText(best), "| \n"))
+	words := strings.Fields(best)
 	if len(words) > excerptWords {
 		words = append(words[:excerptWords], "…")
 	}

@@ -22,7 +22,7 @@ func IsEmpty(p *proto.MirrorProgress) bool {
 
 // Problems says which mirrors need somebody's attention, and what to do. The notes are about those that are paused, empty or late.
 func Problems(store *metadata.Store, now time.Time) (problems, notes []string, err error) {
-	if !store.IsPrimary() { // They rest.
+	if !store.TakesImages() { // They rest.
 		return nil, nil, nil
 	}
 	for _, mirror := range store.LocalMirrors() {

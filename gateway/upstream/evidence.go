@@ -91,7 +91,7 @@ func (u *Upstreams) fetchBlob(ctx context.Context, repository string, blob *prot
 	if err := has(); !metadata.IsAbsent(err) {
 		return err
 	}
-	if err := u.Store.RequirePrimary(ctx); err != nil {
+	if err := u.Store.RequireTakesImages(ctx); err != nil {
 		return err
 	}
 	if u.exceedsQuota(repository, blob.GetSize()) {

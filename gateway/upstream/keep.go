@@ -26,8 +26,8 @@ func (u *Upstreams) keepBlob(ctx context.Context, s *source, t *transfer) {
 }
 
 func (u *Upstreams) storeBlob(ctx context.Context, s *source, t *transfer) error {
-	if !u.Store.IsPrimary() {
-		return metadata.ErrStandby
+	if err := u.Store.RequireTakesImages(ctx); err != nil {
+		return err
 	}
 	if u.exceedsQuota(t.repository, t.size) {
 		return metadata.ErrQuota
@@ -63,7 +63,7 @@ func (u *Upstreams) noteKept(name blobName, err error) {
 }
 
 func (u *Upstreams) notKept(repository, digest string, err error) {
-	if errors.Is(err, metadata.ErrStandby) { // It keeps only what its primary has.
+	if errors.Is(err, metadata.ErrStandby) || errors.Is(err, metadata.ErrFrozen) { // Neither is meant to keep it.
 		return
 	}
 	reason := "quota"

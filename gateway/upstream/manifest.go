@@ -30,7 +30,7 @@ func (u *Upstreams) Manifest(ctx context.Context, repository, name string) (_ *p
 	if here != nil && isDigest(name) {
 		return here, "", nil
 	}
-	if here != nil && !u.Store.IsPrimary() && len(u.Store.LocalPolicy().Gates(repository)) > 0 { // A gate admits only what is kept.
+	if here != nil && !u.Store.TakesImages() && len(u.Store.LocalPolicy().Gates(repository)) > 0 { // A gate admits only what is kept.
 		return here, "", nil
 	}
 	answer, err := u.ask(ctx, question{repository: repository, reference: name}, fallback{here != nil, here.GetDigest()})

@@ -56,6 +56,7 @@ var (
 		"history_dropped": "dropped from the history of", "blob_deleted": "deleted a layer of", "collected": "collected garbage of",
 		"settings_changed": "changed the setting", "policy_changed": "changed the policy to", "repository_described": "described",
 		"manifest_admitted": "had the gate admit", "vulnerabilities_found": "found vulnerabilities in", "layer_not_examined": "could not examine a layer of",
+		"cluster_frozen": "froze the registry:", "cluster_unfrozen": "unfroze the registry",
 		"image_broken":       "lost a layer of",
 		"advisories_changed": "changed the advisories to",
 	}

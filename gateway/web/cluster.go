@@ -3,6 +3,9 @@ package web
 import (
 	"net/http"
 	"time"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/freeze"
 )
 
 type scrub struct {
@@ -48,6 +51,7 @@ type clusterView struct {
 	Zones    *zones
 	Timeline timeline
 	Traffic  []nodeTraffic
+	Day      []trafficChart
 	// Restore is the last one of a backup.
 	Restore struct {
 		Unfinished bool `json:"unfinished"`
@@ -58,10 +62,14 @@ func (p *Pages) controlCluster(w http.ResponseWriter, r *http.Request) error {
 	name, what := r.PostFormValue("node"), r.PostFormValue("do")
 	path := map[string]string{
 		"drain": query("/drain", "node", name), "undrain": query("/drain", "node", name, "cancel", "true"),
-		"remove": query("/remove", "node", name), "scrub": "/scrub", "compact": "/compact", "abandon": "/restore/abandon",
+		"remove": query("/remove", "node", name), "scrub": "/scrub", "compact": "/compact", "abandon": "/restore/abandon", "backup": "/backups",
 	}[what]
 	method := http.MethodPost
 	switch what {
+	case "freeze":
+		return backUnless(w, call(p, r, freeze.FreezeCluster, api.WithBody(freeze.NewFreeze{Reason: formText(r, "reason")}), nil), "cluster", what)
+	case "unfreeze":
+		method, path = http.MethodDelete, "/freeze"
 	case "maintain":
 		method, path = http.MethodPut, query("/maintenance", "node", name, "for", r.PostFormValue("for"))
 	case "unmaintain":
@@ -95,5 +103,6 @@ func (p *Pages) showCluster(w http.ResponseWriter, r *http.Request, fault error)
 	shown.Zones = zonesOf(shown.Status)
 	shown.Timeline = p.timelineOf(r)
 	shown.Traffic = p.trafficOf(r)
+	shown.Day = p.dayOf(r)
 	p.showAfter(w, r, "cluster", view{Title: "Cluster", Section: "cluster", Live: true, Page: shown}, fault)
 }

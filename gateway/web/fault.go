@@ -1,10 +1,6 @@
 package web
 
-import (
-	"strings"
-
-	"github.com/atollregistry/atoll/gateway/web/wording"
-)
+import "strings"
 
 // paragraph is a line of a message, with the indented lines that follow it.
 type paragraph struct {
@@ -18,13 +14,11 @@ func (v view) FaultParagraphs() (paragraphs []paragraph) {
 		text := strings.TrimSpace(line)
 		switch {
 		case text == "":
-		case len(paragraphs) == 0: // The first line is a sentence already.
-			paragraphs = append(paragraphs, paragraph{Text: text})
-		case strings.HasPrefix(line, " "):
+		case strings.HasPrefix(line, " ") && len(paragraphs) > 0:
 			last := &paragraphs[len(paragraphs)-1]
 			last.Items = append(last.Items, text)
 		default:
-			paragraphs = append(paragraphs, paragraph{Text: wording.Sentence(text)})
+			paragraphs = append(paragraphs, paragraph{Text: text})
 		}
 	}
 	return paragraphs

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"html/template"
 	"net/http"
-	"regexp"
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/help"
@@ -55,19 +54,4 @@ func (v view) Help() string {
 	}
 	section, _ := help.Find(topic) // A test finds all of them.
 	return section.Address()
-}
-
-// namedTopic matches a section of the manual, as messages name it.
-var namedTopic = regexp.MustCompile(`docs/[a-z-]+\.md(#[a-z0-9-]+)?`)
-
-// withHelpLinks returns a message in which the sections of the manual are links.
-func withHelpLinks(message string) template.HTML {
-	linked := namedTopic.ReplaceAllStringFunc(template.HTMLEscapeString(message), func(topic string) string {
-		section, found := help.Find(topic)
-		if !found { // The message is from a node of a later release.
-			return topic
-		}
-		return `<a href="` + section.Address() + `">` + template.HTMLEscapeString(section.Title) + `</a>`
-	})
-	return template.HTML(linked) //nolint:gosec // The message is escaped, and the addresses are those of our own pages.
 }

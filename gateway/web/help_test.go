@@ -61,9 +61,9 @@ func TestProblemsAndOutagesLinkToTheManual(t *testing.T) {
 }
 
 func TestMessagesLinkToTheManual(t *testing.T) {
-	got := withHelpLinks("<b> is lost (docs/backup.md#verify), see docs/later.md")
+	got, err := showMessage("<b> is lost (docs/backup.md#verify), see docs/later.md")
 	const want = `&lt;b&gt; is lost (<a href="help?page=backup#verify">Backups: Verify</a>), see docs/later.md`
-	if got != want {
-		t.Errorf("got %s, want %s", got, want)
+	if err != nil || got != want {
+		t.Errorf("got %s, %v, want %s", got, err, want)
 	}
 }

@@ -64,7 +64,7 @@ func (p *Pages) showHome(w http.ResponseWriter, r *http.Request) {
 		shown.Status = &status{}
 		err = p.ask(r, http.MethodGet, "/status?quick=true", nil, shown.Status)
 	}
-	if err == nil && shown.Status != nil && shown.Status.Frozen() {
+	if err == nil && shown.Status != nil && shown.Status.NoQuorum() {
 		ctx, cancel := context.WithTimeout(r.Context(), patienceFrozen)
 		defer cancel()
 		r = r.WithContext(ctx)

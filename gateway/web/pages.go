@@ -146,6 +146,7 @@ var done = map[string]string{
 	"maintain": "Maintenance has begun: the node may be stopped.", "unmaintain": "Maintenance has ended.",
 	"drain": "Drain started: the node's shards move to other nodes.", "undrain": "Drain cancelled.", "remove": "Node removed.",
 	"abandon": "The restore is abandoned. What it has restored stays.",
+	"freeze":  "The registry is frozen.", "unfreeze": "Images can be pushed and deleted again.", "backup": "Backup started.",
 	"compact": "Compaction started: the nodes take turns.",
 	"scrub":   "Scrub started on all nodes.", "collect": "Garbage collected.", "removed": "Account removed.",
 	"policy": "Policy applied on all nodes.", "password": "Password changed. Log in with the new one.",

@@ -109,6 +109,9 @@ type status struct {
 		OutOfReach uint64 `json:"out_of_reach"`
 		AgeMS      int64  `json:"age_ms"`
 	} `json:"blobs"`
+	// Frozen is the reason of a freeze.
+	Frozen  string `json:"frozen"`
+	Standby bool   `json:"standby"`
 	Backups []struct {
 		Folder  string     `json:"folder"`
 		Nodes   []string   `json:"nodes"`
@@ -160,8 +163,8 @@ func (s status) NodesAway() (away int) {
 	return away
 }
 
-// Frozen says that nothing can be changed, since there is no quorum.
-func (s status) Frozen() bool { return !s.Works.Quorum }
+// NoQuorum says that nothing can be changed.
+func (s status) NoQuorum() bool { return !s.Works.Quorum }
 
 // AtRisk says how many blobs lack shards.
 func (s status) AtRisk() string {

@@ -52,32 +52,50 @@ var trafficMeasures = []struct {
 	{"Bytes", "sizes", plot.Bytes, func(m timelineapi.TrafficMinute) uint64 { return m.SentBytes + m.ReceivedBytes }},
 }
 
-// trafficOf gives all nodes the same scales, so that one that differs stands out.
+// chartsOf returns a chart of each measure for each series that has values. All get the same scales, so that one that differs stands out.
+func chartsOf(columns int, all ...[]timelineapi.TrafficMinute) [][]trafficChart {
+	charts := make([][]trafficChart, len(all))
+	for _, measure := range trafficMeasures {
+		var highest uint64
+		bySeries := map[int][]uint64{}
+		for i, minutes := range all {
+			for _, minute := range minutes {
+				bySeries[i] = append(bySeries[i], measure.of(minute))
+				highest = max(highest, measure.of(minute))
+			}
+		}
+		for i, values := range bySeries {
+			chart := trafficChart{Name: measure.name, Class: measure.class, Peak: slices.Max(values)}
+			chart.Plot = plot.Undated(values, columns, highest, measure.unit)
+			for _, value := range values {
+				chart.Total += value
+			}
+			charts[i] = append(charts[i], chart)
+		}
+	}
+	return charts
+}
+
 func (p *Pages) trafficOf(r *http.Request) (shown []nodeTraffic) {
 	var nodes []timelineapi.NodeTraffic
 	if err := call(p, r, timelineapi.GetTraffic, api.None{}, &nodes); err != nil {
 		return nil
 	}
+	var minutes [][]timelineapi.TrafficMinute
 	for _, node := range nodes {
-		shown = append(shown, nodeTraffic{NodeTraffic: node})
+		minutes = append(minutes, node.Minutes)
 	}
-	for _, measure := range trafficMeasures {
-		var highest uint64
-		byNode := map[int][]uint64{}
-		for i, node := range nodes {
-			for _, minute := range node.Minutes {
-				byNode[i] = append(byNode[i], measure.of(minute))
-				highest = max(highest, measure.of(minute))
-			}
-		}
-		for i, values := range byNode {
-			chart := trafficChart{Name: measure.name, Class: measure.class, Peak: slices.Max(values)}
-			chart.Plot = plot.Undated(values, timelineapi.MinutesKept, highest, measure.unit)
-			for _, value := range values {
-				chart.Total += value
-			}
-			shown[i].Charts = append(shown[i].Charts, chart)
-		}
+	for i, charts := range chartsOf(timelineapi.MinutesKept, minutes...) {
+		shown = append(shown, nodeTraffic{nodes[i], charts})
 	}
 	return shown
+}
+
+// dayOf returns the charts of the whole cluster; none until its upgrade is final.
+func (p *Pages) dayOf(r *http.Request) []trafficChart {
+	var day []timelineapi.TrafficMinute
+	if err := call(p, r, timelineapi.GetClusterTraffic, api.None{}, &day); err != nil {
+		return nil
+	}
+	return chartsOf(timelineapi.PeriodsKept, day)[0]
 }

@@ -57,7 +57,7 @@ var pageTemplates = sync.OnceValue(parseTemplates)
 // parseTemplates reads the templates, each with the layout around it. Each page needs a copy of all parts, so it is made when it is
 // first shown.
 func parseTemplates() map[string]func() *template.Template {
-	functions := template.FuncMap{"file": fileAddress, "markdown": markdown.Render, "tile": tileOf, "trimPrefix": strings.TrimPrefix, "linked": withHelpLinks}
+	functions := template.FuncMap{"file": fileAddress, "markdown": markdown.Render, "tile": tileOf, "trimPrefix": strings.TrimPrefix, "sentence": showMessage}
 	layout := template.Must(template.New("layout.html").Funcs(wording.Functions).Funcs(functions).ParseFS(templates, "templates/layout.html", "templates/parts/*.html"))
 	names, err := fs.Glob(templates, "templates/*.html")
 	if err != nil {

@@ -21,7 +21,7 @@ type ApplyRequest struct {
 	StopImages bool           `json:"stop_images,omitempty" doc:"Confirms that gates may stop images that are in use."`
 	Sync       bool           `json:"sync,omitempty" doc:"Remove what earlier files of the same source have given, and this one leaves out."`
 	RemoveMany bool           `json:"remove_many,omitempty" doc:"Confirms that sync may remove a large part of what the source has given."`
-	Unattended bool           `json:"unattended,omitempty" doc:"Don't give again a login that such a run has given, and that was revoked since."`
+	Unattended bool           `json:"unattended,omitempty" doc:"Apply only the objects that have changed in the files since the last such run, and give no secret or key twice."`
 }
 
 // IsLargePart reports whether a sync removes so much of what it manages that this needs a confirmation.

@@ -90,7 +90,7 @@ type Issuer struct {
 	Kind      string   `yaml:"kind,omitempty" enum:"kubernetes,github,gitlab" doc:"It says which claims name a workload."`
 	Audience  string   `yaml:"audience,omitempty" doc:"What tokens must be for, usually the registry's host."`
 	Require   []string `yaml:"require,omitempty,flow" doc:"Each is CLAIM=VALUE. A token needs one of the values of each claim."`
-	LoginLife string   `yaml:"login-life,omitempty" doc:"A token counts for at least so long from when it was issued, like 1h. By default 0."`
+	LoginLife string   `yaml:"login-life,omitempty" doc:"A token counts for at least so long from when it was issued, like 1h. By default 2h for a new issuer of pipelines, and else 0."`
 	Keys      Value    `yaml:"keys,omitempty" doc:"Fixed public keys, as the text of a JSON Web Key Set."`
 	URL       string   `yaml:"url,omitempty" doc:"Instead of fixed keys, the API server or the issuer to fetch them from."`
 	CA        Value    `yaml:"ca,omitempty" doc:"The CA of that server, in PEM. By default those of the system."`

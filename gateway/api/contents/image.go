@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/artifact"
+	"github.com/atollregistry/atoll/proto"
 )
 
 // Image is what a tag or digest names.
@@ -42,6 +44,8 @@ type Image struct {
 	Verification *Verification `json:"verification,omitempty" doc:"What the cluster has verified of its signatures and attestations."`
 	Broken       bool          `json:"broken,omitempty" doc:"A layer is lost, so pulls fail. Pushing the image again heals it."`
 	Refusal      *Refusal      `json:"refusal,omitempty" doc:"Why pulls of it are refused. Absent if it is served."`
+
+	Vulnerabilities *vulnerabilities.Overview `json:"vulnerabilities,omitempty" doc:"As in the list of tags. Absent without advisories, and for what is no image."`
 }
 
 // MainPlatforms returns the platforms without the attestations and tables that only serve them.
@@ -133,6 +137,9 @@ func (c *Contents) getImage(ctx context.Context, in *GetImageInput) (*Image, err
 	}
 	image.Broken = c.isBroken(in.Repository, manifest)
 	image.Refusal = c.refusals(ctx, in.Repository, manifest)[image.Digest]
+	if c.findings != nil && image.Kind == string(artifact.Image) {
+		image.Vulnerabilities = c.findings.Overviews(ctx, in.Repository, []*proto.Manifest{manifest})[image.Digest]
+	}
 	if image.Kind != string(artifact.Image) && !isIndex(image.MediaType) {
 		image.Artifact, err = c.newReader(in.Repository).artifact(ctx, image, in.Package)
 	}

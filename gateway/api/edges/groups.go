@@ -24,6 +24,8 @@ type EdgeGroup struct {
 	Rules          []WarmRule  `json:"rules"`
 	Tokens         []EdgeToken `json:"tokens" doc:"Those that are valid."`
 	KeyCreated     time.Time   `json:"key_created,omitzero" doc:"When its key was made. It is missing for a key from before level 4."`
+
+	Warnings []string `json:"warnings,omitempty" doc:"In the answer to a change: patterns that match nothing."`
 }
 
 // Offline returns for how long its edges serve without the cluster.
@@ -108,6 +110,7 @@ func (r *routes) setGroup(ctx context.Context, in *SetEdgeGroupInput) (shown Edg
 		shown = showGroup(group)
 		return fmt.Sprintf("open %v; offline %v; warmers %v", shown.Open, shown.Offline(), shown.Warmers), nil
 	})
+	shown.Warnings = r.api.DoubtPatterns(ctx, r.store, shown.Open...)
 	return shown, err
 }
 

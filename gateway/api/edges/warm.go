@@ -266,6 +266,7 @@ type SetWarmRuleInput struct {
 
 func (r *routes) setRule(ctx context.Context, in *SetWarmRuleInput) (WarmRule, error) {
 	rule := in.Body.Record()
+	rule.Repositories = r.api.WithProject(ctx, r.store, rule.GetRepositories())
 	if err := policy.CheckNewTags(rule.GetTags()); err != nil {
 		return WarmRule{}, api.Invalid("%v", err)
 	}

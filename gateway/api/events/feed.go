@@ -30,7 +30,7 @@ type ReadEventsInput struct {
 func (e *Events) readFeed(ctx context.Context, in *ReadEventsInput) (*huma.StreamResponse, error) {
 	r := &reader{Events: e, actions: in.WithActions, follow: in.Follow}
 	var err error
-	if r.repositories, err = policy.ParseRepositories(in.Repository); err != nil {
+	if r.repositories, err = policy.ParseRepositories(e.api.WithProject(ctx, e.store, in.Repository)); err != nil {
 		return nil, api.Invalid("%v", err)
 	}
 	project := policy.ProjectName(in.Repository)

@@ -12,8 +12,8 @@ import (
 )
 
 // LogEntry is one change on the cluster's trail. Besides the actions of events there are history_dropped, blob_deleted, repository_described,
-// collected, policy_changed, settings_changed, account_changed, account_deleted, node_changed, entry_refused, advisories_changed, and the
-// same two for projects, webhooks, upstreams and mirrors as for accounts.
+// collected, policy_changed, settings_changed, account_changed, account_deleted, node_changed, entry_refused, advisories_changed,
+// cluster_frozen, cluster_unfrozen, and the same two for projects, webhooks, upstreams and mirrors as for accounts.
 type LogEntry struct {
 	Event
 	LogIndex uint64 `json:"log_index" doc:"The change's place in the cluster's log."`

@@ -199,7 +199,7 @@ type ReportGatesInput struct {
 }
 
 func (r *routes) report(ctx context.Context, in *ReportGatesInput) (*GateReport, error) {
-	scope, err := policy.ParseRepositories(in.Repositories)
+	scope, err := policy.ParseRepositories(r.api.WithProject(ctx, r.store, in.Repositories))
 	if err != nil {
 		return nil, api.Invalid("%v", err)
 	}

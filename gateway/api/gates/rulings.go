@@ -162,6 +162,11 @@ func (r *routes) draft(ctx context.Context, ban bool, in NewRuling) (ruling *pro
 	if err := r.place(ctx, ruling, cmp.Or(scope.Repository, scope.Name), repository); err != nil {
 		return nil, nil, err
 	}
+	if among, err := policy.ParseRepositories(ruling.GetRepositories()); err == nil && repository != "" && !among.Has(repository) {
+		return nil, nil, api.Invalid("the image is in %s, which %s does not match, so nothing was done: give a pattern that has it, like %s/**, or the digest alone",
+			repository, ruling.GetRepositories(), policy.ProjectName(repository))
+	}
+	warnings = append(warnings, r.api.DoubtPatterns(ctx, r.store, ruling.GetRepositories())...)
 	if !ban && ruling.GetProject() != "" && (repository == "" || slices.ContainsFunc(r.store.LocalPolicy().Gates(repository), func(g *policy.Gate) bool { return g.Project == "" })) {
 		warnings = append(warnings, "this lifts only the gates of project "+ruling.GetProject()+": for those of the policy, ask an operator")
 	}

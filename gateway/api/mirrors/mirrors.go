@@ -16,6 +16,7 @@ type Trail api.Trail
 
 type routes struct {
 	*mirror.Mirrors
+	api *api.API
 }
 
 // Named has a request name a mirror.
@@ -53,7 +54,7 @@ type ChangeMirrorInput struct {
 
 // Register adds the routes to the API.
 func Register(a *api.API, mirrors *mirror.Mirrors, trail Trail) {
-	r := &routes{mirrors}
+	r := &routes{mirrors, a}
 	g := api.Group{API: a, Trail: trail}
 	ListMirrors.Handle(g, r.list)
 	AddMirror.HandlePointer(g, r.add)
@@ -86,7 +87,11 @@ func (r *routes) put(ctx context.Context, verb string, m *proto.Mirror, change s
 	if err != nil {
 		return nil, err
 	}
-	return r.show(ctx, &Named{m.GetName()})
+	shown, err := r.show(ctx, &Named{m.GetName()})
+	if err == nil && shown.To != "" { // The other kind has the names of another registry.
+		shown.Warnings = r.api.DoubtPatterns(ctx, r.Store, m.GetRepositories()...)
+	}
+	return shown, err
 }
 
 func (r *routes) setPaused(verb string, paused bool) func(context.Context, *Named) (*Mirror, error) {

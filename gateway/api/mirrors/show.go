@@ -42,6 +42,8 @@ type Mirror struct {
 	CopiedTags  uint64      `json:"copied_tags" doc:"Counted since the mirror was added, like the next two fields."`
 	CopiedBytes uint64      `json:"copied_bytes"`
 	DeletedTags uint64      `json:"deleted_tags"`
+
+	Warnings []string `json:"warnings,omitempty" doc:"In the answer to a change: patterns that match nothing."`
 }
 
 // MirrorHold is what a mirror does not do until somebody confirms it.

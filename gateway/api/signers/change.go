@@ -102,6 +102,7 @@ func (r *routes) put(ctx context.Context, next, old *proto.Signer, dryRun bool) 
 		return r.show(ctx, old), nil
 	}
 	warnings := gates.Tell(ctx, r.api, r.previewer, gates.Change{Signers: []*proto.Signer{next}}, dryRun)
+	warnings = append(warnings, r.api.DoubtPatterns(ctx, r.store, next.GetRepositories()...)...)
 	if dryRun {
 		api.SettleAudit(ctx)
 		err = r.store.Precheck(&proto.Command{Body: &proto.Command_PutSigner{PutSigner: &proto.PutSigner{Signer: next}}})

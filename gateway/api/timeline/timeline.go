@@ -11,6 +11,12 @@ import (
 // MinutesKept is for how many minutes a node remembers its traffic.
 const MinutesKept = 60
 
+// The traffic of the whole cluster is on record for PeriodsKept periods.
+const (
+	Period      = 5 * time.Minute
+	PeriodsKept = 288
+)
+
 // TimelineEntry is something that has happened once, or several times in short order.
 type TimelineEntry struct {
 	Kind        string     `json:"kind" doc:"Such as away, no-quorum or leader. docs/monitoring.md#timeline-entries lists all. Later releases may add words."`
@@ -76,4 +82,6 @@ var (
 		Summary: "What has happened to the cluster, newest first. It works without a quorum."}
 	GetTraffic = api.Op[api.None, []NodeTraffic]{ID: "getTraffic", Method: "GET", Path: "/traffic", Needs: api.NeedsOperate,
 		Summary: "Each node's requests, errors, latency and bytes in the last hour. It works without a quorum."}
+	GetClusterTraffic = api.Op[api.None, []TrafficMinute]{ID: "getClusterTraffic", Method: "GET", Path: "/traffic/day", Needs: api.NeedsOperate,
+		Summary: "The same for the whole cluster and the last day, by five minutes, oldest first. The latency is that of the slowest node and minute."}
 )

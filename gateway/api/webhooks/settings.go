@@ -171,5 +171,9 @@ func (r *routes) put(ctx context.Context, verb string, hook *proto.Webhook, sett
 	if err := r.audited(ctx, verb, hook.GetName(), change, func() error { return r.store.PutWebhook(ctx, put) }); err != nil {
 		return nil, err
 	}
-	return r.show(ctx, &Named{hook.GetName()})
+	shown, err := r.show(ctx, &Named{hook.GetName()})
+	if err == nil {
+		shown.Warnings = r.api.DoubtPatterns(ctx, r.store, settings.Repositories...)
+	}
+	return shown, err
 }

@@ -37,6 +37,8 @@ type Webhook struct {
 	SetAside      int        `json:"set_aside" doc:"Refused events that wait for a retry."`
 	Last          []Delivery `json:"last,omitempty" doc:"The last requests, newest first."`
 	Refused       []Delivery `json:"refused,omitempty" doc:"The first hundred events that are set aside. Not in lists."`
+
+	Warnings []string `json:"warnings,omitempty" doc:"In the answer to a change: patterns that match nothing."`
 }
 
 // Delivery is one request to a webhook.

@@ -1,0 +1,56 @@
+package help
+
+import (
+	"slices"
+	"strings"
+)
+
+// usualWords has the sections for the words that other programs use, and that our headings lack or use for something else.
+var usualWords = map[string]string{
+	"purge prune cleanup clean":  "space#garbage-collection retention",
+	"readonly read-only lock":    "operations#freeze-the-registry",
+	"quota":                      "quotas",
+	"rollback undo revert":       "undo#restore-an-overwritten-or-deleted-tag upgrade#go-back",
+	"audit":                      "audit",
+	"immutable immutability":     "projects#immutable-tags-and-retention",
+	"proxy":                      "upstreams proxies",
+	"cache pull-through":         "upstreams",
+	"rename move mv retag":       "push#copy-or-rename-an-image",
+	"can-i rbac acl permission":  "access#who-has-access",
+	"replicate replication sync": "mirrors standby",
+	"scan cve trivy":             "vulnerabilities",
+	"sign cosign":                "signatures",
+	"ldap oidc sso":              "login",
+	"notification notify":        "webhooks",
+	"metric prometheus":          "monitoring",
+	"push":                       "push",
+	"df du":                      "space#usage",
+	"failover":                   "standby",
+	"cordon uncordon undrain":    "operations#remove-a-node",
+	"expire expiry lifecycle":    "retention",
+	"tls cert certificate":       "tls",
+}
+
+// About returns the sections that are about a word, or none: a search finds something for nearly every word, but seldom what was meant.
+// Beside the usual words, a page counts if its title has the word, and a section if its title also has a subject, such as a command's name.
+func About(word, subject string) (sections []Section) {
+	wanted := stem(strings.ToLower(word))
+	for words, topics := range usualWords {
+		if slices.ContainsFunc(strings.Fields(words), func(usual string) bool { return stem(usual) == wanted }) {
+			for topic := range strings.FieldsSeq(topics) {
+				section, _ := Find(topic) // A test finds all of them.
+				sections = append(sections, section)
+			}
+			return sections
+		}
+	}
+	terms := termsOf(word+" "+subject, maxTerms)
+	for _, match := range Search(word + " " + subject) {
+		title := termsOf(match.Title, -1)
+		isTitle := match.Anchor == "" || subject != ""
+		if len(termsOf(word, 1)) > 0 && isTitle && match.Page != "commands" && !slices.ContainsFunc(terms, func(term string) bool { return !slices.Contains(title, term) }) {
+			sections = append(sections, match.Section)
+		}
+	}
+	return sections
+}

@@ -1,0 +1,62 @@
+package web
+
+import (
+	"html/template"
+	"strings"
+
+	"github.com/atollregistry/atoll/gateway/help"
+	"github.com/atollregistry/atoll/gateway/message"
+	"github.com/atollregistry/atoll/gateway/web/wording"
+)
+
+// pagesOfCommands has the page that does the same as a command, or as all that begin with these words. An empty one stands for none.
+var pagesOfCommands = map[string]string{
+	"node drain": "cluster", "node remove": "cluster", "node maintenance": "cluster", "node token": "tokens", "status": "cluster", "backup now": "cluster",
+	"cluster repair": "cluster", "cluster scrub": "cluster", "cluster restore abandon": "cluster", "cluster freeze": "cluster", "cluster unfreeze": "cluster",
+	"cluster gc": "garbage", "cluster gc --compact": "cluster", "cluster verify": "tasks", "cluster refill": "tasks", "cluster refill --from": "",
+	"cluster task": "tasks", "cluster settings": "settings", "cluster keys list": "keys", "upgrade": "upgrade", "upgrade check": "",
+	"retention": "retention", "repository usage": "usage", "repository upload": "uploads", "project": "projects", "policy": "policy", "policy check": "check",
+	"user": "accounts", "robot": "robots", "issuer": "issuers", "gate": "gates", "security signer": "signers", "security inventory": "inventory",
+	"security advisories": "advisories", "mirror": "mirrors", "webhook": "webhooks", "upstream": "upstreams",
+	"standby": "standbys", "standby follow": "", "standby rescue": "",
+}
+
+// pageOfCommand returns the page for the words after "atoll"; empty for none.
+func pageOfCommand(words []string) string {
+	for ; len(words) > 0; words = words[:len(words)-1] {
+		if page, found := pagesOfCommands[strings.Join(words, " ")]; found {
+			return page
+		}
+	}
+	return ""
+}
+
+// shownPart is a part of a message, with where it leads.
+type shownPart struct {
+	Words, Address string
+	IsCommand      bool
+}
+
+var partsTemplate = template.Must(template.New("").Parse(`{{range .}}{{with .Address}}<a href="{{.}}">{{end}}` +
+	`{{if .IsCommand}}<code>{{.Words}}</code>{{else}}{{.Words}}{{end}}{{if .Address}}</a>{{end}}{{end}}`))
+
+// showMessage returns a message as a sentence, in which commands lead to their pages, and sections to the manual.
+func showMessage(text string) (template.HTML, error) {
+	var parts []shownPart
+	for _, part := range message.Parts(wording.Sentence(text)) {
+		shown := shownPart{Words: part.Text}
+		switch part.Kind {
+		case message.Command:
+			line := strings.Trim(part.Text, "'")
+			shown = shownPart{line, pageOfCommand(strings.Fields(line)[1:]), true}
+		case message.Section:
+			if section, found := help.Find(part.Text); found { // Otherwise the message is from a node of a later release.
+				shown = shownPart{Words: section.Title, Address: section.Address()}
+			}
+		}
+		parts = append(parts, shown)
+	}
+	var page strings.Builder
+	err := partsTemplate.Execute(&page, parts)
+	return template.HTML(page.String()), err //nolint:gosec // A template has written it.
+}

@@ -1,0 +1,29 @@
+package web
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestRemediesLeadToTheirPages(t *testing.T) {
+	for message, want := range map[string]string{
+		"n2 is empty: 'atoll node remove n2' takes it out": `n2 is empty: <a href="cluster"><code>atoll node remove n2</code></a> takes it out`,
+		"run 'atoll cluster refill --from <DIR>'":          "Run <code>atoll cluster refill --from &lt;DIR&gt;</code>",
+		"<b> (docs/later.md), 'atoll '":                    "&lt;b&gt; (docs/later.md), <code>atoll </code>",
+	} {
+		if got, err := showMessage(message); err != nil || string(got) != want {
+			t.Errorf("%q: %s, want %s", message, got, want)
+		}
+	}
+	reference, err := os.ReadFile("../../docs/commands.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for command, page := range pagesOfCommands {
+		name, _, _ := strings.Cut(command, " --")
+		if !strings.Contains(string(reference), "# atoll "+name+"\n") || page != "" && helpTopics[page] == "" {
+			t.Errorf("there is no command %q, or no page %q", name, page)
+		}
+	}
+}
