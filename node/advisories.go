@@ -32,7 +32,7 @@ func openAdvisories(c *core, layers *inventory.Inventory, verifier *trust.Verifi
 		manual:    "docs/vulnerabilities.md#when-the-feed-is-old",
 		problems:  finder.Problems,
 		work:      finder.Survey,
-		lead:      []func(context.Context){c.whilePrimary(finder.Refresh), c.whilePrimary(finder.Announce), c.whilePrimary(finder.Tidy)},
+		lead:      []func(context.Context){c.whileTakingImages(finder.Refresh), c.whilePrimary(finder.Announce), c.whileTakingImages(finder.Tidy)},
 		restorers: map[string]restorer{metadata.DefinesFeed: restoreWith(c.store, restoreFeed)},
 	}
 }

@@ -3,9 +3,12 @@ package node
 import (
 	"context"
 
+	"google.golang.org/grpc"
+
 	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/internal/refill"
 	"github.com/atollregistry/atoll/node/operator"
+	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // openBackups comes before the first heartbeat, which reports the schedule to the other nodes.
@@ -18,10 +21,13 @@ func (p *parts) openBackups() {
 	})
 }
 
-func backupCapability(schedule *backup.Schedule, refiller *refill.Refiller, operations *operator.Operations) capability {
+func backupCapability(c *core, schedule *backup.Schedule, refiller *refill.Refiller, operations *operator.Operations) capability {
 	refiller.Add(refill.Source{Name: refill.Backups, Copy: schedule.CopyBlob, OnEachNode: true})
 	operations.BackupFacts = schedule.ServeFacts
+	requests := backupRequests{core: c, schedule: schedule}
 	return capability{
+		routes:  requests.register,
+		rpc:     func(s *grpc.Server) { atoll.RegisterBackupsServer(s, requests) },
 		metrics: schedule.Metrics(),
 		manual:  "docs/backup.md#when-something-fails",
 		problems: func(context.Context) (problems, notes []string, err error) {

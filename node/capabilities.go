@@ -13,7 +13,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 	c := &p.core
 	timeline, timelineCapability := p.openTimeline()
 	refiller, refillCapability := openRefills(c, timeline, p.operations)
-	backupCapability := backupCapability(p.backups, refiller, p.operations) // The sources are tried in the order of these calls.
+	backupCapability := backupCapability(c, p.backups, refiller, p.operations) // The sources are tried in the order of these calls.
 	upstreams, upstreamCapability, err := openUpstreams(c, refiller, p.metrics)
 	if err != nil {
 		return nil, err
@@ -47,6 +47,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		backupCapability,
 		standbyCapability(c, refiller, p.issuer, &p.upgrades.Standbys),
 		clientPathCapability(c, p.prober),
+		freezeCapability(c),
 		retentionCapability,
 		shareCapability(c, &p.pressure),
 		clockCapability(c),
@@ -59,6 +60,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		permissionCapability(p.operations),
 		issuerCapability(c, p.logins.issuerKeys),
 		gateCapability,
+		patternCapability(c, a),
 		signerCapability(c, verifier, gatekeeper),
 		upstreamCapability,
 		webhookCapability,

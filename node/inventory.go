@@ -18,9 +18,23 @@ const inventoryDir = "inventory"
 // WithLayerReader names a program, with its first arguments, that passes the further ones to ReadLayer. The node starts it to read
 // layers for their packages. Without one the node reads no layers, and a cluster that it founds has the setting inventory
 // off.
-func WithLayerReader(program ...string) Option { return func(n *Node) { n.layerReader = program } }
+func WithLayerReader(program ...string) Option {
+	return func(n *Node) { n.layerReader.program = program }
+}
 
-func openInventory(c *core, layerReader []string) (*inventory.Inventory, capability) {
+// WithReaderMemory tells how many bytes the program of WithLayerReader may have at most, or 0 for no further limit. It is asked each time
+// that the program is started.
+func WithReaderMemory(bytes func() int64) Option {
+	return func(n *Node) { n.layerReader.memory = bytes }
+}
+
+// layerReader is the program that reads layers. Without one, both fields are nil.
+type layerReader struct {
+	program []string
+	memory  func() int64
+}
+
+func openInventory(c *core, child layerReader) (*inventory.Inventory, capability) {
 	layers := inventory.New(c.store, c.blobs)
 	metrics := inventory.NewMetrics(c.store)
 	log := c.component("inventory")
@@ -33,13 +47,13 @@ func openInventory(c *core, layerReader []string) (*inventory.Inventory, capabil
 		},
 		lead: []func(context.Context){func(ctx context.Context) { layers.Lead(ctx, log) }},
 	}
-	if len(layerReader) == 0 || c.cfg.Witness {
+	if len(child.program) == 0 || c.cfg.Witness {
 		return layers, joined
 	}
 	traffic := &inventory.Traffic{}
 	joined.middleware = traffic.Watch
 	reader := &inventory.Reader{
-		Inventory: layers, Program: layerReader, Dir: filepath.Join(c.folder.Path, inventoryDir), Self: c.self.Id,
+		Inventory: layers, Program: child.program, Memory: child.memory, Dir: filepath.Join(c.folder.Path, inventoryDir), Self: c.self.Id,
 		Busy: traffic.Busy, Room: c.spareBytes, Now: c.now, Log: log, Metrics: metrics,
 	}
 	joined.work = reader.Run

@@ -59,9 +59,8 @@ type Node struct {
 	// configFault says why the configuration file, changed since the start, can't be used.
 	configFault *operator.ConfigFault
 	// shown are the settings that it runs with, for operators.
-	shown debug.Settings
-	// layerReader is the program that reads layers; nil for none.
-	layerReader []string
+	shown       debug.Settings
+	layerReader layerReader
 	// joinToken reads the join token only once, since its file may be a pipe. token names it.
 	joinToken func() (*identity.Token, error)
 	token     string

@@ -85,7 +85,7 @@ type parts struct {
 	logQueue    *outside.Log
 	hostBook    *hostbook.Book
 	notes       []string
-	layerReader []string
+	layerReader layerReader
 	configFault *operator.ConfigFault
 	shown       *debug.Settings
 
@@ -221,7 +221,7 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 	p.halts.Attach(p.replica)
 	p.closers = append(p.closers, p.halts.Close)
 	p.store = metadata.NewStore(p.machine, through(n.seams.Log, p.tracing.Log(p.replica)), metadata.StoreConfig{
-		CutOff: p.isCutOff, CheckSpace: p.checkLogSpace, FoundsWithInventory: len(p.layerReader) > 0, Verified: p.machine.Verified,
+		CutOff: p.isCutOff, CheckSpace: p.checkLogSpace, FoundsWithInventory: len(p.layerReader.program) > 0, Verified: p.machine.Verified,
 		Logger: p.component("metadata"), BlobGrace: p.cfg.Collect.Grace, UntaggedAge: p.cfg.Collect.UntaggedAge(), ChangeAge: p.cfg.Collect.EventAge(), ExpireInterval: p.cfg.Collect.Interval,
 		HistoryAge: p.cfg.Retention.History, TrailAge: p.cfg.Retention.Trail, Notice: p.cfg.Retention.Notice,
 		AvailableReads: p.cfg.Reads == settings.ReadsAvailable, Now: p.now, Passed: p.passed, KeepsTime: true,

@@ -19,6 +19,6 @@ func openRetention(c *core) (*space.Keeper, capability) {
 		metrics:  []prometheus.Collector{keeper},
 		problems: func(context.Context) (problems, notes []string, err error) { return nil, keeper.Notes(), nil },
 		work:     keeper.ReportPulls,
-		lead:     []func(context.Context){c.whilePrimary(c.onceVerified(keeper.ApplyInTime)), c.whilePrimary(c.onceVerified(keepRoom))},
+		lead:     []func(context.Context){c.whileTakingImages(c.onceVerified(keeper.ApplyInTime)), c.whileTakingImages(c.onceVerified(keepRoom))},
 	}
 }

@@ -13,7 +13,7 @@ func (c *core) spareBytes() uint64 {
 // evictableBytes returns the size of the history that would give way to a push.
 func (c *core) evictableBytes() uint64 {
 	all, _ := c.store.LocalUsage("**") // What is not counted yet is not evicted.
-	if !c.store.IsPrimary() {
+	if !c.store.TakesImages() {
 		return 0
 	}
 	return all.GetHistoryBytes()

@@ -57,7 +57,7 @@ func standbyCapability(c *core, refiller *refill.Refiller, issuer *registryca.Is
 	c.store.ForwardUse(site.ForwardUse)
 	return capability{
 		routes:     func(a *api.API) { site.Register(api.Group{API: a, Trail: &c.trail}) },
-		gateway:    func(cfg *gateway.Config) { cfg.RequirePrimary = c.store.RequirePrimary },
+		gateway:    func(cfg *gateway.Config) { cfg.RequirePrimary = c.store.RequireTakesImages },
 		middleware: site.Serve,
 		metrics:    []prometheus.Collector{scrape.Func(site.Export)},
 		manual:     "docs/standby.md#when-something-fails",
@@ -73,20 +73,20 @@ func restoreStranded(ctx context.Context, store *metadata.Store, record *atoll.S
 
 // whilePrimary lets a duty rest while the cluster takes no writes.
 func (c *core) whilePrimary(duty func(context.Context)) func(context.Context) {
-	return c.while(c.store.IsPrimary, duty)
+	return while(c.store.IsPrimary, c.store.SiteChanged, duty)
 }
 
 // hasOwnEvents stays true after a planned switch, which may leave events to deliver.
 func (c *core) hasOwnEvents() bool { return c.store.IsPrimary() || c.store.LocalSite().GetYielded() }
 
-// while runs a duty whenever a condition on the cluster's role holds.
-func (c *core) while(holds func() bool, duty func(context.Context)) func(context.Context) {
+// while runs a duty whenever a condition holds. changed tells when to look again.
+func while(holds func() bool, changed func() <-chan struct{}, duty func(context.Context)) func(context.Context) {
 	wanted := func() map[bool]bool {
 		runs := holds()
 		return map[bool]bool{runs: runs}
 	}
 	return func(ctx context.Context) {
-		loop.ForEach(ctx, c.store.SiteChanged, wanted, func(ctx context.Context, runs bool) {
+		loop.ForEach(ctx, changed, wanted, func(ctx context.Context, runs bool) {
 			if runs {
 				duty(ctx)
 			}

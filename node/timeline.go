@@ -22,6 +22,6 @@ func (p *parts) openTimeline() (*timeline.Service, capability) {
 		rpc:     func(server *grpc.Server) { atoll.RegisterTimelineServer(server, service) },
 		gateway: func(cfg *gateway.Config) { cfg.Metrics = service.Tap(cfg.Metrics) },
 		serve:   service.Run,
-		lead:    []func(context.Context){service.Lead},
+		lead:    []func(context.Context){service.Lead, service.RecordTraffic},
 	}
 }

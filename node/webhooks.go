@@ -33,7 +33,7 @@ func openWebhooks(c *core, feed *events.Events, public *url.URL) (*webhook.Webho
 			return webhook.Problems(c.store, time.Now())
 		},
 		serve:     hooks.SendPulls,
-		lead:      []func(context.Context){c.while(c.hasOwnEvents, hooks.Lead)},
+		lead:      []func(context.Context){while(c.hasOwnEvents, c.store.SiteChanged, hooks.Lead)},
 		restorers: map[string]restorer{metadata.DefinesWebhook: restoreWith(c.store, restoreWebhook)},
 	}
 }

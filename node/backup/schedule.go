@@ -58,9 +58,14 @@ type Schedule struct {
 	failed  error
 	backoff time.Duration
 	retryAt time.Time
+	// wanted makes a backup due while the place has only earlier ones, until this node has written one.
+	wanted time.Time
 
-	mu   sync.Mutex // guards seen against readers other than Run; never held while a disk is used
+	mu   sync.Mutex // guards seen against readers other than Run, and request; never held while a disk is used
 	seen seen
+	// request is an operator's wish for a backup, and asked wakes Run for it.
+	request request
+	asked   chan struct{}
 }
 
 // seen is what a node knows of its folder.
@@ -83,7 +88,7 @@ type memory struct {
 
 // NewSchedule returns a schedule for Run. Without a folder it does and reports nothing.
 func NewSchedule(cfg ScheduleConfig) *Schedule {
-	s := &Schedule{cfg: cfg}
+	s := &Schedule{cfg: cfg, asked: make(chan struct{}, 1)}
 	s.seen.memory, _ = s.recall()
 	return s
 }
@@ -96,8 +101,12 @@ func (s *Schedule) Run(ctx context.Context) error {
 	ended := make(chan struct{})
 	go func() { // ends with ctx, once the folder's disk answers
 		defer close(ended)
-		for wait := time.Duration(0); loop.Sleep(ctx, wait) == nil; {
-			wait = s.step(ctx)
+		for ctx.Err() == nil {
+			select {
+			case <-time.After(s.step(ctx)):
+			case <-s.asked:
+			case <-ctx.Done():
+			}
 		}
 	}()
 	<-ctx.Done()
@@ -111,12 +120,14 @@ func (s *Schedule) Run(ctx context.Context) error {
 
 // step makes a backup if one is due, and returns the time until the next step.
 func (s *Schedule) step(ctx context.Context) time.Duration {
+	request := s.takeRequest()
 	err := s.backUpIfDue(ctx)
 	if ctx.Err() != nil {
 		return 0
 	}
 	err = errors.Join(cmp.Or(err, s.failed), s.remember())
 	s.noteFault(err)
+	s.answer(request)
 	if wait := s.seen.next.Sub(s.cfg.Now()); wait > 0 && err == nil {
 		return min(wait, lookInterval)
 	}
@@ -165,6 +176,9 @@ func (s *Schedule) look(ctx context.Context, p *place.Place) (sight, error) {
 			s.failed, s.backoff, s.retryAt = nil, 0, time.Time{}
 		}
 		found.Last, found.bytes, found.next = current.Time, current.BlobBytes, s.cfg.Next(current.Time)
+		if current.Time.Before(s.wanted) {
+			found.next = now
+		}
 	}
 	for _, one := range all {
 		if one.Kind == KindGood && current.Cluster == s.cfg.ClusterID() {
@@ -212,6 +226,9 @@ func (s *Schedule) attempt(ctx context.Context, p *place.Place) error {
 	s.change(func(seen *seen) { seen.running = true })
 	defer s.change(func(seen *seen) { seen.running = false })
 	failed := s.newRound(p, lock, found.all, found.current).run(ctx)
+	if failed == nil { // Its time may be earlier, by this node's clock.
+		s.wanted = time.Time{}
+	}
 	_, err = s.look(ctx, p)
 	err = errors.Join(err, s.remember())
 	if s.failed = failed; failed != nil {

@@ -97,6 +97,9 @@ const statusWait = 10 * time.Minute
 // status is Status with as much patience for counts that take long.
 func (o *Operations) status(ctx context.Context, patience time.Duration) (*Status, error) {
 	status := &Status{Cluster: o.Store.ClusterID(), Node: o.Self.Name, Nodes: o.nodeStatuses(), Standby: !o.Store.IsPrimary()}
+	if o.Store.IsFrozen() {
+		status.Frozen = o.Store.LocalFreeze().GetReason()
+	}
 	stateIndex, stateHash := o.Machine.StateHash()
 	status.StateIndex, status.StateHash = stateIndex, hex.EncodeToString(stateHash)
 	usage, err := o.Store.ShardUsage()

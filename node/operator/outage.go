@@ -90,7 +90,7 @@ func (s *Status) judgeWorks(in situation, v votes) {
 	serves := quorum && in.writes == nil
 	s.Works = &Works{
 		Quorum: quorum, Tags: (serves || in.staleTags) && !in.refusesPulls(), StaleTags: in.staleTags && !quorum,
-		Pushes: serves && in.placement == nil && !in.unaudited, Repair: quorum && in.placement == nil,
+		Pushes: serves && in.placement == nil && !in.unaudited && s.Frozen == "", Repair: quorum && in.placement == nil,
 	}
 }
 
@@ -231,6 +231,8 @@ func (s *Status) summary(in situation, electing bool) string {
 		first = "tags and pushes fail at this node"
 	case s.Standby:
 		first = "pushes go to the primary"
+	case s.Frozen != "":
+		first = "pushes are refused, since the cluster is frozen"
 	case in.unaudited:
 		first = "without its audit log, this node refuses pushes"
 	case !w.Pushes:

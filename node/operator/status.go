@@ -32,6 +32,8 @@ const (
 // Status is what one node knows of its cluster. Its JSON is part of the command line's
 // interface.
 type Status struct {
+	// Frozen is the reason for which an operator has stopped all changes of images; empty if none has.
+	Frozen string `json:"frozen,omitempty"`
 	// Standby says that the cluster refuses pushes, since another site is the primary.
 	Standby bool   `json:"standby,omitempty"`
 	Health  Health `json:"health"`

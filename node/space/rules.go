@@ -121,7 +121,7 @@ func factsOf(found *metadata.Inventory, compiled *policy.Compiled) ([]retention.
 	for i, t := range found.Tags {
 		tags[i] = retention.Tag{
 			Name: t.Name, Digest: t.Digest, Pushed: t.Pushed, Pulled: t.Pulled.Last, Immutable: compiled.Immutable(found.Repository, t.Name),
-			Copied: t.Copied, FirstPushed: t.FirstPushed, SubjectExists: t.SubjectExists,
+			Copied: t.Copied, FirstPushed: t.FirstPushed, Restored: t.Restored, SubjectExists: t.SubjectExists,
 		}
 	}
 	for i, m := range found.Images {

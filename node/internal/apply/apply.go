@@ -86,23 +86,17 @@ func (e *Engine) Register(a *api.API) {
 }
 
 func (e *Engine) apply(ctx context.Context, request configfile.ApplyRequest) (answer *configfile.ApplyResult, result string, err error) {
-	in := configfile.Read(request.Files...)
-	if in.Unparsed {
-		return nil, resultRefused, refusal(in.Mistakes())
+	p, err := e.planFor(ctx, request, false)
+	if err == nil && p.logins.unattended && len(p.in.Mistakes()) == 0 {
+		all := p
+		if p, err = e.planFor(ctx, request, true); err == nil {
+			p.warnOfSkipped(all)
+		}
 	}
-	logins, err := e.readLogins(ctx, request.Unattended)
 	if err != nil {
 		return nil, resultFailed, err
 	}
-	old, err := e.read(ctx)
-	if err != nil {
-		return nil, resultFailed, err
-	}
-	p := &plan{Engine: e, in: in, prune: request.Prune, sync: request.Sync, caller: api.CallerOf(ctx), old: old, next: old.clone(), logins: logins}
-	if err := p.make(ctx); err != nil {
-		return nil, resultFailed, err
-	}
-	if mistakes := in.Mistakes(); len(mistakes) > 0 {
+	if mistakes := p.in.Mistakes(); len(mistakes) > 0 {
 		return nil, resultRefused, refusal(mistakes)
 	}
 	effects, needsConfirmation, err := p.preview(ctx)
@@ -111,8 +105,8 @@ func (e *Engine) apply(ctx context.Context, request configfile.ApplyRequest) (an
 	}
 	answer = p.describe()
 	answer.Warnings = append(answer.Warnings, effects.Warnings()...)
-	if e.api != nil && p.next.policy != old.policy {
-		answer.Warnings = append(answer.Warnings, e.api.DoubtHosts(ctx, e.Store, p.next.policy)...)
+	if e.api != nil {
+		answer.Warnings = append(answer.Warnings, p.doubtPatterns(ctx)...)
 	}
 	answer.StopsImages = needsConfirmation
 	removal := p.largeRemoval()
@@ -140,6 +134,39 @@ func (e *Engine) apply(ctx context.Context, request configfile.ApplyRequest) (an
 	}
 	answer.Applied = true
 	return answer, resultChanged, nil
+}
+
+// planFor works out the changes for a request, or its mistakes. With onlyChanged, it skips what is as the last unattended run had it.
+func (e *Engine) planFor(ctx context.Context, request configfile.ApplyRequest, onlyChanged bool) (p *plan, err error) {
+	p = &plan{Engine: e, in: configfile.Read(request.Files...), prune: request.Prune, sync: request.Sync, caller: api.CallerOf(ctx)}
+	if p.in.Unparsed {
+		return p, nil
+	}
+	if p.logins, err = e.readLogins(ctx, request.Unattended); err != nil {
+		return nil, err
+	}
+	if p.old, err = e.read(ctx); err != nil {
+		return nil, err
+	}
+	p.next, p.onlyChanged = p.old.clone(), onlyChanged
+	return p, p.make(ctx)
+}
+
+// doubtPatterns warns of the patterns in the files that match nothing.
+func (p *plan) doubtPatterns(ctx context.Context) (warnings []string) {
+	if p.next.policy != p.old.policy {
+		warnings = p.api.DoubtHosts(ctx, p.Store, p.next.policy)
+	}
+	var patterns []string
+	for _, account := range p.next.accounts {
+		if account != p.old.accounts[account.GetName()] {
+			patterns = append(patterns, api.PatternsOf(account.GetRules())...)
+		}
+	}
+	for _, hook := range p.in.Webhooks {
+		patterns = append(patterns, hook.Repositories...)
+	}
+	return append(warnings, p.api.DoubtPatterns(ctx, p.Store, append(patterns, api.PatternsOf(p.signers)...)...)...)
 }
 
 // preview returns what the plan does to pulls. As with single commands, stricter gates need a confirmation and other signers don't.

@@ -25,7 +25,7 @@ func issuerOf(record *proto.Issuer) configfile.Issuer {
 // planIssuers fetches no keys. The nodes do that once an issuer is there.
 func (p *plan) planIssuers() {
 	stored := byName(p.Store.LocalIssuers())
-	p.logins.prunedIssuers = prune(p, stageRemove, kindIssuer, stored, p.Store.DeleteIssuer)
+	p.forgetKeys(kindIssuer, prune(p, stageRemove, kindIssuer, stored, p.Store.DeleteIssuer))
 	for _, e := range edits(p, kindIssuer, p.in.Issuers, stored, issuerOf) {
 		next, err := p.issuerSettings(e).Record(e.name, e.old)
 		if p.in.Refuse(e.at, err) {
@@ -34,9 +34,7 @@ func (p *plan) planIssuers() {
 		if next.GetToken() == configfile.Hidden {
 			p.warn(lacksSecrets, "issuer "+e.name)
 		}
-		repeated := p.repeatsIssuer(e.name)
-		if p.repeatsKeys(e.name) && issuerOf(e.old).Keys.Text != issuerOf(next).Keys.Text {
-			p.warn("the keys of these issuers were replaced or removed in the cluster, and stay so: %s; bring the files up to date", e.name)
+		if p.withholdsKeys(kindIssuer, e.name, p.in.Issuers[e.name].Keys.Text, issuerOf(e.old).Keys.Text != issuerOf(next).Keys.Text) {
 			if e.old == nil {
 				continue
 			}
@@ -44,10 +42,6 @@ func (p *plan) planIssuers() {
 		}
 		details := configfile.Differences(issuerOf(e.old), issuerOf(next))
 		if len(details) == 0 {
-			continue
-		}
-		if repeated {
-			p.warn("these issuers were changed or removed in the cluster, and stay so: %s; bring the files up to date", e.name)
 			continue
 		}
 		stored[e.name] = next

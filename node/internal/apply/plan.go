@@ -43,6 +43,8 @@ type plan struct {
 	caller      login.Identity
 	old, next   *state
 	logins      logins
+	// onlyChanged has the plan skip the objects that are as the last unattended run had them.
+	onlyChanged bool
 	provenance
 
 	// leaving has the subjects of the accounts that are pruned, and whether they have a role in a project.
@@ -76,6 +78,9 @@ func (p *plan) make(ctx context.Context) error {
 		return err
 	}
 	p.planSourceIDs()
+	if p.onlyChanged {
+		p.skipUnchanged()
+	}
 	p.comparePasswords(ctx)
 	p.findLeaving()
 	for _, kind := range kinds {
@@ -91,8 +96,10 @@ func (p *plan) make(ctx context.Context) error {
 	return cmp.Or(p.unread, ctx.Err())
 }
 
-// prunes reports whether objects of a kind go if the files leave them out. That takes their section: files without it say nothing of them.
-func (p *plan) prunes(kind string) bool { return p.prune && p.in.Has(pathOf(kind)) }
+// prunes reports whether an object goes that the files leave out. That takes its section: files without it say nothing of it.
+func (p *plan) prunes(kind, name string) bool {
+	return p.prune && p.in.Has(pathOf(kind)) && (!p.onlyChanged || p.hasLeftFiles(pathOf(kind, name)))
+}
 
 // complete fills in the keys that an object leaves out: they stay as they are, and with prune they return to their defaults.
 // So do those that a source withdraws.

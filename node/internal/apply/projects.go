@@ -69,7 +69,7 @@ func (p *plan) planProjects() {
 	for _, name := range names(p.old.projects) {
 		switch _, listed := p.in.Projects[name]; {
 		case listed:
-		case p.prunes(kindProject):
+		case p.prunes(kindProject, name):
 			p.pruneProject(p.old.projects[name])
 		case p.drops(pathOf(kindProject, name), whole):
 			p.withdrawProject(p.old.projects[name])

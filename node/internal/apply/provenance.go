@@ -172,7 +172,7 @@ func (p *plan) replaces(at configfile.Path, part string) bool {
 
 // goes reports whether an object that the files leave out is removed.
 func (p *plan) goes(kind, name string) bool {
-	return p.prunes(kind) || p.drops(pathOf(kind, name), whole)
+	return p.prunes(kind, name) || p.drops(pathOf(kind, name), whole)
 }
 
 // planProvenance plans the writes of the records, once all kinds have said what they give.

@@ -2,6 +2,7 @@ package apply
 
 import (
 	"context"
+	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/api/signers"
@@ -24,10 +25,13 @@ func signerOf(record *proto.Signer) configfile.Signer {
 func (p *plan) planSigners() {
 	stored := byName(p.Store.LocalSigners())
 	for _, e := range edits(p, kindSigner, p.in.Signers, stored, signerOf) {
-		next := signers.SignerSettings{
-			Key: e.given.Key.Text, Root: e.given.Root.Text, CA: e.given.CA.Text,
-			Issuer: e.given.Issuer, Identity: e.given.Identity, Repositories: e.given.Repositories,
-		}.Record(e.name)
+		next, stays := signerRecord(e.name, e.given, e.given.Repositories), signerRecord(e.name, signerOf(e.old), e.given.Repositories)
+		keys := strings.Join([]string{next.GetKey(), next.GetTrustedRoot(), next.GetAuthorities(), next.GetIssuer(), next.GetIdentity()}, "\n")
+		if p.withholdsKeys(kindSigner, e.name, keys, next.GetRevision() != stays.GetRevision()) {
+			if next = stays; e.old == nil {
+				continue
+			}
+		}
 		if next.GetRevision() == e.old.GetRevision() {
 			continue
 		}
@@ -40,4 +44,9 @@ func (p *plan) planSigners() {
 		p.at(stageNarrow, change, func(ctx context.Context) error { return p.Store.PutSigner(ctx, next, e.old.GetRevision()) })
 	}
 	p.removedSigners = prune(p, stageRetire, kindSigner, stored, p.Store.DeleteSigner)
+	p.forgetKeys(kindSigner, p.removedSigners)
+}
+
+func signerRecord(name string, s configfile.Signer, repositories []string) *proto.Signer {
+	return signers.SignerSettings{Key: s.Key.Text, Root: s.Root.Text, CA: s.CA.Text, Issuer: s.Issuer, Identity: s.Identity, Repositories: repositories}.Record(name)
 }

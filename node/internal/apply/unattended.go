@@ -15,9 +15,9 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// Nobody reads the difference of an unattended run, and a mere restart of its process causes one. So such runs give each way to
-// log in once, and what somebody revokes afterwards stays revoked. The cluster records what they have given, as it does for a source.
-// The records are written after the accounts and read before them, so nothing that is yet to be given passes for revoked.
+// An unattended run applies an object whole if the files change any of it (unchanged.go). Even so, it gives each secret, password and key
+// only once, so that neither an edit nor a rollback of the files brings back one that somebody has revoked. The records are written after
+// the objects and read before them, so nothing that is yet to be given passes for revoked.
 
 const (
 	// unattendedSource has these records. No file has their section, so they mean nothing to the runs of other sources.
@@ -36,7 +36,8 @@ type logins struct {
 	unattended, unrecorded bool
 	// earlier is from earlier runs, and given from this one. There, passwordPart lacks its hash if the run has yet to make it.
 	earlier, given parts
-	prunedIssuers  []string
+	// pruned are the issuers and signers that this run removes.
+	pruned []object
 }
 
 func (e *Engine) readLogins(ctx context.Context, unattended bool) (logins, error) {
@@ -48,8 +49,8 @@ func (e *Engine) readLogins(ctx context.Context, unattended bool) (logins, error
 	l.unrecorded = unattended && !l.unattended
 	records, err := e.Store.LocalProvenance()
 	for _, record := range records {
-		if record.GetSource() == unattendedSource && record.GetSection() == loginsSection {
-			l.earlier.add(object{loginsSection, record.GetName()}, record.GetParts()...)
+		if record.GetSource() == unattendedSource {
+			l.earlier.add(object{record.GetSection(), record.GetName()}, record.GetParts()...)
 		}
 	}
 	return l, err
@@ -70,20 +71,33 @@ func (l logins) repeat(o object, part string) bool {
 	return l.earlier[o][part]
 }
 
-// issuerObject has a colon, which no account's name has.
-func issuerObject(name string) object { return object{loginsSection, kindIssuer + ":" + name} }
+// keysObject has a colon, which no account's name has.
+func keysObject(kind, name string) object { return object{loginsSection, kind + ":" + name} }
 
-// repeatsIssuer reports whether the last unattended run has given an issuer just as this one does.
-func (p *plan) repeatsIssuer(name string) bool {
-	i := p.in.Issuers[name]
+// isIssuerOfLevel5 reports whether release 0.5.0, which recorded the content of issuers alone, has given one just as the files do.
+func (p *plan) isIssuerOfLevel5(at configfile.Path) bool {
+	if at[0] != kindIssuer+"s" || p.logins.earlier[contentObject(at)] != nil {
+		return false
+	}
+	i := p.in.Issuers[at[1]]
 	written := fmt.Appendf(nil, "%q %q", []string{i.Kind, i.Audience, i.LoginLife, i.Keys.Text, i.URL, i.CA.Text, i.Token.Text}, i.Require)
-	return p.logins.repeat(issuerObject(name), fmt.Sprintf("%x", sha256.Sum256(written)))
+	return p.logins.earlier[keysObject(kindIssuer, at[1])][fmt.Sprintf("%x", sha256.Sum256(written))]
 }
 
-// repeatsKeys reports whether the last unattended run has given an issuer the same fixed keys.
-func (p *plan) repeatsKeys(name string) bool {
-	keys := p.in.Issuers[name].Keys.Text
-	return keys != "" && p.logins.repeat(issuerObject(name), fmt.Sprintf("keys %x", sha256.Sum256([]byte(keys))))
+// withholdsKeys reports whether somebody has replaced or removed the keys of an issuer or a signer since the files gave them.
+func (p *plan) withholdsKeys(kind, name, keys string, differ bool) bool {
+	withheld := keys != "" && p.logins.repeat(keysObject(kind, name), fmt.Sprintf("keys %x", sha256.Sum256([]byte(keys)))) && differ
+	if withheld {
+		p.warn(staySo, kind+" "+name)
+	}
+	return withheld
+}
+
+// forgetKeys lets the files bring back the keys of what this run prunes.
+func (p *plan) forgetKeys(kind string, pruned []string) {
+	for _, name := range pruned {
+		p.logins.pruned = append(p.logins.pruned, keysObject(kind, name))
+	}
 }
 
 // staysDisabled reports whether somebody has disabled an account that the files have had as enabled all along.
@@ -94,7 +108,7 @@ func (p *plan) staysDisabled(e *accountEdit, given configfile.User) bool {
 	}
 	stays := p.repeats(e, enabledPart) && e.old.GetDisabled()
 	if stays && !given.Disabled {
-		p.warn("these accounts were disabled in the cluster, and stay so: %s; give them 'disabled: true' in the files, or enable them", e.next.GetName())
+		p.warn(staySo, kindOf(e.next)+" "+e.next.GetName())
 	}
 	return stays
 }
@@ -126,19 +140,26 @@ func (p *plan) withholdsPassword(e *accountEdit, password string, current bool) 
 		p.repeats(e, passwordPart+string(e.old.GetPasswordHash()))
 		return false
 	}
-	for part := range p.logins.earlier[e.loginObject()] {
-		if hash, found := strings.CutPrefix(part, passwordPart); found && isHashOf([]byte(hash), password) {
-			return p.withholds(e, p.repeats(e, part))
-		}
+	if part := p.logins.givenPassword(e.next.GetName(), password); part != "" {
+		return p.withholds(e, p.repeats(e, part))
 	}
 	p.repeats(e, passwordPart)
 	return false
 }
 
+// givenPassword returns the part by which an earlier run has given a user this password; empty if none has.
+func (l logins) givenPassword(user, password string) string {
+	for part := range l.earlier[object{loginsSection, user}] {
+		if hash, found := strings.CutPrefix(part, passwordPart); found && isHashOf([]byte(hash), password) {
+			return part
+		}
+	}
+	return ""
+}
+
 func (p *plan) withholds(e *accountEdit, revoked bool) bool {
 	if revoked {
-		p.warn("the secrets or passwords that the files give to %s were revoked or replaced in the cluster, and stay so: "+
-			"put new ones into the files, or apply them once without --watch", e.next.GetName())
+		p.warn(staySo, kindOf(e.next)+" "+e.next.GetName())
 	}
 	return revoked
 }
@@ -150,11 +171,11 @@ func (p *plan) planLogins() {
 	}
 	next := maps.Clone(p.logins.earlier)
 	maps.DeleteFunc(next, func(o object, _ map[string]bool) bool {
-		return p.old.accounts[o.name] != nil && p.next.accounts[o.name] == nil
+		if o.section != loginsSection {
+			return p.logins.given[object{o.section, whole}] != nil
+		}
+		return p.old.accounts[o.name] != nil && p.next.accounts[o.name] == nil || slices.Contains(p.logins.pruned, o)
 	})
-	for _, name := range p.logins.prunedIssuers {
-		delete(next, issuerObject(name))
-	}
 	for o := range p.logins.given {
 		p.rememberSecrets(o)
 	}
@@ -163,7 +184,7 @@ func (p *plan) planLogins() {
 	if len(records) == 0 {
 		return
 	}
-	change := p.note(configfile.Change, kindSource, unattendedSource, []string{"the record of the logins that it has given"})
+	change := p.note(configfile.Change, kindSource, unattendedSource, []string{"the record of what it has applied"})
 	p.at(stageForget, change, func(ctx context.Context) error { return p.writeLogins(ctx, records) })
 }
 

@@ -1,13 +1,17 @@
 package apply
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/issuertest"
+	"github.com/atollregistry/atoll/gateway/signtest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/issuerkeys"
 	"github.com/atollregistry/atoll/proto"
@@ -20,8 +24,10 @@ var watching = configfile.ApplyRequest{Unattended: true, Prune: true}
 func (f *fixture) wantLogin(when, secret string, want bool) {
 	f.t.Helper()
 	account, err := f.Store.Account(f.t.Context(), "kim")
-	f.must(err)
-	if _, right := metadata.CheckLogin(account, secret, time.Now()); (right && !account.GetDisabled()) != want {
+	if !errors.Is(err, metadata.ErrAccountUnknown) {
+		f.must(err)
+	}
+	if _, right := metadata.CheckLogin(cmp.Or(account, &proto.Account{}), secret, time.Now()); (right && !account.GetDisabled()) != want {
 		f.t.Fatalf("%s, the login works: %v, want %v", when, !want, want)
 	}
 }
@@ -158,4 +164,45 @@ func TestFilesMoveOnlyTheirOwnExpiry(t *testing.T) {
 	f.must(err)
 	expect(2092, 2080)
 	expect(2070, 2070)
+}
+
+func TestUnattendedRunsUndoNothing(t *testing.T) {
+	const file = `
+settings: {retention.history: 40d}
+policy: {rules: [{repositories: ["**"], subjects: ["group:admins"], rights: [admin]}]}
+projects: {shop: {visibility: internal, members: {"user:kim": owner}}}
+users: {Kim: {groups: [admins], password: {env: SECRET}}}
+robots: {ci: {rules: [{repositories: ["**"], rights: [push]}]}}
+signers: {release: {key: {env: KEY}}}
+edge-groups: {ship: {open: ["**"]}}
+`
+	byHand := strings.NewReplacer("40d", "50d", `"group:admins"`, `"user:max"`, "internal", "private", `"user:kim"`, `"user:max"`, "groups: [admins]", "groups: []",
+		"{ci:", "{spare:", "KEY", "NEW", `open: ["**"]`, "open: []").Replace(file)
+	f := newFixture(t)
+	f.values["env:KEY"], f.values["env:NEW"] = signtest.NewKey().PEM, signtest.NewKey().PEM
+	f.applied(watching, file)
+	changed := len(f.applied(pruning, byHand).Changes)
+
+	// Neither comments nor the place of a key are content.
+	f.values["env:MOVED"] = f.values["env:KEY"]
+	result := f.applied(watching, strings.NewReplacer("KEY", "MOVED", "rights: [admin]}]}", "rights: [admin]}]} # for us").Replace(file))
+	named := "edge-group ship, policy, project shop, robot ci, robot spare, setting retention.history, signer release, user kim;"
+	if changed < 8 || len(result.Changes) > 0 || !strings.Contains(fmt.Sprint(result.Warnings), named) {
+		t.Errorf("after %d changes by hand, a restart makes %v, and warns %q", changed, result.Changes, result.Warnings)
+	}
+
+	key := f.Store.LocalSigner("release").GetKey()
+	f.applied(watching, strings.Replace(file, "release: {", "release: {repositories: [shop/**], ", 1))
+	if signer := f.Store.LocalSigner("release"); signer.GetKey() != key || len(signer.GetRepositories()) != 1 {
+		t.Errorf("after an edit of its repositories, the signer is %v", signer)
+	}
+}
+
+// The hashes are stored: if they change, the first run of a release applies all files anew.
+func TestContentIsHashedAsEver(t *testing.T) {
+	robot := configfile.Robot{Groups: []string{"a"}, Secret: configfile.Secret{Text: "x", Env: "Y"}, Rules: []configfile.Permission{{Rights: []string{"pull"}}}}
+	got := strings.NewReplacer(`"`, "", `\`, "").Replace(fmt.Sprint(valuesOf(pathOf(kindRobot, "ci"), reflect.ValueOf(robot))))
+	if want := "[[[groups] a] [[[rules rights] pull]] [secret] x]"; got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
 }

@@ -152,6 +152,9 @@ func (k *Keeper) decide(ctx context.Context, c *gate.Case, s subject) (string, e
 	verdict, err := k.awaitVerdict(ctx, s)
 	switch {
 	case isGone(err) && k.Store.LocalPolicy().Cached(s.from):
+		if k.Store.IsFrozen() {
+			return k.refuse(refusedNotAdmitted, k.explainUndecided(c, "the cache judges only what it keeps, and keeps nothing new while the registry is frozen"))
+		}
 		if !k.Store.IsPrimary() {
 			return k.refuse(refusedNotAdmitted, k.explainUndecided(c, "a standby judges only what its primary has cached: pull it there first"))
 		}

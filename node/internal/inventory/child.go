@@ -2,6 +2,7 @@ package inventory
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,6 +57,8 @@ type child struct {
 	dir         string
 	memoryBytes int64
 	cpuTime     time.Duration
+	// spareMemory is Reader.Memory.
+	spareMemory func() int64
 	// busy reports whether clients need the node, and room how many bytes the temporary files may have.
 	busy func() bool
 	room func() uint64
@@ -121,9 +124,16 @@ func (c *child) start() (err error) {
 	if err := os.RemoveAll(c.dir); err != nil {
 		return err
 	}
-	args := []string{c.dir, strconv.FormatInt(c.memoryBytes, 10), strconv.Itoa(int(c.cpuTime.Seconds()))}
+	args := []string{c.dir, strconv.FormatInt(c.memoryLimit(), 10), strconv.Itoa(int(c.cpuTime.Seconds()))}
 	c.process, err = startProcess(slices.Concat(c.program, args))
 	return err
+}
+
+func (c *child) memoryLimit() int64 {
+	if c.spareMemory == nil {
+		return c.memoryBytes
+	}
+	return min(c.memoryBytes, cmp.Or(c.spareMemory(), c.memoryBytes))
 }
 
 // end ends the process, if one runs, and removes its files.
@@ -173,6 +183,9 @@ func (c *child) explain(p *process) error {
 	first, _, _ := strings.Cut(said, "\n")
 	switch {
 	case crashed && (strings.Contains(said, "out of memory") || strings.Contains(said, "cannot allocate memory")):
+		if limit := c.memoryLimit(); limit < c.memoryBytes { // Another node may have more.
+			return fmt.Errorf("reading it takes more than the %d MiB that the node's memory limit leaves: raise that to 2 GiB", limit>>20)
+		}
 		return hopeless(fmt.Sprintf("reading it takes more than %d MiB of memory", c.memoryBytes>>20))
 	case crashed:
 		return hopeless("the reader has crashed: " + first)

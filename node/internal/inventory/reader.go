@@ -49,6 +49,8 @@ type Reader struct {
 	// Program is the path of a program that calls unpack.Main, with the arguments that make it do so. Dir is for its temporary files.
 	Program []string
 	Dir     string
+	// Memory returns how many bytes that program can have, or 0 for no limit. It may be nil.
+	Memory func() int64
 	// Self is this node's id.
 	Self string
 	// Busy reports whether clients transfer blobs through this node, and Room how many bytes its disk can spare.
@@ -69,7 +71,7 @@ type Reader struct {
 func (r *Reader) Run(ctx context.Context) error {
 	_ = os.RemoveAll(r.Dir) // It is left by a crash, and the next read tries again.
 	r.child = child{
-		program: r.Program, dir: r.Dir, memoryBytes: childMemoryBytes, cpuTime: childCPUTime,
+		program: r.Program, dir: r.Dir, memoryBytes: childMemoryBytes, spareMemory: r.Memory, cpuTime: childCPUTime,
 		busy: r.Busy, room: r.Room, count: r.countAttempt,
 	}
 	defer r.child.end()

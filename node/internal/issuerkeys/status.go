@@ -73,6 +73,12 @@ func (k *Keeper) Doubts(issuer *proto.Issuer) (doubts []string) {
 				"rules for names with %q no longer apply to its workloads", other.Issuer, issuer.GetName(), other.Prefix))
 		}
 	}
+	for _, required := range issuer.GetRequired() {
+		if strings.ContainsAny(required, "*,") {
+			doubts = append(doubts, fmt.Sprintf("issuer %s requires %s, which is no pattern or list, and matches only that very text: "+
+				"require each value by itself, and give permissions to the groups of branches and tags", issuer.GetName(), required))
+		}
+	}
 	var claims jwt.RegisteredClaims
 	if _, _, err := jwt.NewParser().ParseUnverified(issuer.GetToken(), &claims); err == nil && claims.ExpiresAt != nil {
 		doubts = append(doubts, fmt.Sprintf("the token that fetches the keys of %s ends at %s: give that of a service account's Secret, which lasts",

@@ -7,9 +7,11 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/addresses"
+	"github.com/atollregistry/atoll/gateway/api/backups"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/entries"
+	"github.com/atollregistry/atoll/gateway/api/freeze"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/gateway/api/packages"
 	"github.com/atollregistry/atoll/gateway/api/projects"
@@ -67,6 +69,8 @@ var upkeepKinds = []kind{
 	chore(1, uploads.CancelUploads, func(s *step) uploads.CancelInput {
 		return uploads.CancelInput{Repository: oneOf(s.dice, repositories...), Idle: "1s"}
 	}),
+	chore(2, backups.BackUpNow, nothing),
+	{name: "freeze", weight: 2, take: (*step).freeze, routes: []string{freeze.FreezeCluster.ID, freeze.UnfreezeCluster.ID}},
 	{name: "verify", weight: 2, take: (*step).verify, routes: []string{operator.VerifyOp.ID, operator.EndTaskOp.ID}},
 	{name: "revoke a join token", weight: 1, take: (*step).revokeJoinToken, routes: []string{operator.RevokeJoinTokenOp.ID}},
 }
@@ -81,7 +85,7 @@ var settingKinds = []kind{
 	}),
 	chore(2, configfile.ApplyConfiguration, func(s *step) api.Body[configfile.ApplyRequest] {
 		text := fmt.Sprintf("projects:\n  %s:\n    visibility: %s\n", scratchProject, oneOf(s.dice, "private", "internal", "secret"))
-		return api.WithBody(configfile.ApplyRequest{Files: []configfile.ConfigSource{{Name: "site.yaml", Text: text}}, DryRun: s.chance(30)})
+		return api.WithBody(configfile.ApplyRequest{Files: []configfile.ConfigSource{{Name: "site.yaml", Text: text}}, DryRun: s.chance(30), Unattended: s.chance(50)})
 	}),
 	chore(2, projects.AddProject, func(s *step) projects.AddProjectInput {
 		return projects.AddProjectInput{Trial: projects.Trial{DryRun: s.chance(30)}, Body: projects.NewProject{Name: scratchProject}}

@@ -44,6 +44,7 @@ var remedies = []remedy{
 	{regexp.MustCompile(`'atoll node token create --member NAME'`), (*step).giveMemberTokens},
 	{regexp.MustCompile(`upstream \S+ fails`), (*step).askUpstream},
 	{regexp.MustCompile(`add nodes or space`), (*step).addSpace},
+	{regexp.MustCompile(`'atoll cluster unfreeze'`), (*step).unfreeze},
 	{regexp.MustCompile(`restore.*--resume`), (*step).resumeRestore},
 	{regexp.MustCompile(`'atoll standby (?:rescue|follow)`), (*step).comeBack},
 }

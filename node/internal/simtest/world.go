@@ -92,8 +92,10 @@ type world struct {
 	backup       *madeBackup
 	edges        []*edgeHost
 	// moving is set while a step makes a site, or changes the roles of sites.
-	moving, backingUp, hubIsAskedFor bool
-	restores                         int
+	moving, backingUp, freezing, hubIsAskedFor bool
+	// thaws counts the attempts to end a freeze.
+	thaws    int
+	restores int
 
 	people
 	content

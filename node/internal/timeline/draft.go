@@ -2,7 +2,9 @@ package timeline
 
 import (
 	"slices"
+	"strings"
 	"time"
+	"unicode"
 
 	pb "google.golang.org/protobuf/proto"
 
@@ -11,8 +13,11 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// flapWindow is how soon after its end something must recur to be the same entry.
+// flapWindow is how soon after its end something must recur, with the same cause, to be the same entry.
 const flapWindow = 10 * time.Minute
+
+// lastTime begins the reason of an entry whose latest occurrence is not explained yet.
+const lastTime = "the time before, "
 
 // topic is what all occurrences of an entry have in common.
 type topic struct{ kind, node, subject string }
@@ -70,7 +75,12 @@ func (d *draft) add(t topic, o occurrence) {
 	entry := d.latest(t)
 	if endsNear(entry, o.since) {
 		o.since = max(o.since, entry.UntilUnixMs)
-	} else {
+	}
+	switch last := strings.TrimPrefix(entry.GetReason(), lastTime); {
+	case endsNear(entry, o.since) && isSameCause(last, o.reason):
+	case endsNear(entry, o.since) && o.reason == "" && (last == reasonRanOn || last == reasonRestarted): // Only its end tells.
+		o.reason = lastTime + last
+	default:
 		entry = &proto.TimelineEntry{Kind: t.kind, Node: t.node, Subject: t.subject, FirstUnixMs: o.since}
 	}
 	entry = d.edit(entry)
@@ -95,11 +105,37 @@ func (d *draft) hold(t topic, o occurrence) {
 	}
 }
 
-// explain gives a topic's entry a reason, unless it has one.
+// explain gives a topic's latest occurrence a reason, unless it has one. If that is another cause than before, it gets its own entry.
 func (d *draft) explain(t topic, reason string) {
-	if entry := d.latest(t); entry.Reason == "" && reason != "" {
-		d.edit(entry).Reason = clip(reason)
+	entry := d.latest(t)
+	last, presumed := strings.CutPrefix(entry.Reason, lastTime)
+	if reason == "" || entry.Reason != "" && !presumed {
+		return
 	}
+	entry = d.edit(entry)
+	if presumed && !isSameCause(last, reason) {
+		entry = d.splitOffLatest(entry, last)
+	}
+	entry.Reason = clip(reason)
+}
+
+// splitOffLatest returns a new entry for the latest occurrence. Of the earlier ones, only the beginning and the total time are known.
+func (d *draft) splitOffLatest(earlier *proto.TimelineEntry, reason string) *proto.TimelineEntry {
+	latest := d.edit(&proto.TimelineEntry{
+		Kind: earlier.Kind, Node: earlier.Node, Subject: earlier.Subject, Count: 1, Approximate: earlier.Approximate,
+		FirstUnixMs: earlier.SinceUnixMs, SinceUnixMs: earlier.SinceUnixMs, UntilUnixMs: earlier.UntilUnixMs,
+	})
+	earlier.Count--
+	earlier.Reason, earlier.Approximate = reason, earlier.Count > 1
+	earlier.SinceUnixMs, earlier.UntilUnixMs = earlier.FirstUnixMs, earlier.FirstUnixMs+earlier.EarlierMs
+	earlier.EarlierMs = 0
+	return latest
+}
+
+// isSameCause compares two reasons without their measurements, which are the words that begin with a digit.
+func isSameCause(a, b string) bool {
+	isMeasurement := func(word string) bool { return unicode.IsDigit(rune(word[0])) }
+	return slices.Equal(slices.DeleteFunc(strings.Fields(clip(a)), isMeasurement), slices.DeleteFunc(strings.Fields(clip(b)), isMeasurement))
 }
 
 // end closes a topic's entry, if that is open.

@@ -66,6 +66,14 @@ func TestPlan(t *testing.T) {
 		"a flapping node": {[]step{{10, silent}, {20, well}, {100, silent}, {110, well}, {800, silent}}, []string{
 			"95 15s 2x node n2 was away: " + reasonRanOn, "795 ongoing 1x node n2 was away: ",
 		}},
+		"another cause": {[]step{{10, unserved("timeout after 5s")}, {20, unserved("")}, {30, unserved("timeout after 6s")}, {40, unserved("")}, {50, unserved("refused")}}, []string{
+			"30 10s 2x clients could not connect to node n2: timeout after 6s",
+			"10  1x address 192.0.2.1 went to node n3: it took over from n2, to which clients could not connect",
+			"50 ongoing 1x clients could not connect to node n2: refused",
+		}},
+		"a cause that only the end shows": {[]step{{10, silent}, {20, well}, {100, silent}, {110, func(s *sight) {
+			s.members[1].memory.Process, s.members[1].memory.StartedAgoMs = 2, 1000
+		}}}, []string{"5 15s 1x node n2 was away: " + reasonRanOn, "95 14s 1x node n2 was away: " + reasonRestarted}},
 		"the first reason stays": {[]step{{10, unserved("timeout")}, {11, unserved("refused")}, {20, unserved("")}}, []string{
 			"10 10s 1x clients could not connect to node n2: timeout",
 			"10  1x address 192.0.2.1 went to node n3: it took over from n2, to which clients could not connect",

@@ -18,6 +18,7 @@ import (
 func (s *Service) Register(g api.Group) {
 	timelineapi.ListTimeline.Handle(g, s.listEntries)
 	timelineapi.GetTraffic.Handle(g, s.listTraffic)
+	timelineapi.GetClusterTraffic.Handle(g, s.listDay)
 }
 
 func (s *Service) listEntries(ctx context.Context, page *api.Page) (none api.List[timelineapi.TimelineEntry], _ error) {
@@ -93,10 +94,14 @@ func describeTraffic(told answer[*proto.TrafficReport]) timelineapi.NodeTraffic 
 	current := told.received.UTC().Truncate(time.Minute)
 	for i, counts := range told.report.Minutes {
 		age := time.Duration(len(told.report.Minutes)-1-i) * time.Minute
-		node.Minutes = append(node.Minutes, timelineapi.TrafficMinute{
-			Start: current.Add(-age), Requests: counts.Requests, Errors: counts.Errors, LatencyMicroseconds: counts.LatencyUs,
-			SentBytes: counts.SentBytes, ReceivedBytes: counts.ReceivedBytes,
-		})
+		node.Minutes = append(node.Minutes, describeCounts(current.Add(-age), counts))
 	}
 	return node
+}
+
+func describeCounts(start time.Time, counts *proto.TrafficCounts) timelineapi.TrafficMinute {
+	return timelineapi.TrafficMinute{
+		Start: start, Requests: counts.GetRequests(), Errors: counts.GetErrors(), LatencyMicroseconds: counts.GetLatencyUs(),
+		SentBytes: counts.GetSentBytes(), ReceivedBytes: counts.GetReceivedBytes(),
+	}
 }

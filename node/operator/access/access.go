@@ -54,13 +54,15 @@ func (o *Access) Register(a *api.API) {
 		return o.accountsFor(ctx, a).Accounts(ctx, in.Kind)
 	})
 	CreateAccount.HandlePointer(g, func(ctx context.Context, in *api.Body[NewAccount]) (*AccountAnswer, error) {
-		return o.accountsFor(ctx, a).CreateAccount(ctx, in.Body)
+		answer, err := o.accountsFor(ctx, a).CreateAccount(ctx, in.Body)
+		return o.doubtOwnRules(ctx, a, answer, &in.Body.Rules), err
 	})
 	GetAccount.Handle(g, func(ctx context.Context, in *OfAccount) (Account, error) {
 		return o.accountsFor(ctx, a).Account(ctx, in.Kind, in.Name)
 	})
 	ChangeAccount.HandlePointer(g, func(ctx context.Context, in *ChangeAccountInput) (*AccountAnswer, error) {
-		return o.accountsFor(ctx, a).ChangeAccount(ctx, in.Name, in.Body)
+		answer, err := o.accountsFor(ctx, a).ChangeAccount(ctx, in.Name, in.Body)
+		return o.doubtOwnRules(ctx, a, answer, in.Body.Rules), err
 	})
 	RemoveAccount.HandlePointer(g, func(ctx context.Context, in *OfAccount) (*AccountAnswer, error) {
 		return o.accountsFor(ctx, a).RemoveAccount(ctx, in.Kind, in.Name)

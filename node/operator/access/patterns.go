@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/atollregistry/atoll/consensus/brief"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -56,4 +57,14 @@ func (o *Access) patternWarningsAmong(ctx context.Context, next *atoll.Policy, a
 	}
 	warnings := doubts.Warnings(seen)
 	return brief.List(warnings, maxPatternWarnings, "%d more patterns match no tag, or look like regular expressions"), nil
+}
+
+// doubtOwnRules adds to an answer the patterns among a robot's new rules that match nothing. Both may be nil.
+func (o *Access) doubtOwnRules(ctx context.Context, a *api.API, answer *AccountAnswer, rules *[]AccountRule) *AccountAnswer {
+	if answer != nil && rules != nil {
+		for _, rule := range *rules {
+			answer.Warnings = append(answer.Warnings, a.DoubtPatterns(ctx, o.Store, rule.Repositories...)...)
+		}
+	}
+	return answer
 }

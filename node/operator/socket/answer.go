@@ -43,7 +43,7 @@ func Answer(w http.ResponseWriter, answer any, err error) {
 		http.Error(w, refused.Error(), http.StatusConflict)
 	case errors.As(err, &said) && said.Status == http.StatusConflict:
 		http.Error(w, said.Message, http.StatusConflict)
-	case errors.Is(err, metadata.ErrStandby):
+	case errors.Is(err, metadata.ErrStandby), errors.Is(err, metadata.ErrFrozen):
 		http.Error(w, err.Error(), http.StatusConflict)
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)

@@ -1,0 +1,50 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/atollregistry/atoll/consensus/brief"
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/metadata"
+)
+
+const (
+	// maxIdlePatterns bounds the patterns that the status names.
+	maxIdlePatterns = 10
+	// patternTimeout is how long the status waits for the names of repositories, which need a quorum.
+	patternTimeout = time.Second
+)
+
+// patternCapability names the stored patterns that cover nothing. They keep their meaning.
+func patternCapability(c *core, a *api.API) capability {
+	return capability{problems: func(ctx context.Context) (problems, notes []string, err error) {
+		ctx, cancel := context.WithTimeout(ctx, patternTimeout)
+		defer cancel()
+		return nil, brief.List(idlePatterns(ctx, a, c.store), maxIdlePatterns, "%d more patterns match no repository"), nil
+	}}
+}
+
+func idlePatterns(ctx context.Context, a *api.API, store *metadata.Store) (notes []string) {
+	note := func(where string, doubts []string) {
+		for _, doubt := range doubts {
+			notes = append(notes, "in "+where+", "+doubt)
+		}
+	}
+	if rules, err := store.Policy(ctx); err == nil {
+		note("the policy", a.DoubtHosts(ctx, store, rules))
+	}
+	for _, ruling := range store.LocalRulings().All() {
+		note("ban or exception "+ruling.GetId(), a.DoubtPatterns(ctx, store, ruling.GetRepositories()))
+	}
+	for _, signer := range store.LocalSigners() {
+		note("signer "+signer.GetName(), a.DoubtPatterns(ctx, store, signer.GetRepositories()...))
+	}
+	for _, hook := range store.LocalWebhooks() {
+		note("webhook "+hook.GetName(), a.DoubtPatterns(ctx, store, hook.GetRepositories()...))
+	}
+	for _, group := range store.LocalEdgeGroups() {
+		note("edge group "+group.GetName(), a.DoubtPatterns(ctx, store, group.GetOpen()...))
+	}
+	return notes
+}
