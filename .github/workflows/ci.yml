@@ -74,6 +74,7 @@ jobs:
             /usr/local/bin/notation
             /usr/local/bin/buildkitd
             /usr/local/bin/buildctl
+            /usr/local/bin/regsync
           key: tools-${{ hashFiles('.ci/install') }}
       # A cache can't be updated, so each week begins a new one from the last. Slow jobs would crowd the others out of the store.
       - id: week

@@ -16,6 +16,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/apply"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/check"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/edges"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/freeze"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/gates"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/issuers"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/kubelet"
@@ -119,10 +120,10 @@ func clusterSection(short *shortNames) cli.Section {
 	node.AddCommand(cluster.NewNodeListCommand())
 	short.into(node, cluster.NewDrainCommand, cluster.NewRemoveCommand, cluster.NewTokenCommand, newHealthCommand, newRescueCommand)
 
-	whole := cli.NewGroup("cluster", "Manage settings, garbage collection, repair and keys, and restore or recover", "")
+	whole := cli.NewGroup("cluster", "Manage settings, garbage collection, repair and keys; freeze, restore or recover", "")
 	short.into(whole, cluster.NewSettingsCommand, apply.NewDumpCommand, apply.NewCommand, addresses.NewCommand)
 	short.into(whole, cluster.NewCollectCommand, cluster.NewRepairCommand, cluster.NewRebalanceCommand, cluster.NewScrubCommand, cluster.NewVerifyCommand)
-	whole.AddCommand(cluster.NewRefillCommand())
+	whole.AddCommand(cluster.NewRefillCommand(), freeze.NewFreezeCommand(), freeze.NewUnfreezeCommand())
 	short.into(whole, cluster.NewAuthorityCommand, cluster.NewCertsCommand, access.NewKeysCommand)
 	short.into(whole, cluster.NewRestoreCommand, newRecoverCommand, cluster.NewContinueCommand, refuse.NewCommand)
 	short.into(whole, cluster.NewTaskCommand, debug.NewCommand, benchmark.NewCommand)

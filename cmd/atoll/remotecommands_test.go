@@ -145,6 +145,9 @@ func TestCommandsWorkRemotely(t *testing.T) {
 			}
 			c.refused = c.local // these say why
 		}
+		if c.refused == "" {
+			tryUnknownNames(t, c, args, server)
+		}
 		out, err := runCommand(t, append(args, "--server", server)...)
 		if (err == nil) != (c.refused == "") || err != nil && !strings.Contains(err.Error(), c.refused) {
 			t.Errorf("atoll %s: %v, want %q\n%s", strings.Join(args, " "), err, c.refused, out)

@@ -56,7 +56,7 @@ func newRobotAddCommand() *cobra.Command {
 	cmd.Flags().StringSliceVar(&groups, "group", nil, "group of the robot; repeatable")
 	own.addFlags(cmd.Flags())
 	secret.addFlag(cmd)
-	cmd.Flags().StringVar(&description, "description", "", "note for 'atoll robot list'")
+	cmd.Flags().StringVar(&description, "description", "", "note for 'atoll robot list'; \"\" for none")
 	cmd.Flags().Var(&ttl, "ttl", "lifetime of the secret, like 90d or 12h; 0 for unlimited")
 	return cli.ForCluster(cmd)
 }

@@ -80,7 +80,7 @@ func newSecretAddCommand() *cobra.Command {
 			return cli.Printf(cmd, made, "%s\n", string(made.Secret))
 		},
 	}
-	cmd.Flags().StringVar(&description, "description", "", "what it is for")
+	cmd.Flags().StringVar(&description, "description", "", "what it is for; \"\" for none")
 	cmd.Flags().Var(&ttl, "ttl", "lifetime of the secret, like 30d or 12h, at most 366d")
 	cmd.Flags().IntVar(&days, "days", defaultSecretDays, "the same as --ttl, as a number of days")
 	return cli.WithJSON(cmd)

@@ -63,7 +63,7 @@ a link instead, by which the user sets the password. It works once.`,
 		},
 	}
 	cmd.Flags().StringSliceVar(&groups, "group", nil, "group of the user; repeatable")
-	cmd.Flags().StringVar(&description, "description", "", "note for 'atoll user list'")
+	cmd.Flags().StringVar(&description, "description", "", "note for 'atoll user list'; \"\" for none")
 	cmd.Flags().BoolVar(&invite, "invite", false, "print a one-time link by which the user sets the password")
 	cmd.Flags().Var(&ttl, "ttl", invitationTTLHelp)
 	cmd.Flags().BoolVar(&passwordStdin, "password-stdin", false, "read the password from standard input")

@@ -70,8 +70,14 @@ func AddDataFlag(flags *pflag.FlagSet, data *string) {
 // serverFlag takes the address of a registry in the place of a folder.
 type serverFlag struct{ data *string }
 
-func (s serverFlag) String() string { return "" }
-func (s serverFlag) Type() string   { return "string" }
+func (s serverFlag) Type() string { return "string" }
+
+func (s serverFlag) String() string {
+	if remote.IsServer(*s.data) {
+		return *s.data
+	}
+	return ""
+}
 
 func (s serverFlag) Set(text string) (err error) {
 	*s.data, err = remote.Server(text)

@@ -15,14 +15,20 @@ type Section struct {
 // NewRoot returns the program.
 func NewRoot(version string, sections ...Section) *cobra.Command {
 	root := &cobra.Command{
-		Use:              "atoll",
-		Version:          version,
-		Short:            "A replicated container registry",
-		SilenceErrors:    true,                // main prints them
-		SilenceUsage:     true,                // a wrong value is not a wrong command
-		Args:             cobra.ArbitraryArgs, // an unknown command comes as one
-		Annotations:      map[string]string{groupsOthers: "true"},
-		PersistentPreRun: tellWhichCluster,
+		Use:           "atoll",
+		Version:       version,
+		Short:         "A replicated container registry",
+		SilenceErrors: true,                // main prints them
+		SilenceUsage:  true,                // a wrong value is not a wrong command
+		Args:          cobra.ArbitraryArgs, // an unknown command comes as one
+		Annotations:   map[string]string{groupsOthers: "true"},
+		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
+			if err := refuseEmpty(cmd, args); err != nil {
+				return err
+			}
+			tellWhichCluster(cmd)
+			return nil
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return cmd.Help()

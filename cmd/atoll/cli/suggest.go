@@ -16,7 +16,7 @@ import (
 
 // People run what is suggested without reading its help. So no guess leads to a command or flag that deletes, revokes or overrides.
 var (
-	destructiveCommands = strings.Fields("abandon ban cancel continue delete disable drain end finish follow gc promote recover refuse remove revoke run stop unload unset")
+	destructiveCommands = strings.Fields("abandon ban cancel continue delete disable drain end finish follow freeze gc promote recover refuse remove revoke run stop unload unset")
 	destructiveFlags    = strings.Fields("confirm delete discard force forever history prune remove-edges remove-many revoke revoke-tokens skip-grace stop-images sync take-over yes")
 )
 
@@ -39,10 +39,10 @@ func unknownCommand(group *cobra.Command, args []string) error {
 		return fmt.Errorf("%s: did you mean %s?", unknown, strings.Join(meant[:min(len(meant), maxSuggestions)], " or "))
 	}
 	if !group.HasParent() {
-		return withManual(fmt.Errorf("%s: 'atoll --help' lists the commands", unknown), strings.Join(args, " "))
+		return withManual(fmt.Errorf("%s: 'atoll --help' lists the commands", unknown), word, "")
 	}
 	err := fmt.Errorf("%s: '%s' has %s", unknown, group.CommandPath(), verbsOf(group))
-	return withManual(withExample(group, err), group.Name()+" "+word)
+	return withManual(withExample(group, err), word, group.Name())
 }
 
 // withVerbLast returns the command for words in kubectl's order, like "create user" or "get nodes", or nil.
@@ -57,11 +57,10 @@ func withVerbLast(group *cobra.Command, args []string) *cobra.Command {
 	return commandNamed(subject, args[0])
 }
 
-// withManual adds the sections of the manual that fit some words best.
-func withManual(err error, words string) error {
+// withManual adds the sections of the manual that are about a word, if any are. subject may be empty.
+func withManual(err error, word, subject string) error {
 	const shown = 2
-	matches := help.Search(words)
-	guides := slices.DeleteFunc(matches, func(match help.Match) bool { return match.Page == "commands" })
+	guides := help.About(word, subject)
 	for _, guide := range guides[:min(len(guides), shown)] {
 		err = fmt.Errorf("%w\nin the manual: 'atoll help %s'", err, guide.Topic())
 	}
@@ -148,5 +147,13 @@ func suggestFlag(cmd *cobra.Command, err error) error {
 	if slices.ContainsFunc(names, func(name string) bool { return isTypo("--"+typed, name) }) {
 		return unknown
 	}
-	return withManual(unknown, cmd.CommandPath()+" "+typed)
+	return withManual(unknown, typed, subjectOf(cmd))
+}
+
+// subjectOf returns the name of a command's group, or its own if it is in none.
+func subjectOf(cmd *cobra.Command) string {
+	if cmd.HasParent() && cmd.Parent().HasParent() {
+		return cmd.Parent().Name()
+	}
+	return cmd.Name()
 }

@@ -14,7 +14,7 @@ import (
 const NamesItsRegistry = "names its registry"
 
 // tellWhichCluster makes every command say which cluster it uses, if no flag names one and there are several that could be meant.
-func tellWhichCluster(cmd *cobra.Command, _ []string) {
+func tellWhichCluster(cmd *cobra.Command) {
 	data, server := cmd.Flag("data"), cmd.Flag(serverName)
 	if data == nil || server == nil || data.Value.String() != defaultData || cmd.Annotations[NamesItsRegistry] != "" {
 		return

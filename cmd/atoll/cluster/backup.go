@@ -32,7 +32,8 @@ loads such a backup into an empty cluster of any size.
 
 With --key-file, all files are encrypted. The first encrypted backup requires an empty place.
 
-Nodes make such backups by themselves, and remove old ones, with the setting backup.to.`,
+Nodes make such backups by themselves, and remove old ones, with the setting backup.to.
+'atoll backup now' has them make one at once, and works from any machine.`,
 		Example: `  atoll backup --blobs --to /mnt/backup/registry --data /var/lib/atoll    # on a node's machine
   atoll backup --blobs --to s3://backups/atoll --key-file backup.key --s3-endpoint https://s3.example.net --s3-credentials-file s3.ini`,
 		ValidArgs: []string{"create"}, // Other programs need this verb.
@@ -41,7 +42,7 @@ Nodes make such backups by themselves, and remove old ones, with the setting bac
 			blobs = blobs || takeOver
 			switch {
 			case to == "":
-				return errors.New("--to is missing: name the file or folder for the backup")
+				return errors.New("--to is missing: name the file or folder for the backup, or run 'atoll backup now' for the scheduled one")
 			case reread && !blobs:
 				return errors.New("--reread needs --blobs")
 			}
@@ -52,13 +53,13 @@ Nodes make such backups by themselves, and remove old ones, with the setting bac
 			return backup(cmd, data, location, blobs, reread, takeOver)
 		},
 	}
-	cli.AddNodeFlag(cmd.Flags(), &data, "a backup contains the cluster's secrets, which are never sent over the registry port: run 'atoll backup' on a node's machine, with --data")
+	cli.AddNodeFlag(cmd.Flags(), &data, "a backup contains the cluster's secrets, which are never sent over the registry port: run 'atoll backup' on a node's machine, with --data, or 'atoll backup now' from here")
 	cmd.Flags().StringVar(&to, "to", "", "a folder, s3://BUCKET/PREFIX or, without --blobs, a file")
 	access.Add(cmd.Flags())
 	cmd.Flags().BoolVar(&blobs, "blobs", false, "copy the blobs, too")
 	cmd.Flags().BoolVar(&reread, "reread", false, "check the digests of blobs from earlier backups, and replace corrupt ones")
 	cmd.Flags().BoolVar(&takeOver, "take-over", false, "continue in the place of the lost cluster that this one was restored from; implies --blobs")
-	cmd.AddCommand(newBackupListCommand(), newBackupCheckCommand(), newKeygenCommand())
+	cmd.AddCommand(newBackupNowCommand(), newBackupListCommand(), newBackupCheckCommand(), newKeygenCommand())
 	return cli.WithJSON(cmd)
 }
 

@@ -43,9 +43,6 @@ rules, admissions and bans. Only what the cluster lacks is added, so the command
 			if err != nil {
 				return err
 			}
-			if cmd.Flags().Changed("project") && options.Project == "" {
-				return errors.New("--project is empty: name one, or leave the flag out to restore everything")
-			}
 			options.Warn = func(warning string) { fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning) }
 			summary, err := cli.AskNode(data, func(folder string) (*node.RestoreSummary, error) {
 				return from.Restore(cmd.Context(), folder, options)

@@ -45,7 +45,7 @@ token-file or token.`,
 	cmd.Flags().Var(input.NewDurationFlag(&request.TTL, node.DefaultJoinTokenTTL), "ttl", "lifetime, at most 30d")
 	cmd.Flags().IntVar(&request.Uses, "uses", 1, "number of nodes that it admits, at most 100")
 	cmd.Flags().StringVar(&request.Member, "member", "", "readmit this member with its data, after its certificate expired or the CA was replaced while it was down (default: admit new nodes only)")
-	cmd.Flags().StringVar(&request.Description, "description", "", "note for 'atoll node token list'")
+	cmd.Flags().StringVar(&request.Description, "description", "", "note for 'atoll node token list'; \"\" for none")
 	return cli.WithJSON(cmd)
 }
 

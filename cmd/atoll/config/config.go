@@ -43,6 +43,9 @@ func AddFlags(flags *pflag.FlagSet) {
 		if value := defaults[s.Key]; value != nil {
 			usage += " (default " + s.Kind.Format(value) + ")"
 		}
+		if s.Key != "data" { // The nodes of earlier releases must go on starting.
+			usage += `; "" for none`
+		}
 		flag := flags.VarPF(&settingValue{kind: s.Kind}, s.Flag(), "", usage)
 		if s.Kind == input.Bool {
 			flag.NoOptDefVal = "true"

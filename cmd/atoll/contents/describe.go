@@ -46,7 +46,7 @@ then shows what its image says: that of the tag latest, or else the newest.`,
 			return cli.Printf(cmd, r, "described %s\n", r.Name)
 		},
 	}
-	cmd.Flags().StringVar(&readmeFile, "readme", "", "`FILE` with the README, or - for standard input")
+	cmd.Flags().StringVar(&readmeFile, "readme", "", "`FILE` with the README, or - for standard input; \"\" removes it")
 	return cli.WithJSON(cmd)
 }
 

@@ -58,6 +58,7 @@ func save[In any](cmd *cobra.Command, op api.Op[In, webhooks.Webhook], in In) er
 	if err != nil {
 		return err
 	}
+	cli.PrintWarnings(cmd.ErrOrStderr(), hook.Warnings)
 	return cli.Printf(cmd, hook, "webhook %s gets %s in %s: try it with 'atoll webhook test %[1]s'\n", hook.Name, strings.Join(hook.Actions, ", "), strings.Join(hook.Repositories, ", "))
 }
 
@@ -76,11 +77,6 @@ func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 
 // complete reads the headers and files.
 func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
-	for name, length := range map[string]int{"repositories": len(f.Repositories), "actions": len(f.Actions), "secret-file": len(f.secretFile), "ca": len(f.caFile), "url": len(f.URL)} {
-		if length == 0 && cmd.Flags().Changed(name) { // as from a variable that is not set
-			return fmt.Errorf("--%s is empty: give it a value, or leave it out", name)
-		}
-	}
 	cli.TrimEntries(f.Repositories, f.Actions)
 	if f.Headers, err = webhooks.ParseHeaders(f.headers); err != nil {
 		return err

@@ -2,7 +2,6 @@ package mirrors
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -60,6 +59,7 @@ func save[In any](cmd *cobra.Command, op api.Op[In, mirrors.Mirror], in In) erro
 	if err != nil {
 		return err
 	}
+	cli.PrintWarnings(cmd.ErrOrStderr(), m.Warnings)
 	return cli.Printf(cmd, m, "mirror %s %s\n'atoll mirror show %[1]s' tells how it is doing\n", m.Name, m.Rule())
 }
 
@@ -69,7 +69,7 @@ func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	flags.StringVar(&f.From, "from", "", "copy from the registry at `URL`")
 	flags.StringVar(&f.To, "to", "", "copy to the registry at `URL`")
 	cmd.MarkFlagsMutuallyExclusive("from", "to")
-	f.User = flags.String("user", "", "log in there as `USER`")
+	f.User = flags.String("user", "", "log in there as `USER`; \"\" for no login")
 	flags.StringVar(&f.passwordFile, "password-file", "", "log in there with the password or secret in `FILE`")
 	flags.StringVar(&f.NodePasswordFile, "node-password-file", "", "log in with the password in the file `NAME` in each node's password-folder, which is read at each login")
 	cmd.MarkFlagsMutuallyExclusive("password-file", "node-password-file")
@@ -77,7 +77,7 @@ func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	flags.StringSliceVar(&f.Repositories, "repositories", nil, "repositories at the source, or `PATTERNS` like team/**")
 	flags.StringSliceVar(&f.Tags, "tags", nil, "only these tags, or `PATTERNS` like v*")
 	flags.StringSliceVar(&f.Platforms, "platforms", nil, "of an index, only these `PLATFORMS`, like linux/amd64; or all")
-	f.Prefix = flags.String("prefix", "", "put the repositories below `PREFIX` at the target")
+	f.Prefix = flags.String("prefix", "", "put the repositories below `PREFIX` at the target; \"\" for no prefix")
 	f.Strip = flags.String("strip", "", "take `COUNT` leading elements off names before they get the prefix; all leaves only the last")
 	flags.StringVar(&f.Every, "every", "", "`TIME` between runs, like 30m or 1d")
 	f.Delete = flags.Bool("delete", false, "delete tags that match and that the source lacks")
@@ -95,11 +95,6 @@ func given[T any](cmd *cobra.Command, name string, value *T) *T {
 
 // complete leaves out what was not given, and reads the files.
 func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
-	for _, name := range []string{"from", "to", "password-file", "node-password-file", "ca", "repositories", "tags", "platforms", "strip", "every"} {
-		if flag := cmd.Flag(name); flag.Changed && flag.Value.String() == flag.DefValue { // as from a variable that is not set
-			return fmt.Errorf("--%s is empty: give it a value, or leave it out", name)
-		}
-	}
 	f.User, f.Prefix = given(cmd, "user", f.User), given(cmd, "prefix", f.Prefix)
 	f.Strip = given(cmd, "strip", f.Strip)
 	f.Delete, f.OnChange = given(cmd, "delete", f.Delete), given(cmd, "on-change", f.OnChange)

@@ -143,12 +143,8 @@ func (f *importFlags) check(cmd *cobra.Command) (err error) {
 		return fmt.Errorf("--platforms: %w", err)
 	}
 	switch {
-	case cmd.Flags().Changed("platforms") && len(f.platforms) == 0:
-		return errors.New("--platforms is empty: name some, or leave it out to take all")
 	case f.options.Parallel < 1 || f.options.Parallel > maxParallel:
 		return fmt.Errorf("--parallel: give a number from 1 to %d", maxParallel)
-	case cmd.Flags().Changed("repositories") && len(f.repositories) == 0:
-		return errors.New("--repositories is empty: name some, or leave it out to take all")
 	case f.backup.Given() && !f.wait:
 		return errors.New("a node imports only from a registry, not from a backup: leave out --wait=false")
 	case cmd.Flags().Changed("as") && !reference.ValidRepository(f.as):

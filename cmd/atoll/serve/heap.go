@@ -20,7 +20,8 @@ const (
 	heapAim = 72 << 20
 	// minHeap is what the runtime takes a smaller heap for.
 	minHeap = 4 << 20
-	// heapShare is the part of a cgroup's memory that Go may use. The rest is for sockets and the pages of the database.
+	// heapShare is the part of a cgroup's memory that Go may use. The rest is for the process that reads layers, and else for
+	// sockets and the pages of the database.
 	heapShare = 0.75
 )
 
@@ -31,6 +32,13 @@ func limitHeap(ctx context.Context, log zerolog.Logger) {
 	if err != nil {
 		log.Debug().Err(err).Msg("the memory limit of the cgroup is unknown: set GOMEMLIMIT if there is one")
 	}
+}
+
+// readerMemory returns what the node leaves of its cgroup's memory; 0 without a limit. Kubernetes kills the whole container if the process
+// that reads layers takes more.
+func readerMemory() int64 {
+	limit, _ := memlimit.FromCgroup() // limitHeap has logged the error.
+	return int64(float64(limit) * (1 - heapShare))
 }
 
 // gcPercent returns GOGC for a heap with so many bytes in use, of which so many have pointers. Bytes without them cost a collection nothing, so

@@ -21,5 +21,5 @@ func nodeOptions(ctx context.Context) []node.Option {
 		return nil
 	}
 	// This path stays the running program when an upgrade replaces its file.
-	return []node.Option{node.WithLayerReader("/proc/self/exe", ReadLayerCommand)}
+	return []node.Option{node.WithLayerReader("/proc/self/exe", ReadLayerCommand), node.WithReaderMemory(readerMemory)}
 }

@@ -84,14 +84,6 @@ func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 
 // complete reads the files.
 func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
-	for name, value := range map[string]string{
-		"repositories": strings.Join(f.Repositories, ""), "user": f.User, "password-file": f.passwordFile, "ca": f.caFile, "url": f.URL, "ttl": f.TTL,
-		"node-password-file": f.NodePasswordFile,
-	} {
-		if value == "" && cmd.Flags().Changed(name) { // as from a variable that is not set
-			return fmt.Errorf("--%s is empty: give it a value, or leave it out", name)
-		}
-	}
 	cli.TrimEntries(f.Repositories)
 	if cmd.Flags().Changed("default") {
 		f.Default = &f.isDefault

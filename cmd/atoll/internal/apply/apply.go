@@ -64,7 +64,8 @@ have loses the objects that they leave out.
 --sync is for a file that names its source, as that of 'atoll image import --harbor' does. It removes
 what the source no longer has, and leaves alone what was made in this cluster.
 
-A restart of --watch brings back no secret, password or key that somebody has revoked.`,
+--watch applies only the objects that have changed in the files, also after a restart. It brings
+back no secret, password or key that somebody has revoked.`,
 		Example: "  atoll cluster apply -f cluster.yaml --dry-run\n  atoll cluster apply -f teams/ --prune\n  atoll cluster apply --schema > atoll.schema.json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
@@ -113,6 +114,8 @@ func (o *options) apply(cmd *cobra.Command, files []configfile.ConfigSource) err
 	printDifference(out, cmd.ErrOrStderr(), result)
 	summary := cli.Count(len(result.Changes), "change")
 	switch {
+	case len(result.Changes) == 0 && o.watch && len(result.Warnings) > 0:
+		summary = "nothing to change: the files are as they were applied"
 	case len(result.Changes) == 0:
 		summary = "nothing to change: the cluster matches the files"
 	case o.dryRun:

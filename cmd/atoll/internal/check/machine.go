@@ -8,10 +8,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"slices"
 	"strings"
+
+	"github.com/pelletier/go-toml/v2"
 
 	"github.com/atollregistry/atoll/cmd/atoll/internal/hostsfile"
 )
@@ -98,14 +99,6 @@ func (m machine) readDocker(e *engine, host string) {
 	}
 }
 
-// These find the few settings that matter in TOML files.
-var (
-	tableStart      = regexp.MustCompile(`(?m)^\s*\[`)
-	insecureSetting = regexp.MustCompile(`(?m)^\s*(insecure|skip_verify)\s*=\s*true`)
-	caSetting       = regexp.MustCompile(`(?m)^\s*ca\s*=\s*(\[[^\]]*|.*)`)
-	quoted          = regexp.MustCompile(`["']([^"'\n]+)["']`)
-)
-
 func (m machine) readPodman(e *engine, host string) {
 	folders := []string{filepath.Join(m.etc, "containers/certs.d", host), filepath.Join(m.etc, "docker/certs.d", host)}
 	if own := filepath.Join(m.user, "containers/certs.d", host); mayExist(own) {
@@ -115,11 +108,29 @@ func (m machine) readPodman(e *engine, host string) {
 	e.system += certificatesIn(e.readFile(m.getenv("SSL_CERT_FILE")))
 	files := m.glob("containers/registries.conf", "containers/registries.conf.d/*.conf")
 	for _, path := range append(files, filepath.Join(m.user, "containers/registries.conf")) {
-		for _, table := range tableStart.Split(string(e.readFile(path)), -1) {
-			if insecureSetting.MatchString(table) {
-				e.insecure = append(e.insecure, stringsIn(table)...)
+		var settings podmanRegistries
+		e.readTOML(path, &settings)
+		e.insecure = append(e.insecure, settings.Registries.Insecure.Registries...)
+		for _, registry := range settings.Registry {
+			if registry.Insecure {
+				e.insecure = append(e.insecure, registry.Prefix, registry.Location)
 			}
 		}
+	}
+}
+
+// podmanRegistries is registries.conf, in both its forms.
+type podmanRegistries struct {
+	Registry []struct {
+		Prefix, Location string
+		Insecure         bool
+	}
+	Registries struct{ Insecure struct{ Registries []string } }
+}
+
+func (e *engine) readTOML(path string, into any) {
+	if err := toml.Unmarshal(e.readFile(path), into); err != nil {
+		e.unknown = fmt.Errorf("%s can't be read: %w", path, err)
 	}
 }
 
@@ -131,24 +142,20 @@ func (m machine) readContainerd(e *engine, host string) {
 	}
 	e.readFolder(host, folders...)
 	folder, hosts := e.source, filepath.Join(e.source, hostsfile.Name)
-	if settings := string(e.readFile(hosts)); settings != "" { // Then only the files count that it names.
+	if len(e.readFile(hosts)) > 0 { // Then only the files count that it names for this host.
+		var settings hostsfile.Settings
+		e.readTOML(hosts, &settings)
+		own := settings.For(host)
 		e.ca, e.source, e.install = "", hosts, `add ca = "FILE" at the top of `+hosts
-		for _, path := range stringsIn(strings.Join(caSetting.FindAllString(settings, -1), "\n")) {
+		for _, path := range own.CAs() {
 			if !filepath.IsAbs(path) {
 				path = filepath.Join(folder, path)
 			}
 			e.ca += certificatesIn(e.readFile(path))
 		}
-		if insecureSetting.MatchString(settings) {
+		if own.SkipVerify {
 			e.insecure = []string{host}
 		}
 	}
 	e.source += ", provided that its config_path leads there"
-}
-
-func stringsIn(toml string) (values []string) {
-	for _, match := range quoted.FindAllStringSubmatch(toml, -1) {
-		values = append(values, match[1])
-	}
-	return values
 }

@@ -2,6 +2,7 @@ package check
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -55,15 +56,23 @@ func (v *visit) listTargets(ctx context.Context) ([]operator.NodeStatus, error) 
 	}), nil
 }
 
-// reach tries a node without a login, as a redirected client does.
-func (c *check) reach(ctx context.Context, url string) error {
-	client, err := outbound.New(outbound.Config{URL: url, CA: c.ca, Agent: pullAgent})
+// reach tries a node without a login, as a redirected engine does.
+func (v *visit) reach(ctx context.Context, url string) error {
+	node := &visit{check: v.check}
+	client, err := outbound.New(outbound.Config{URL: url, CA: v.ca, Agent: pullAgent, OnResponse: node.see})
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 	if found := diagnosis.Begin(ctx, client, "", "").End(); !found.OK {
 		return found.Steps[len(found.Steps)-1].Err()
+	}
+	for _, engine := range v.engines {
+		for _, target := range node.chains {
+			if err := v.judgeTarget(engine, target); errors.As(err, new(advised)) {
+				return err
+			}
+		}
 	}
 	return nil
 }

@@ -49,10 +49,12 @@ func (v *visit) tryPush(ctx context.Context, trial *diagnosis.Trial) {
 	if err == nil {
 		err = p.store(ctx)
 	}
-	trial.Note("push", fmt.Sprintf("sent %s in one request to %s", input.FormatBytes(uint64(p.size)), p.repository), err)
+	sent := fmt.Sprintf("sent %s in one request to %s", input.FormatBytes(uint64(p.size)), p.repository)
 	if err == nil && p.obstacle != "" {
-		trial.Note("read-back", "", "the upload was not finished, since "+p.obstacle)
-	} else if err == nil {
+		trial.Note("upload", sent, nil)
+		trial.Note("push", "", "a quota may still refuse it: the upload was not finished, since "+p.obstacle)
+		trial.Note("read-back", "", diagnosis.NotChecked("nothing was stored"))
+	} else if trial.Note("push", sent, err); err == nil {
 		trial.Note("read-back", "the same bytes came back", p.readBack(ctx))
 	}
 	if p.location != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -20,12 +21,17 @@ type visit struct {
 	address netip.Addr
 	steps   []Step
 
-	// chain has the certificates that the address has shown, if they were accepted.
-	chain []*x509.Certificate
+	// chains have the certificates that the address and the targets of its redirects have shown, if they were accepted.
+	chains []hostChain
 	// targets are the hosts that pulls were redirected to.
 	targets []string
 	// stale is the warning of a node that has answered without the others.
 	stale string
+}
+
+type hostChain struct {
+	host  string
+	chain []*x509.Certificate
 }
 
 func (v *visit) config() outbound.Config {
@@ -33,8 +39,9 @@ func (v *visit) config() outbound.Config {
 }
 
 func (v *visit) see(response *http.Response) {
-	if v.chain == nil && response.TLS != nil {
-		v.chain = response.TLS.PeerCertificates
+	host := response.Request.URL.Host
+	if response.TLS != nil && !slices.ContainsFunc(v.chains, func(c hostChain) bool { return c.host == host }) {
+		v.chains = append(v.chains, hostChain{host, response.TLS.PeerCertificates})
 	}
 	if r := response.Request; response.StatusCode/100 == 3 && r.Method == http.MethodGet && strings.Contains(r.URL.Path, "/blobs/") {
 		if target, err := response.Location(); err == nil && !slices.Contains(v.targets, target.Host) {
@@ -92,11 +99,24 @@ func (v *visit) judgeTrust(trial *diagnosis.Trial) {
 	if v.registry.Scheme == "http" && !trial.HasFailed() {
 		trial.Note("TLS", "", diagnosis.NotChecked("plain HTTP encrypts nothing, and engines use it only for registries that they treat as insecure"))
 	}
-	if v.chain == nil {
+	if len(v.chains) == 0 {
 		return
 	}
 	for _, engine := range v.engines {
-		detail, err := engine.judge(v.chain, v.host(), v.address)
+		detail, err := engine.judge(v.chains[0].chain, v.host(), v.address)
+		for _, target := range v.chains[1:] {
+			err = cmp.Or(err, v.judgeTarget(engine, target))
+		}
 		trial.Note(engine.name, detail, err)
 	}
+}
+
+// judgeTarget fails if an engine lacks the CA of a host that the registry sends it to. It uses the registry's CAs there.
+func (v *visit) judgeTarget(e engine, target hostChain) error {
+	_, err := e.judge(target.chain, v.host(), v.address)
+	if refused, is := errors.AsType[advised](err); is {
+		refused.error = fmt.Errorf("at %s, %w", target.host, refused.error)
+		return refused
+	}
+	return err
 }

@@ -100,15 +100,30 @@ func TestContainerdKeepsTheCAs(t *testing.T) {
 }
 
 func TestContainerdWarnsOfConfigPath(t *testing.T) {
+	const (
+		old     = "[plugins.'io.containerd.grpc.v1.cri'.registry]\n"
+		current = "[plugins.'io.containerd.cri.v1.images'.registry]\n"
+		local   = "[plugins.'io.containerd.cri.v1.images']\nuse_local_image_pull = true\n"
+	)
 	for text, warns := range map[string]bool{
-		"":                      false,
-		"config_path = '/a'":    false,
-		"config_path = ''":      true,
-		"config_path = '/a:/b'": true,
-		"use_local_image_pull = true\nconfig_path = '/a:/b'": false,
+		"": false,
+		"version = 2\n" + old + "config_path = '/a'":                      false,
+		"version = 2\n" + old + "config_path = ''":                        true,
+		"version = 2\n" + current + "config_path = '/a'":                  true,
+		"version = 4\n" + old + "config_path = '/a'":                      true,
+		"version = 4\n" + current + "config_path = '/a'":                  false,
+		"version = 4\n" + current + "config_path = '/a:/b'":               true,
+		"version = 3\n" + local + current + "config_path = '/a:/b'":       false,
+		"version = 3\n[plugins.other.registry]\nconfig_path = '/a'":       true,
+		"plugins.cri.registry = {config_path = '/a'} # of containerd 1.2": false,
+		"version = ": true,
 	} {
+		file := filepath.Join(t.TempDir(), "config.toml")
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
 		var out strings.Builder
-		containerdConfig{text: text}.warnOfConfigPath(&out)
+		readDaemonConfig(file).warnOfConfigPath(&out)
 		if (out.Len() > 0) != warns {
 			t.Errorf("for %q it prints %q", text, &out)
 		}

@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -20,21 +19,13 @@ import (
 // defaultFolder has containerd's settings for the registries without a folder of their own.
 const defaultFolder = "_default"
 
-var (
-	configPathSetting = regexp.MustCompile(`(?m)^\s*config_path\s*=\s*["'](.+?)["']`)
-	localPullSetting  = regexp.MustCompile(`(?m)^\s*use_local_image_pull\s*=\s*true`)
-	tlsSetting        = regexp.MustCompile(`(?m)^\s*["']?(ca|client|skip_verify)["']?\s*=`)
-	clientSetting     = regexp.MustCompile(`(?m)^\s*["']?client["']?\s*=`)
-)
-
 // containerdConfig is what containerd has for one registry.
 type containerdConfig struct {
 	host string
 	// roots are the folders of config_path, and roots[own] is the one to write to.
-	roots []string
-	own   int
-	// text is the content of file, the daemon's configuration; empty if that can't be read.
-	file, text string
+	roots  []string
+	own    int
+	daemon daemonConfig
 }
 
 // readContainerdConfig looks for config.toml beside the first of some folders, where containerd and k3s have it.
@@ -44,18 +35,14 @@ func readContainerdConfig(folders, host string) (containerdConfig, error) {
 		return c, errors.New("--dir is empty: give the folders of containerd's config_path")
 	}
 	parent := filepath.Dir(c.roots[0])
-	c.file = filepath.Join(parent, "config.toml")
-	content, _ := os.ReadFile(c.file) // containerd needs none.
-	c.text = string(content)
+	c.daemon = readDaemonConfig(filepath.Join(parent, "config.toml"))
 	if len(c.roots) > 1 {
 		return c, nil
 	}
-	for _, setting := range configPathSetting.FindAllStringSubmatch(c.text, -1) {
-		if roots := splitFolders(setting[1]); slices.Contains(roots, c.roots[0]) {
-			c.own = slices.Index(roots, c.roots[0])
-			c.roots = roots
-			return c, nil
-		}
+	if roots := splitFolders(c.daemon.images.Registry.ConfigPath); slices.Contains(roots, c.roots[0]) {
+		c.own = slices.Index(roots, c.roots[0])
+		c.roots = roots
+		return c, nil
 	}
 	if filepath.Base(parent) == "containerd" { // By default, containerd 2 reads docker's folder too.
 		c.roots = append(c.roots, filepath.Join(parent, "..", "docker", "certs.d"))
@@ -129,8 +116,8 @@ func isCA(path string) bool {
 func isSetting(path string) bool {
 	dir, name := filepath.Split(path)
 	if name == hostsfile.Name && filepath.Base(dir) == defaultFolder {
-		content, err := os.ReadFile(path)
-		return err != nil || tlsSetting.Match(content)
+		settings, err := hostsfile.Read(path)
+		return err != nil || settings.Any(func(t hostsfile.TLS) bool { return t.CA != nil || t.Client != nil || t.SkipVerify })
 	}
 	return name == hostsfile.Name || filepath.Ext(name) == ".crt" || filepath.Ext(name) == ".cert"
 }
@@ -140,36 +127,16 @@ func hasClientCertificate(path string) bool {
 	if filepath.Base(path) != hostsfile.Name {
 		return filepath.Ext(path) == ".cert"
 	}
-	content, err := os.ReadFile(path)
-	return err != nil || clientSetting.Match(content)
-}
-
-// warnOfConfigPath says so if the kubelet's pulls may ignore hosts.toml. From containerd 2.1 on they go through the transfer
-// service, which takes all of config_path for the name of one folder. The default is empty, or has two folders.
-func (c containerdConfig) warnOfConfigPath(out io.Writer) {
-	settings := configPathSetting.FindAllStringSubmatch(c.text, -1)
-	hasList := slices.ContainsFunc(settings, func(setting []string) bool { return len(filepath.SplitList(setting[1])) > 1 })
-	const advice = "name exactly one folder in the registry's config_path, and restart containerd"
-	switch {
-	case c.text == "" || localPullSetting.MatchString(c.text):
-	case len(settings) == 0:
-		fmt.Fprintf(out, "warning: %s has no config_path, so pulls may bypass the edge: unless a file that it imports does, %s\n", c.file, advice)
-	case hasList:
-		fmt.Fprintf(out, "warning: %s has several folders in config_path, so from containerd 2.1 on pulls may bypass the edge: %s\n", c.file, advice)
-	}
+	settings, err := hostsfile.Read(path)
+	return err != nil || settings.Any(func(t hostsfile.TLS) bool { return t.Client != nil })
 }
 
 // warnOfCredentials says so if containerd has a login for the registry that it won't use at the edge.
 func (c containerdConfig) warnOfCredentials(out io.Writer, registry, edge string) {
-	if (c.hasCredentials(c.host) || c.hasCredentials(hostOf(registry))) && !c.hasCredentials(hostOf(edge)) {
+	if (c.daemon.hasCredentials(c.host) || c.daemon.hasCredentials(hostOf(registry))) && !c.daemon.hasCredentials(hostOf(edge)) {
 		fmt.Fprintf(out, "warning: %s has credentials for %s, which containerd does not use at the edge, so private pulls bypass it: "+
-			"repeat them for %q there, or with k3s under configs in registries.yaml, and restart containerd\n", c.file, c.host, hostOf(edge))
+			"repeat them for %q there, or with k3s under configs in registries.yaml, and restart containerd\n", c.daemon.file, c.host, hostOf(edge))
 	}
-}
-
-func (c containerdConfig) hasCredentials(host string) bool {
-	name := `["']?(https?://)?` + regexp.QuoteMeta(host) + `["']?`
-	return regexp.MustCompile(`(?m)^\s*\[.*\.registry\.(configs\.` + name + `\.auth|auths\.` + name + `)\]`).MatchString(c.text)
 }
 
 func hostOf(address string) string {

@@ -66,6 +66,7 @@ A pattern reaches into a private project only if it begins with the project's na
 			if err != nil {
 				return err
 			}
+			cli.PrintWarnings(cmd.ErrOrStderr(), group.Warnings)
 			if len(open) > 0 {
 				fmt.Fprintf(cmd.ErrOrStderr(), "everybody who reaches an edge of %s may now pull %s without a login\n", group.Name, strings.Join(group.Open, ", "))
 			}
@@ -75,9 +76,9 @@ A pattern reaches into a private project only if it begins with the project's na
 			return printTable(cmd, group, [][]string{groupColumns, groupRow(*group)})
 		},
 	}
-	cmd.Flags().StringSliceVar(&open, "open", nil, "`patterns` of the repositories that need no login at its edges")
+	cmd.Flags().StringSliceVar(&open, "open", nil, "`patterns` of the repositories that need no login at its edges; \"\" for none")
 	cmd.Flags().Var(input.NewDurationFlag(&offline, 0), "offline", "for how long an edge that is cut off goes on serving those; 0 for not at all")
-	cmd.Flags().StringSliceVar(&warmers, "warmer", nil, "the `subjects` that may warm images besides operators, like robot:ci")
+	cmd.Flags().StringSliceVar(&warmers, "warmer", nil, "the `subjects` that may warm images besides operators, like robot:ci; \"\" for none")
 	return cli.ForCluster(cmd)
 }
 

@@ -56,7 +56,7 @@ The exit status is 3 if the edge was removed, or its token is refused.`,
 	flags.StringVar(&f.size, "max-size", "20GiB", "the `size` that blobs may take in the folder")
 	flags.StringVar(&f.Listen, "listen", "127.0.0.1:5000", "the `address` from which clients pull")
 	flags.StringVar(&f.Name, "name", "", "a `name` that no other edge of the group has (default the host's name)")
-	flags.StringVar(&f.Zone, "zone", "", "the `place` of this host, like site1/rack7")
+	flags.StringVar(&f.Zone, "zone", "", "the `place` of this host, like site1/rack7; \"\" for none")
 	flags.StringVar(&f.Platform, "platform", "", "the `platform` for which images are warmed (default this host's)")
 	flags.StringVar(&f.CAFile, "ca-file", "", "the `file` with the CA of the registry's certificate (default the system's)")
 	flags.BoolVar(&f.PlainHTTP, "plain-http", false, "allow an http:// URL of another machine, which sends tokens in clear text")
@@ -64,7 +64,7 @@ The exit status is 3 if the edge was removed, or its token is refused.`,
 	flags.StringVar(&f.TLSKey, "tls-key", "", "the `file` with the key of that certificate")
 	flags.StringVar(&f.PeerListen, "peer-listen", ":5300", "the `address` on which it feeds other edges, or off")
 	flags.StringVar(&f.PeerAddress, "peer-address", "", "the `address` by which other edges reach that (default this host's towards the cluster)")
-	flags.StringVar(&f.MetricsListen, "metrics-listen", "", "an `address` for /metrics, /livez and /readyz")
+	flags.StringVar(&f.MetricsListen, "metrics-listen", "", "an `address` for /metrics, /livez and /readyz; \"\" for none")
 	flags.Var(input.NewDurationFlag(&f.ShutdownTimeout, edge.DefaultShutdownTimeout), "shutdown-timeout", "time for running pulls to finish when the edge stops")
 	flags.StringVar(&f.level, "log-level", "info", "the lowest `level` that is logged: debug, info, warn or error")
 	return cmd

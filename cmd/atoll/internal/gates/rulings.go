@@ -83,11 +83,6 @@ that of a project's owner lifts only the project's own gates.`,
 			if flags.ttl == 0 {
 				return errors.New("say how long the exception lasts, with --ttl")
 			}
-			for _, name := range []string{"vulnerability", "package"} {
-				if flag := cmd.Flag(name); flag.Changed && flag.Value.String() == "" {
-					return fmt.Errorf("--%s is empty: give it a value, or leave it out for a wider exception", name)
-				}
-			}
 			ruling := gates.ExceptionFor(args[0])
 			ruling.Vulnerability = vulnerability
 			ruling.Package = packageName

@@ -1,11 +1,10 @@
-// Package hostsfile writes the hosts.toml that has containerd pull through an edge.
+// Package hostsfile writes the hosts.toml that has containerd pull through an edge, and reads those of others.
 package hostsfile
 
 import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -65,29 +64,23 @@ func IsOwn(dir string) bool {
 	return err == nil && strings.HasPrefix(string(content), mark)
 }
 
-// caSetting matches a line of CAs. Earlier releases wrote a single one without brackets.
-var caSetting = regexp.MustCompile(`(?m)^( *)ca = \[?(".*")\]?$`)
-
 // AddCA has the file that this package has written beside a registry's CA name that too. It leaves others' files alone.
 func AddCA(path string) error {
 	dir, name := filepath.Split(path)
 	if !IsOwn(dir) {
 		return nil
 	}
-	content, err := os.ReadFile(filepath.Join(dir, Name))
+	settings, err := Read(filepath.Join(dir, Name))
 	if err != nil {
 		return err
 	}
-	const edgeHeading = "\n[host."
-	sections := strings.Split(string(content), edgeHeading)
-	for i, section := range sections {
-		switch quoted := strconv.Quote(name); {
-		case strings.Contains(section, quoted):
-		case caSetting.MatchString(section):
-			sections[i] = caSetting.ReplaceAllString(section, "${1}ca = [${2}, "+quoted+"]")
-		default:
-			sections[i] += caLine("", []string{name})
-		}
+	file := File{Registry: settings.Server, RegistryCAs: settings.CAs()}
+	if !slices.Contains(file.RegistryCAs, name) {
+		file.RegistryCAs = append(file.RegistryCAs, name)
 	}
-	return WritePublic(filepath.Join(dir, Name), strings.Join(sections, edgeHeading))
+	for edge, trusted := range settings.Host { // It has one.
+		file.Edge = edge
+		file.EdgeCAs = slices.DeleteFunc(trusted.CAs(), func(ca string) bool { return slices.Contains(file.RegistryCAs, ca) })
+	}
+	return file.Write(dir)
 }

@@ -75,22 +75,19 @@ func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	flags.StringVar(&f.URL, "url", "", "`URL` of the API server or the issuer, from which the nodes fetch the keys")
 	flags.StringVar(&f.CA, "ca", "", "`FILE` with the CA of that server")
 	flags.StringVar(&f.Token, "token-file", "", "`FILE` with a bearer token for that server, which the cluster stores")
-	flags.StringSliceVar(&f.Require, "require", nil, "accept only tokens with `CLAIM=VALUE`; repeatable; a change replaces the whole list, and none empties it")
-	flags.StringVar(&f.LoginLife, "login-life", "", "accept a token for this `DURATION` from when it was issued, even if it expires earlier; up to 24h")
+	flags.StringSliceVar(&f.Require, "require", nil, "accept only tokens with `CLAIM=VALUE`, or with one of CLAIM=VALUE,VALUE; repeatable; a change replaces the whole list, and none empties it")
+	flags.StringVar(&f.LoginLife, "login-life", "", "accept a token for this `DURATION` from when it was issued, even if it expires earlier; up to 24h, and 2h for a new issuer of pipelines")
 	return cli.ForCluster(cmd)
 }
 
 // complete reads the files.
 func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
-	if cmd.Flag("require").Changed && len(f.Require) == 0 {
-		return errors.New("--require is empty: give it CLAIM=VALUE, or none to require no claim")
-	}
 	if slices.Equal(f.Require, []string{"none"}) {
 		f.Require = []string{}
 	}
-	for _, name := range []string{"audience", "keys", "url", "ca", "token-file", "login-life"} {
-		if flag := cmd.Flag(name); flag.Changed && flag.Value.String() == "" { // as from a variable that is not set
-			return fmt.Errorf("--%s is empty: give it a value, or leave it out", name)
+	for i := 1; i < len(f.Require); i++ { // The flag has split a list of values at its commas.
+		if claim, _, _ := strings.Cut(f.Require[i-1], "="); !strings.Contains(f.Require[i], "=") {
+			f.Require[i] = claim + "=" + strings.TrimSpace(f.Require[i])
 		}
 	}
 	for flag, value := range map[string]*string{"--keys": &f.Keys, "--ca": &f.CA} {

@@ -2,7 +2,6 @@ package kubelet
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -66,9 +65,6 @@ func (f *setupFlags) makeAbsolute() (err error) {
 		return fmt.Errorf("there is no folder %s: create it, or give a file with --config", f.config)
 	}
 	for _, path := range []*string{&f.config, &f.binDir} {
-		if *path == "" {
-			return errors.New("--config or --bin-dir is empty: give a path, or leave the flag out")
-		}
 		if *path, err = filepath.Abs(*path); err != nil {
 			return err
 		}

@@ -145,7 +145,6 @@ func TestARefusedSetupWritesNothing(t *testing.T) {
 		{cloudYAML, "[::1]", "as the names of images have it"},
 		{cloudYAML, "a.test --audience=*", "is no name or URL"},
 		{cloudYAML, "a.test --audience=https://kubernetes.default.svc.cluster.local", "act as the pods"},
-		{cloudYAML, "a.test --bin-dir=", "is empty"},
 		{cloudYAML, "a.test --config=missing/", "there is no folder"},
 		{"providers: [", "a.test", "can't be read"},
 		{"- a\n", "a.test", "can't be read"},

@@ -31,7 +31,7 @@ type settingFlags struct {
 
 func (f *settingFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.visibility, "visibility", "", "who may pull without being a member: private (nobody), internal (all users) or public")
-	flags.StringVar(&f.description, "description", "", "what the project is for, in one line")
+	flags.StringVar(&f.description, "description", "", "what the project is for, in one line; \"\" for none")
 	flags.StringVar(&f.quota, "quota", "", "`SIZE` that its repositories may have together, like 200GiB; 0 for no limit")
 	flags.Uint64Var(&f.quotaTags, "quota-tags", 0, "number of tags that they may have together; 0 for no limit")
 }

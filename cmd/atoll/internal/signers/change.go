@@ -73,9 +73,6 @@ func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 // complete reads the files.
 func (f *settingFlags) complete(cmd *cobra.Command, _ []string) error {
 	cli.TrimEntries(f.Repositories)
-	if cmd.Flags().Changed("repositories") && (len(f.Repositories) == 0 || slices.Contains(f.Repositories, "")) { // as from a variable that is not set
-		return errors.New("--repositories is empty: give it a value, or leave it out")
-	}
 	for name, value := range map[string]*string{"key": &f.Key, "root": &f.Root, "ca": &f.CA} {
 		if !cmd.Flags().Changed(name) {
 			continue

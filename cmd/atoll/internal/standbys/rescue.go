@@ -25,9 +25,6 @@ It brings back nothing that was deleted there. If it is cut off, run it again.`,
 		PreRunE: imagename.InLastArgument(reference.ToChange),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			options.Repositories = cmp.Or(args...)
-			if len(args) > 0 && options.Repositories == "" {
-				return fmt.Errorf("the argument is empty: give a repository or a pattern like %q, or leave it out for all", "team/**")
-			}
 			if options.Discard && !options.DryRun && cli.Watched(cmd) {
 				if err := cli.CountDown(cmd, []string{"what only this site has in " + cmp.Or(options.Repositories, "all repositories")}); err != nil {
 					return err

@@ -1,0 +1,79 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/backups"
+)
+
+func newBackupNowCommand() *cobra.Command {
+	var wait bool
+	cmd := &cobra.Command{
+		Use: "now", SuggestFor: []string{"run", "start", "trigger"}, Short: "Have the cluster make its scheduled backup now", Args: cobra.NoArgs,
+		Long: `Have the nodes with the setting backup.to make their backup now, and wait for it. It has all
+that was acknowledged before, and counts for backup.keep like any other. The command fails
+unless every place that has answered gets a good backup. Ending it does not stop the backup.`,
+		Example: "  atoll backup now",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			before, err := cli.Run(cmd, backups.BackUpNow, api.None{})
+			if err != nil {
+				return err
+			}
+			if !wait {
+				return cli.Printf(cmd, before, "the backup has begun: 'atoll status' shows when it is done\n")
+			}
+			after, err := awaitBackups(cmd)
+			if err != nil {
+				return fmt.Errorf("the backup has begun, and 'atoll status' shows when it is done: %w", err)
+			}
+			return cli.Print(cmd, after, func(w io.Writer) error { return tellBackups(w, *before, after) })
+		},
+	}
+	cmd.Flags().BoolVar(&wait, "wait", true, "wait until the backup is done")
+	return cli.ForCluster(cmd)
+}
+
+func awaitBackups(cmd *cobra.Command) ([]backups.NodeBackups, error) {
+	for {
+		nodes, err := cli.Run(cmd, backups.ListBackups, api.None{})
+		if err != nil {
+			return nil, err
+		}
+		if !slices.ContainsFunc(*nodes, func(n backups.NodeBackups) bool { return n.Pending }) {
+			return *nodes, nil
+		}
+		if err := loop.Sleep(cmd.Context(), time.Second); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// tellBackups says for each node that was asked whether its place has a new backup, and fails if one has not.
+func tellBackups(w io.Writer, before, after []backups.NodeBackups) (failures error) {
+	for _, was := range before {
+		var is backups.NodeBackups
+		if at := slices.IndexFunc(after, func(n backups.NodeBackups) bool { return n.Node == was.Node }); at >= 0 {
+			is = after[at]
+		}
+		switch {
+		case was.Error != "":
+			fmt.Fprintf(w, "%s was not asked: %s\n", was.Node, was.Error)
+		case is.Fault != "":
+			failures = errors.Join(failures, fmt.Errorf("the backup to %s has failed on %s: %s", was.Place, was.Node, is.Fault))
+		case is.Last == nil || was.Last != nil && is.Last.Equal(*was.Last):
+			failures = errors.Join(failures, fmt.Errorf("%s has stopped or was cut off before %s had a new backup: try again", was.Node, was.Place))
+		default:
+			fmt.Fprintf(w, "%s on %s has a good backup of %s\n", is.Place, is.Node, is.Last.Local().Format(time.DateTime))
+		}
+	}
+	return failures
+}

@@ -1,0 +1,41 @@
+package main
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestAProjectsNameIsNoPattern(t *testing.T) {
+	s := startSite(t, 1)
+	s.atoll("project add prod")
+	s.push("prod/app", "1")
+	s.push("tool", "1")
+	const warning = "prod matches no repository, since it does not stand for those below it: write prod/**"
+	s.policy(`rules: [{repositories: [prod, tool, later], subjects: ["group:admins"], rights: [admin]}]`)
+	s.atoll("status", "in the policy, "+warning, "!tool matches", "!later matches")
+	for _, line := range []string{
+		"robot add ci --push prod", "robot rights ci --pull prod", "webhook add deploy https://hooks.invalid --repositories prod",
+		"mirror add out --to https://registry.invalid --repositories prod", "edge group set ship --open prod", "gate except prod --ttl 1h --reason test",
+	} {
+		s.atoll(line+" --json", warning)
+	}
+	s.atoll("status", "in webhook deploy, "+warning)
+	s.atoll("repository events prod", "prod/app")
+	s.atoll("edge warm rule add prod --group ship", "prod/**")
+	s.refused("gate ban prod/app:1 --repositories prod --reason leaked", "which prod does not match")
+	s.refused("gate ban prod/app:1 --repositories other/** --reason leaked", "nothing was done")
+}
+
+func TestRestoredTagsKeepTheirRank(t *testing.T) {
+	s := startSite(t, 1)
+	for i := 1; i <= 5; i++ {
+		s.push("web", fmt.Sprint("build-", i))
+	}
+	s.policy(`retention: [{repositories: [web], keep: {newest: 2}}]`)
+	s.atoll("retention run web")
+	s.wantTags("web", "build-4", "build-5")
+	s.atoll("tag restore web:build-1")
+	s.atoll("tag restore web:build-2")
+	s.atoll("retention run web")
+	s.wantTags("web", "build-1", "build-2", "build-4", "build-5")
+}
