@@ -142,7 +142,7 @@ func (k *kubernetes) podRoutes() map[string]string {
 	routes := map[string]string{}
 	for _, p := range k.pods {
 		for _, o := range k.objects {
-			if name := o.Metadata.Annotations["external-dns.alpha.kubernetes.io/hostname"]; name != "" && o.selects(p) {
+			if name := o.Metadata.Annotations["external-dns.kubernetes.io/hostname"]; name != "" && o.selects(p) {
 				routes[net.JoinHostPort(name, strconv.Itoa(o.Spec.Ports[0].Port))] = p.address(o.Spec.Ports[0].TargetPort)
 			}
 		}

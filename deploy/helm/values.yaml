@@ -142,6 +142,8 @@ stop:
 resources:
   requests: {cpu: 250m, memory: 512Mi}
 
+# Leaves the user, the group and the fsGroup below to OpenShift.
+openShift: false
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532

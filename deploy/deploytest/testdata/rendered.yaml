@@ -1,4 +1,4 @@
-# Written by '.ci/chart -update' from the chart with the hash 36739e9aa36bdca04e79d25edfd85a576f617dc618bcb6ea6df3c1d37b66b2ff.
+# Written by '.ci/chart -update' from the chart with the hash c92e916e9c1441153b6a7973a2587bb0cb13b38d49fa2d0db13393c3e4c62f07.
 ---
 # Source: atoll/templates/disruptionbudget.yaml
 apiVersion: policy/v1
@@ -108,7 +108,8 @@ spec:
   selector: {"matchLabels":{"app.kubernetes.io/component":"node","app.kubernetes.io/instance":"atoll","app.kubernetes.io/name":"atoll"}}
   # No pod is ready before most of them run.
   podManagementPolicy: Parallel
-  updateStrategy: {type: RollingUpdate}
+  # Without a partition, a pod that is deleted during an upgrade comes back with the old values.
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
   # For so long the cluster's DNS may still answer with a pod's old address. Before 1.34, Kubernetes ignores this for Parallel
   # pods, so safety rests on the preStop hook, which waits until the other nodes reach each other.
   minReadySeconds: 30

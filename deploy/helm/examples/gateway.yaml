@@ -1,4 +1,5 @@
-# TLS ends at a Gateway, whose listener must allow routes of this namespace.
+# TLS ends at a Gateway, whose listener must allow routes of this namespace. One request carries a whole layer:
+# NGINX Gateway Fabric needs a ClientSettingsPolicy with body.maxSize "0", and Traefik the timeout that ingress.yaml names.
 host: registry.example.com
 tls: {enabled: false}
 httpRoute:

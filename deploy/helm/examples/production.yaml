@@ -9,7 +9,9 @@ service: {type: LoadBalancer, externalTrafficPolicy: Local}
 # as atoll-0.registry.example.com and so on: external-dns publishes them by this annotation, or you do.
 redirects:
   via: services
-  annotations: {external-dns.alpha.kubernetes.io/hostname: "{pod}.registry.example.com"}
+  annotations:
+    external-dns.kubernetes.io/hostname: "{pod}.registry.example.com"
+    external-dns.alpha.kubernetes.io/hostname: "{pod}.registry.example.com" # before external-dns 0.22
 
 networkPolicy:
   enabled: true

@@ -12,7 +12,7 @@ resources: {{ toJson .Values.resources }}
 {{- define "atoll.podBasics" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
-securityContext: {{ toJson .Values.podSecurityContext }}
+securityContext: {{ eq (toString .Values.openShift) "true" | ternary (omit .Values.podSecurityContext "runAsUser" "runAsGroup" "fsGroup") .Values.podSecurityContext | toJson }}
 {{- range $key, $value := pick .Values "priorityClassName" "serviceAccountName" "nodeSelector" "tolerations" }}
 {{- if $value }}
 {{ $key }}: {{ toJson $value }}

@@ -6,11 +6,17 @@ metadata:
   {{- include "atoll.metadata" . | nindent 2 }}
   annotations: {{ include "atoll.proxyWarning" . | fromYaml | toJson }}
 spec:
-  parentRefs: {{ toJson .Values.httpRoute.parentRefs }}
+  # The API server's defaults are written out, or Argo CD would find a difference for ever.
+  parentRefs:
+    {{- range .Values.httpRoute.parentRefs }}
+    - {{ mergeOverwrite (dict "group" "gateway.networking.k8s.io" "kind" "Gateway") . | toJson }}
+    {{- end }}
   hostnames: [{{ include "atoll.hostname" . | quote }}]
   rules:
-    - backendRefs:
-        - {name: {{ include "atoll.name" . }}, port: {{ include "atoll.port" . }}}
+    - matches:
+        - path: {type: PathPrefix, value: /}
+      backendRefs:
+        - {group: "", kind: Service, name: {{ include "atoll.name" . }}, port: {{ include "atoll.port" . }}, weight: 1}
       # No limit: one request carries a whole layer.
       timeouts: {request: 0s}
 {{- end }}

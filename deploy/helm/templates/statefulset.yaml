@@ -21,7 +21,8 @@ spec:
   selector: {{ $nodes }}
   # No pod is ready before most of them run.
   podManagementPolicy: Parallel
-  updateStrategy: {type: {{ .Values.updateStrategy }}}
+  # Without a partition, a pod that is deleted during an upgrade comes back with the old values.
+  updateStrategy: {type: {{ .Values.updateStrategy }}{{ if eq .Values.updateStrategy "RollingUpdate" }}, rollingUpdate: {partition: 0}{{ end }}}
   # For so long the cluster's DNS may still answer with a pod's old address. Before 1.34, Kubernetes ignores this for Parallel
   # pods, so safety rests on the preStop hook, which waits until the other nodes reach each other.
   minReadySeconds: 30
