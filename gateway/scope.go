@@ -64,24 +64,46 @@ func (s scope) wants(action string) bool {
 }
 
 // fitAccess returns what was granted, unless that is too much for a token, as with a client that asks for all scopes that it has ever
-// needed. Then the names are cut back to the longest prefixes that fit. Each request is still checked against the policy.
+// needed. Then the names with the same actions that take the most room are cut back to prefixes, a step at a time. So many pulls don't
+// widen a single push. Each request is still checked against the policy.
 func fitAccess(granted []login.Access) []login.Access {
-	for _, elements := range []int{3, 2, 1, 0} {
-		bytes := 0
+	const longestPrefix = 3
+	for cuts := map[string]int{}; ; {
+		bytes, total, largest := map[string]int{}, 0, ""
 		for _, access := range granted {
-			bytes += len(access.Name) + accessBytes
-		}
-		if bytes <= maxAccessBytes {
-			break
-		}
-		for i, access := range granted {
-			if parts := strings.SplitAfterN(access.Name, "/", elements+1); access.Type != scopeRegistry && len(parts) > elements {
-				granted[i].Type, granted[i].Name = scopeRepositories, strings.Join(parts[:elements], "")+anyBelow
+			actions := actionsOf(access)
+			total += len(access.Name) + accessBytes
+			if bytes[actions] += len(access.Name) + accessBytes; bytes[actions] > bytes[largest] {
+				largest = actions
 			}
 		}
-		granted = mergeAccess(granted)
+		elements := longestPrefix - cuts[largest]
+		if total <= maxAccessBytes || elements < 0 {
+			return granted
+		}
+		cuts[largest]++
+		granted = cutToPrefixes(granted, largest, elements)
 	}
-	return granted
+}
+
+func actionsOf(access login.Access) string {
+	return strings.Join(slices.Sorted(slices.Values(access.Actions)), ",")
+}
+
+// cutToPrefixes keeps so many elements of the names that have just these actions.
+func cutToPrefixes(granted []login.Access, actions string, elements int) (cut []login.Access) {
+	seen := map[string]bool{}
+	for _, access := range granted {
+		if parts := strings.SplitAfterN(access.Name, "/", elements+1); access.Type != scopeRegistry && len(parts) > elements && actionsOf(access) == actions {
+			access.Type, access.Name = scopeRepositories, strings.Join(parts[:elements], "")+anyBelow
+			if seen[access.Name] {
+				continue
+			}
+			seen[access.Name] = true
+		}
+		cut = append(cut, access)
+	}
+	return cut
 }
 
 // mergeAccess returns one entry for each name that has actions.

@@ -85,6 +85,7 @@ func TestManyScopes(t *testing.T) {
 		{"root", numbered("repository:a/b/tool-%d:pull", 500) + "repository:c/app:push", "repositories:a/b/**:pull repository:c/app:push"},
 		{"root", numbered("repository:a/team-%d/app:pull", 500) + "registry:catalog:*", "repositories:a/**:pull registry:catalog:*"},
 		{"root", numbered("repository:team-%d/app:pull,push", 500), "repositories:**:pull,push"},
+		{"root", numbered("repository:team-%d/app:pull", 500) + "repository:c/app:push", "repositories:**:pull repository:c/app:push"},
 	} {
 		if got := s.tokens(user(c.who), url.Values{"scope": {c.scopes}}).Scope; got != c.want {
 			t.Errorf("for %.60s: %q, want %q", c.scopes, got, c.want)

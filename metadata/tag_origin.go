@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"cmp"
 	"strings"
 	"time"
 
@@ -72,7 +71,10 @@ func (s *Store) earlierRecord(v view, repository, tag, digest string) (*proto.Ta
 	}
 	earlier := &proto.Tag{Account: old.GetAccount()}
 	if s.Level() >= restoredRankLevel {
-		earlier.Origin = &proto.TagOrigin{PushedUnixMs: cmp.Or(rankOf(current), rankOf(old))}
+		if current.GetDigest() != "" {
+			old = current
+		}
+		earlier.Origin = &proto.TagOrigin{PushedUnixMs: rankOf(old)}
 	}
 	return earlier, err
 }
@@ -90,9 +92,12 @@ func (s *Store) recordInHistory(v view, repository, tag, digest string) (old *pr
 	return old, err
 }
 
-// rankOf returns the time by which retention ranks a tag among the newest; 0 for an empty record.
+// rankOf returns the time by which retention ranks a tag among the newest; 0 for a copy of unknown age.
 func rankOf(tag *proto.Tag) int64 {
-	return cmp.Or(tag.GetOrigin().GetPushedUnixMs(), tag.GetUpdatedUnixMs())
+	if isCopy(tag) {
+		return tag.GetOrigin().GetPushedUnixMs()
+	}
+	return tag.GetUpdatedUnixMs()
 }
 
 // isCopy reports whether an import or a mirror has set a tag. Before TagOriginLevel they left other marks.
@@ -103,8 +108,5 @@ func isCopy(tag *proto.Tag) bool {
 // FirstPushed returns when a tag was pushed to the registry that it began in. It returns the zero time for a copy whose source has
 // not told that.
 func FirstPushed(tag *proto.Tag) time.Time {
-	if isCopy(tag) {
-		return timeOf(tag.GetOrigin().GetPushedUnixMs())
-	}
-	return timeOf(tag.GetUpdatedUnixMs())
+	return timeOf(rankOf(tag))
 }

@@ -147,8 +147,11 @@ func (s *Store) PutUpstream(ctx context.Context, upstream *proto.Upstream) error
 }
 
 // RemoveUpstream deletes an upstream's repositories, counts them, and then deletes the upstream. If it is cut off, it can be repeated.
-// Errors: those of PutUpstream.
+// Errors: ErrFrozen, and those of PutUpstream.
 func (s *Store) RemoveUpstream(ctx context.Context, upstream *proto.Upstream) (deleted int, err error) {
+	if err := s.RequireTakesImages(ctx); err != nil { // The mark alone would stop the cache.
+		return 0, err
+	}
 	name, marked := upstream.GetName(), pb.CloneOf(upstream)
 	marked.Removing = true
 	if err := s.PutUpstream(ctx, marked); err != nil {

@@ -27,7 +27,7 @@ func mirrorCapability(c *core, refiller *refill.Refiller) capability {
 		problems: func(context.Context) (problems, notes []string, err error) {
 			return mirror.Problems(c.store, time.Now())
 		},
-		lead:      []func(context.Context){c.whileTakingImages(all.Lead)},
+		lead:      []func(context.Context){c.whilePrimary(all.Lead)},
 		restorers: map[string]restorer{metadata.DefinesMirror: restoreWith(c.store, restoreMirror)},
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
+	atoll "github.com/atollregistry/atoll/proto"
 )
 
 const (
@@ -33,6 +34,15 @@ func idlePatterns(ctx context.Context, a *api.API, store *metadata.Store) (notes
 	}
 	if rules, err := store.Policy(ctx); err == nil {
 		note("the policy", a.DoubtHosts(ctx, store, rules))
+	}
+	var ruled []*atoll.Project
+	_ = store.VisitLocalProjects(func(project *atoll.Project) { // Other parts of the status name a state that can't be read.
+		if project.GetRules() != nil {
+			ruled = append(ruled, project)
+		}
+	})
+	for _, project := range ruled {
+		note("project "+project.GetName(), a.DoubtHosts(ctx, store, project.GetRules()))
 	}
 	for _, ruling := range store.LocalRulings().All() {
 		note("ban or exception "+ruling.GetId(), a.DoubtPatterns(ctx, store, ruling.GetRepositories()))

@@ -275,7 +275,7 @@ projects: {closes: , opens: {visibility: internal}}`, "")
 	s.has("mistakes", form(400, url.Values{"text": {"\r\nuser: <b>"}}), "Line 2: unknown key", "!<b>")
 	fields := url.Values{"text": {"users:\r\n  bob:"}, "do": {"apply"}}
 	preview := form(200, fields)
-	s.has("the preview", preview, "add user bob", "on the page Users")
+	s.has("the preview", preview, "add user bob", "atoll user invite NAME")
 	s.has("the dump", s.http(200, "GET", "/ui/dump", ""), "attachment", "  ann:", "!bob")
 	fields.Set("plan", regexp.MustCompile(`name="plan" value="(\w+)"`).FindStringSubmatch(preview)[1])
 	s.has("the result", form(200, fields), "Changes made")

@@ -91,7 +91,7 @@ func TestCheckSaysOnlyWhatItHasTried(t *testing.T) {
 	s.check("nobody", "", "login FAILED", "wrong name or password", "!image", "error:")
 	s.check("", "--push team/app", "push FAILED", "atoll login")
 	s.check("ci", "--push other/app", "push FAILED", "ask for that permission")
-	s.check("ci", "--push team/app", "push ok", "read-back not checked", "removal ok cancelled", "!error:")
+	s.check("ci", "--push team/app", "upload ok", "push not checked", "read-back not checked", "removal ok cancelled", "!error:")
 	s.check("root", "--push team/app", "read-back ok", "removal ok deleted the temporary repository", "!error:")
 	s.has("the catalog", s.http(200, "GET", "/v2/_catalog", ""), `"repositories":[]`)
 

@@ -122,7 +122,8 @@ func clusterSection(short *shortNames) cli.Section {
 
 	whole := cli.NewGroup("cluster", "Manage settings, garbage collection, repair and keys; freeze, restore or recover", "")
 	short.into(whole, cluster.NewSettingsCommand, apply.NewDumpCommand, apply.NewCommand, addresses.NewCommand)
-	short.into(whole, cluster.NewCollectCommand, cluster.NewRepairCommand, cluster.NewRebalanceCommand, cluster.NewScrubCommand, cluster.NewVerifyCommand)
+	short.into(whole, func() *cobra.Command { return freeze.Mention(cluster.NewCollectCommand()) })
+	short.into(whole, cluster.NewRepairCommand, cluster.NewRebalanceCommand, cluster.NewScrubCommand, cluster.NewVerifyCommand)
 	whole.AddCommand(cluster.NewRefillCommand(), freeze.NewFreezeCommand(), freeze.NewUnfreezeCommand())
 	short.into(whole, cluster.NewAuthorityCommand, cluster.NewCertsCommand, access.NewKeysCommand)
 	short.into(whole, cluster.NewRestoreCommand, newRecoverCommand, cluster.NewContinueCommand, refuse.NewCommand)

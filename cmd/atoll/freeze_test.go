@@ -14,7 +14,7 @@ import (
 
 func init() {
 	capabilityCommands = append(capabilityCommands, []remoteCommand{
-		{command: "cluster freeze", args: "moving"}, {command: "cluster unfreeze"}, {command: "backup now", refused: "has the setting backup.to"},
+		{command: "cluster freeze", args: "moving"}, {command: "cluster unfreeze"}, {command: "backup now"},
 	}...)
 }
 
@@ -31,17 +31,23 @@ func TestFreeze(t *testing.T) {
 
 	s.atoll("cluster freeze moving", "is frozen: moving")
 	s.atoll("cluster freeze moving", "nothing was changed")
+	other := s.emptySite()
+	s.atoll("mirror add in --from " + hub.URL + " --repositories base")
+	s.atoll("mirror add out --to " + other.Members[0].URL() + " --repositories shop/web")
+	s.atoll("mirror run out")
+	other.wantTags("shop/web", "2")
 	s.has("a push", s.http(http.StatusForbidden, "POST", "/v2/shop/web/blobs/uploads/", ""), "frozen", "moving")
 	for _, line := range []string{
 		"tag delete shop/web:2", "tag restore shop/web:1", "image delete shop/web@" + old, "repository delete shop/web", "image copy shop/web:2 shop/other:2",
+		"upstream remove hub.example", "mirror run in",
 	} {
 		s.refused(line, "frozen")
 	}
-	s.atoll("cluster settings set collect.untagged 1h")
-	s.atoll("cluster gc --skip-grace --spare 0s")
+	s.has("stderr", s.warnings("cluster gc --skip-grace --spare 0s"), "while the cluster is frozen")
 	s.http(http.StatusOK, "GET", "/v2/shop/web/manifests/"+old, "")
 	s.http(http.StatusOK, "GET", "/v2/hub.example/base/manifests/v1", "")
 	s.atoll("repository list", "!hub.example")
+	s.atoll("upstream list", "!removing")
 	s.atoll("gate ban shop/web@" + old + " --reason leaked")
 	s.atoll("status", "pushes are refused, since the cluster is frozen", "moving; 'atoll cluster unfreeze'")
 

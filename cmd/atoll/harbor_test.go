@@ -121,7 +121,7 @@ func TestHarborFlags(t *testing.T) {
 		from + " --login-prefix ldap":                        "with its colon",
 		"--harbor " + h.URL:                                  "without a login, Harbor shows only what is public",
 		from + " --user nobody":                              "refuses the login of nobody",
-		from + " --ca=":                                      "(--ca FILE)",
+		strings.Split(from, " --ca")[0]:                      "(--ca FILE)",
 		from + " --harbor " + h.Registry.URL:                 "no Harbor 2 answers",
 		from + " --harbor " + h.URL + "/harbor/projects":     "give the address of its web UI",
 		from + " --harbor https://admin:s3cret@127.0.0.1:1/": "the URL has a login in it",

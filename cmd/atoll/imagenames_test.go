@@ -181,7 +181,7 @@ func (s namedSite) tryNames(use namedUse, send func(what, with string) string) {
 		return answer, regexp.MustCompile(says.Replace(use.says)).MatchString(answer)
 	}
 	for _, host := range []string{"other.invalid", "other.invalid:5000"} {
-		if answer, means := try(host+"/"+ownName, ownName); means && !strings.Contains(answer, host+" is no known host") {
+		if answer, means := try(host+"/"+ownName, ownName); means && !strings.Contains(answer, host+" is no known host") && !strings.Contains(answer, "matches "+host) {
 			s.t.Errorf("%s drops %s without a word: %.600s", use.what, host, answer)
 		}
 	}

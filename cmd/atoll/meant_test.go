@@ -14,11 +14,12 @@ func TestAProjectsNameIsNoPattern(t *testing.T) {
 	s.policy(`rules: [{repositories: [prod, tool, later], subjects: ["group:admins"], rights: [admin]}]`)
 	s.atoll("status", "in the policy, "+warning, "!tool matches", "!later matches")
 	for _, line := range []string{
-		"robot add ci --push prod", "robot rights ci --pull prod", "webhook add deploy https://hooks.invalid --repositories prod",
+		"robot add ci --push prod", "webhook add deploy https://hooks.invalid --repositories prod",
 		"mirror add out --to https://registry.invalid --repositories prod", "edge group set ship --open prod", "gate except prod --ttl 1h --reason test",
 	} {
 		s.atoll(line+" --json", warning)
 	}
+	s.atoll("robot rights ci --pull prod", warning)
 	s.atoll("status", "in webhook deploy, "+warning)
 	s.atoll("repository events prod", "prod/app")
 	s.atoll("edge warm rule add prod --group ship", "prod/**")
@@ -31,11 +32,31 @@ func TestRestoredTagsKeepTheirRank(t *testing.T) {
 	for i := 1; i <= 5; i++ {
 		s.push("web", fmt.Sprint("build-", i))
 	}
-	s.policy(`retention: [{repositories: [web], keep: {newest: 2}}]`)
+	s.policy(`{rules: [{repositories: ["**"], subjects: ["group:admins"], rights: [admin]}], retention: [{repositories: [web], keep: {newest: 2}}]}`)
 	s.atoll("retention run web")
 	s.wantTags("web", "build-4", "build-5")
 	s.atoll("tag restore web:build-1")
 	s.atoll("tag restore web:build-2")
 	s.atoll("retention run web")
 	s.wantTags("web", "build-1", "build-2", "build-4", "build-5")
+}
+
+func TestPartsThatContradictEachOther(t *testing.T) {
+	s := startSite(t, 1)
+	first, second := s.push("web", "1"), s.push("web", "2")
+	s.refused("image delete web:1@"+second, "web:1 is "+first)
+	s.refused("image delete web:1@"+second[:20], "nothing was deleted")
+	s.has("stderr", s.warnings("image show web:1@"+second), "the digest counts")
+	s.has("stderr", s.warnings("image show web:2@"+second), "!warning")
+	s.wantTags("web", "1", "2")
+}
+
+func TestNothingIsDoneSilently(t *testing.T) {
+	s := startSite(t, 1)
+	s.push("shop/web", "1")
+	s.has("stderr", s.warnings("retention run shp/**"), "no repository that you may pull from matches shp/**")
+	s.has("stderr", s.warnings("retention run shop/**"), "!warning")
+	s.has("stderr", s.warnings("log --project shop"), "!warning")
+	s.atoll("cluster settings set retention.history 9d", "is now 9d")
+	s.atoll("cluster settings set retention.history 9d", "nothing was changed")
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -59,14 +60,25 @@ func TestEmptyValuesAreRefused(t *testing.T) {
 	}
 }
 
-// takesUnknown has the arguments and flags that need not name anything, each as its command and the word before it.
-var takesUnknown = []string{}
+// takesUnknown has the arguments and flags that need not name anything, each as its command and its flag or place.
+var takesUnknown = []string{
+	// These are new names or texts.
+	"cluster freeze 1", "copy 2", "issuer change --audience", "project remove --confirm", "repository describe 2", "standby token --name",
+	// These are searches, also for what is gone.
+	"edge remove 1", "find --package", "log --account", "repository list 1", "search 1",
+	// These rules also apply to later repositories.
+	"edge group set --open", "robot rights --admin", "robot rights --delete", "robot rights --pull", "robot rights --push",
+	"signer change --repositories", "upstream change --repositories", "webhook change --repositories",
+}
+
+// kindsOfNames are the words in the help that stand for something that exists.
+var kindsOfNames = regexp.MustCompile(`^(NAME|NODE|PROJECT|REPOSITOR|PATTERN|GROUP|ACCOUNT|IMAGE|ID$|SIGNER)`)
 
 // tryUnknownNames runs a command of TestCommandsWorkRemotely with a name that does not exist, in the place of each argument and as
-// the value of each flag that takes a text. It must fail or warn.
+// the value of each flag that takes a name. It must fail or warn.
 func tryUnknownNames(t *testing.T, c remoteCommand, args []string, server string) {
 	t.Helper()
-	const unknown = "nosuch"
+	unknown := "nosuch-" + strings.ReplaceAll(c.command, " ", "-")
 	path := strings.Fields(c.command)
 	cmd, _, _ := newRootCommand().Find(path)
 	if slices.Contains([]string{"add", "create"}, cmd.Name()) { // It would stay, and most of its names are new.
@@ -80,7 +92,7 @@ func tryUnknownNames(t *testing.T, c remoteCommand, args []string, server string
 		lines["1"] = append(slices.Clone(args), unknown)
 	}
 	cmd.Flags().VisitAll(func(flag *pflag.Flag) {
-		if _, names := pflag.UnquoteUsage(flag); strings.HasPrefix(flag.Value.Type(), "string") && flag.Name != "data" && flag.Name != "server" && names != "" {
+		if kind, _ := pflag.UnquoteUsage(flag); kindsOfNames.MatchString(strings.ToUpper(kind)) {
 			lines["--"+flag.Name] = append(slices.Clone(args), "--"+flag.Name, unknown)
 		}
 	})
@@ -90,7 +102,7 @@ func tryUnknownNames(t *testing.T, c remoteCommand, args []string, server string
 		}
 		var out strings.Builder
 		if err := run(t.Context(), append(line, "--server", server), &out, &out); err == nil && !strings.Contains(out.String(), "warning: ") {
-			t.Errorf("%q: atoll %s succeeds: %.300s", c.command+" "+what, strings.Join(line, " "), out.String())
+			t.Errorf("%q: atoll %s succeeds: %.200q", c.command+" "+what, strings.Join(line, " "), out.String())
 		}
 	}
 }

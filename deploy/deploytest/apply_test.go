@@ -43,7 +43,7 @@ func TestHelmApplies(t *testing.T) {
 	k.create(0)
 	k.awaitReady(0)
 	k.pods[0].startApply()
-	k.pods[0].awaitLog("were revoked or replaced in the cluster")
+	k.pods[0].awaitLog("revoked in the cluster, and stay so")
 	k.pods[0].awaitLog("nothing to change")
 	if list := k.pods[1].atoll("robot", "list", "--json"); strings.Contains(list, store.SecretID(secret)) {
 		t.Errorf("the secret is back:\n%s", list)

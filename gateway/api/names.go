@@ -20,6 +20,7 @@ type ResolvedName struct {
 	Name       string   `json:"name" doc:"The text without a host."`
 	Repository string   `json:"repository,omitempty" doc:"The repository that a pull of it reads. Absent for a pattern."`
 	Warnings   []string `json:"warnings,omitempty" doc:"They name an unknown host that was dropped."`
+	Absent     bool     `json:"absent,omitempty" doc:"With find: nothing that you may pull from has this name, or is below it."`
 }
 
 // Image parses the name.
@@ -67,6 +68,18 @@ func (a *API) ResolveName(ctx context.Context, store *metadata.Store, text strin
 		resolved.Repository = cmp.Or(a.cfg.CachedName(resolved.Repository), resolved.Repository)
 	}
 	return resolved, nil
+}
+
+// IsAbsent reports whether the caller may pull from nothing that has a name, or the part of a pattern before its wildcards.
+func (a *API) IsAbsent(ctx context.Context, store *metadata.Store, name string) (bool, error) {
+	if wildcard := strings.IndexAny(name, "*?[{"); wildcard >= 0 {
+		name = name[:max(0, strings.LastIndexByte(name[:wildcard], '/'))]
+	}
+	if name = strings.TrimSuffix(name, "/"); !reference.ValidRepository(name) {
+		return false, nil
+	}
+	has, err := a.hasName(ctx, store, name)
+	return !has, err
 }
 
 // hasName implements reference.Registry.Has.

@@ -7,8 +7,10 @@ import (
 
 // usualWords has the sections for the words that other programs use, and that our headings lack or use for something else.
 var usualWords = map[string]string{
-	"purge prune cleanup clean":  "space#garbage-collection retention",
-	"readonly read-only lock":    "operations#freeze-the-registry",
+	"purge":                      "space#space-now retention",
+	"prune cleanup clean":        "space#garbage-collection retention",
+	"snapshot":                   "backup",
+	"readonly read-only":         "operations#freeze-the-registry",
 	"quota":                      "quotas",
 	"rollback undo revert":       "undo#restore-an-overwritten-or-deleted-tag upgrade#go-back",
 	"audit":                      "audit",
@@ -27,21 +29,27 @@ var usualWords = map[string]string{
 	"df du":                      "space#usage",
 	"failover":                   "standby",
 	"cordon uncordon undrain":    "operations#remove-a-node",
-	"expire expiry lifecycle":    "retention",
+	"lifecycle":                  "retention",
 	"tls cert certificate":       "tls",
+	// These fit only after their subject.
+	"tag+lock image+lock":                "projects#immutable-tags-and-retention",
+	"tag+expire image+expire":            "retention",
+	"cluster+lock":                       "operations#freeze-the-registry",
+	"project+readonly project+read-only": "projects#members",
 }
 
 // About returns the sections that are about a word, or none: a search finds something for nearly every word, but seldom what was meant.
 // Beside the usual words, a page counts if its title has the word, and a section if its title also has a subject, such as a command's name.
 func About(word, subject string) (sections []Section) {
-	wanted := stem(strings.ToLower(word))
-	for words, topics := range usualWords {
-		if slices.ContainsFunc(strings.Fields(words), func(usual string) bool { return stem(usual) == wanted }) {
-			for topic := range strings.FieldsSeq(topics) {
-				section, _ := Find(topic) // A test finds all of them.
-				sections = append(sections, section)
+	for _, wanted := range []string{subject + "+" + word, word} {
+		for words, topics := range usualWords {
+			if slices.ContainsFunc(strings.Fields(words), func(usual string) bool { return stem(usual) == stem(strings.ToLower(wanted)) }) {
+				for topic := range strings.FieldsSeq(topics) {
+					section, _ := Find(topic) // A test finds all of them.
+					sections = append(sections, section)
+				}
+				return sections
 			}
-			return sections
 		}
 	}
 	terms := termsOf(word+" "+subject, maxTerms)

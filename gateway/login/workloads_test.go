@@ -78,6 +78,7 @@ func TestTokensOfWorkloads(t *testing.T) {
 		{github, claims{"repository": "a/b", "id": "1", "ref": "refs/heads/main", "environment": "prod"}, "[gh:a/b gh:a gh:a/b:branch:main gh:a/b:environment:prod]"},
 		{github, claims{"repository": "a/b", "id": "1", "ref": "refs/tags/main"}, "[gh:a/b gh:a gh:a/b:tags]"},
 		{github, claims{"repository": "a/b", "id": "1", "ref": "refs/heads/main", "event_name": "pull_request_target"}, "[gh:a/b gh:a]"},
+		{github, claims{"repository": "a/b", "id": "1", "ref": "refs/heads/main", "event_name": "issue_comment", "environment": "prod"}, "[gh:a/b gh:a]"},
 		{github, claims{"repository": "a/b", "id": "1", "exp": 10000}, "'atoll issuer change gh --login-life TIME'"},
 		{lax, claims{"project_path": "a/b", "ref": "main", "ref_type": "branch"}, "[lax:a/b lax:a lax:a/b:branch:main]"},
 		{lax, claims{"project_path": "a/b", "ref": "main", "ref_type": "tag"}, "[lax:a/b lax:a lax:a/b:tags]"},

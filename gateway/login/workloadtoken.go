@@ -134,9 +134,9 @@ func (t *workloadToken) subjectAt(issuer *proto.Issuer) (none policy.Subject, er
 func (t *workloadToken) names(kind string) (name string, groups []string, err error) {
 	switch kind {
 	case GitHub:
-		return t.pipelineNames("repository", t.gitHubRef())
+		return t.pipelineNames("repository", t.claim("ref"), slices.Contains(membersEvents, t.claim("event_name")))
 	case GitLab:
-		return t.pipelineNames("project_path", t.gitLabRef())
+		return t.pipelineNames("project_path", t.gitLabRef(), !strings.Contains(t.claim("pipeline_source"), "_request_event"))
 	}
 	name, isAccount := strings.CutPrefix(t.claim("sub"), "system:serviceaccount:")
 	if groups = podGroups(name); !isAccount || groups == nil {
@@ -174,13 +174,16 @@ func GroupsOfPod(store *metadata.Store, subject string) ([]string, error) {
 
 // pipelineNames makes a group of a pipeline's repository, of each path above it, and of the job's branch, its being for a tag, and its
 // environment. These come from fixed claims, since the form of sub depends on the repository's age and settings.
-func (t *workloadToken) pipelineNames(pathClaim, ref string) (name string, groups []string, err error) {
+func (t *workloadToken) pipelineNames(pathClaim, ref string, byMember bool) (name string, groups []string, err error) {
 	name, path := t.claim("sub"), t.claim(pathClaim)
 	if name == "" || path == "" || len(path) > maxPathBytes {
 		return "", nil, fmt.Errorf("it lacks the claims sub and %s of a pipeline", pathClaim)
 	}
 	for end := len(path); end > 0; end = strings.LastIndexByte(path[:end], '/') {
 		groups = append(groups, path[:end])
+	}
+	if !byMember {
+		return name, groups, nil
 	}
 	if branch, isBranch := strings.CutPrefix(ref, "refs/heads/"); isBranch {
 		groups = append(groups, path+":branch:"+branch)
@@ -193,18 +196,13 @@ func (t *workloadToken) pipelineNames(pathClaim, ref string) (name string, group
 	return name, groups, nil
 }
 
-// gitHubRef is empty for the job of a pull request: with pull_request_target, that has the ref of the branch that it wants to change.
-func (t *workloadToken) gitHubRef() string {
-	if strings.HasPrefix(t.claim("event_name"), "pull_request") {
-		return ""
-	}
-	return t.claim("ref")
-}
+// membersEvents are GitHub's events that only somebody with write access causes. Anybody can cause others, such as pull_request_target,
+// issue_comment and workflow_run, and their jobs have the ref of the main branch.
+var membersEvents = []string{"", "push", "create", "release", "schedule", "deployment", "workflow_dispatch", "repository_dispatch"}
 
-// gitLabRef is empty for the job of a merge request, whose ref is the branch that it comes from.
 func (t *workloadToken) gitLabRef() string {
 	prefix := map[string]string{"branch": "refs/heads/", "tag": "refs/tags/"}[t.claim("ref_type")]
-	if prefix == "" || strings.Contains(t.claim("pipeline_source"), "_request_event") {
+	if prefix == "" {
 		return ""
 	}
 	return cmp.Or(t.claim("ref_path"), prefix+t.claim("ref"))

@@ -33,14 +33,22 @@ type Mirrors struct {
 // Lead runs the mirrors that are not paused until ctx ends, which must be when this node no longer leads. When a mirror changes,
 // its runner ends before the next one starts.
 func (m *Mirrors) Lead(ctx context.Context) {
-	loop.ForEach(ctx, m.Store.MirrorsChanged, m.active, func(current context.Context, mirror *proto.Mirror) { m.keep(current, ctx, mirror) })
+	frozen := func() map[bool]any { return map[bool]any{m.Store.IsFrozen(): nil} }
+	loop.ForEach(ctx, m.Store.FreezeChanged, frozen, func(phase context.Context, _ any) {
+		loop.ForEach(phase, m.Store.MirrorsChanged, m.active, func(current context.Context, mirror *proto.Mirror) { m.keep(current, ctx, mirror) })
+	})
 }
 
-// active returns the mirrors that are not paused, by name and revision.
+// Rests reports whether a mirror waits for a promotion or for the end of a freeze, which stops only those that copy into the cluster.
+func Rests(store *metadata.Store, mirror *proto.Mirror) bool {
+	return !store.IsPrimary() || store.IsFrozen() && !mirror.GetPushes()
+}
+
+// active returns the mirrors that are neither paused nor resting, by name and revision.
 func (m *Mirrors) active() map[string]*proto.Mirror {
 	mirrors := map[string]*proto.Mirror{}
 	for _, mirror := range m.Store.LocalMirrors() {
-		if !mirror.GetPaused() {
+		if !mirror.GetPaused() && !Rests(m.Store, mirror) {
 			mirrors[fmt.Sprint(mirror.GetName(), " ", mirror.GetRevision())] = mirror
 		}
 	}

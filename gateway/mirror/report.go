@@ -22,9 +22,6 @@ func IsEmpty(p *proto.MirrorProgress) bool {
 
 // Problems says which mirrors need somebody's attention, and what to do. The notes are about those that are paused, empty or late.
 func Problems(store *metadata.Store, now time.Time) (problems, notes []string, err error) {
-	if !store.TakesImages() { // They rest.
-		return nil, nil, nil
-	}
 	for _, mirror := range store.LocalMirrors() {
 		p, err := store.MirrorProgress(mirror)
 		if err != nil {
@@ -32,6 +29,7 @@ func Problems(store *metadata.Store, now time.Time) (problems, notes []string, e
 		}
 		name := mirror.GetName()
 		switch failing := now.Sub(time.UnixMilli(p.GetFailingSinceUnixMs())); {
+		case Rests(store, mirror):
 		case mirror.GetPaused():
 			notes = append(notes, fmt.Sprintf("mirror %s is paused: 'atoll mirror resume %[1]s' lets it copy again", name))
 		case p.GetHold() != nil:

@@ -2,6 +2,7 @@ package web
 
 import (
 	"html/template"
+	"slices"
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/help"
@@ -33,25 +34,34 @@ func pageOfCommand(words []string) string {
 
 // shownPart is a part of a message, with where it leads.
 type shownPart struct {
-	Words, Address string
-	IsCommand      bool
+	Command, Title, Address, Text string
 }
 
-var partsTemplate = template.Must(template.New("").Parse(`{{range .}}{{with .Address}}<a href="{{.}}">{{end}}` +
-	`{{if .IsCommand}}<code>{{.Words}}</code>{{else}}{{.Words}}{{end}}{{if .Address}}</a>{{end}}{{end}}`))
+var partsTemplate = template.Must(template.New("").Parse(`{{range .}}{{.Text}}{{with .Command}}<code>{{.}}</code>{{end}}` +
+	`{{if .Address}}{{if .Command}} (or the page {{end}}<a href="{{.Address}}">{{.Title}}</a>{{if .Command}}){{end}}{{end}}{{end}}`))
+
+func titleOf(page string) string {
+	for _, section := range menuSections {
+		if at := slices.IndexFunc(section.tabs, func(t tab) bool { return t.page == page }); at >= 0 {
+			return section.tabs[at].title
+		}
+	}
+	return ""
+}
 
 // showMessage returns a message as a sentence, in which commands lead to their pages, and sections to the manual.
 func showMessage(text string) (template.HTML, error) {
 	var parts []shownPart
 	for _, part := range message.Parts(wording.Sentence(text)) {
-		shown := shownPart{Words: part.Text}
+		shown := shownPart{Text: part.Text}
 		switch part.Kind {
 		case message.Command:
 			line := strings.Trim(part.Text, "'")
-			shown = shownPart{line, pageOfCommand(strings.Fields(line)[1:]), true}
+			page := pageOfCommand(strings.Fields(line)[1:])
+			shown = shownPart{Command: line, Title: titleOf(page), Address: page}
 		case message.Section:
 			if section, found := help.Find(part.Text); found { // Otherwise the message is from a node of a later release.
-				shown = shownPart{Words: section.Title, Address: section.Address()}
+				shown = shownPart{Title: section.Title, Address: section.Address()}
 			}
 		}
 		parts = append(parts, shown)

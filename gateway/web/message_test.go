@@ -8,7 +8,7 @@ import (
 
 func TestRemediesLeadToTheirPages(t *testing.T) {
 	for message, want := range map[string]string{
-		"n2 is empty: 'atoll node remove n2' takes it out": `n2 is empty: <a href="cluster"><code>atoll node remove n2</code></a> takes it out`,
+		"n2 is empty: 'atoll node remove n2' takes it out": `n2 is empty: <code>atoll node remove n2</code> (or the page <a href="cluster">Nodes</a>) takes it out`,
 		"run 'atoll cluster refill --from <DIR>'":          "Run <code>atoll cluster refill --from &lt;DIR&gt;</code>",
 		"<b> (docs/later.md), 'atoll '":                    "&lt;b&gt; (docs/later.md), <code>atoll </code>",
 	} {
@@ -22,7 +22,7 @@ func TestRemediesLeadToTheirPages(t *testing.T) {
 	}
 	for command, page := range pagesOfCommands {
 		name, _, _ := strings.Cut(command, " --")
-		if !strings.Contains(string(reference), "# atoll "+name+"\n") || page != "" && helpTopics[page] == "" {
+		if !strings.Contains(string(reference), "# atoll "+name+"\n") || page != "" && titleOf(page) == "" {
 			t.Errorf("there is no command %q, or no page %q", name, page)
 		}
 	}

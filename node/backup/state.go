@@ -35,6 +35,7 @@ func (b *backup) receiveState(ctx context.Context) (err error) {
 	}
 	cfg := metadata.ArchiveConfig{Dir: filepath.Join(cmp.Or(b.scratch, b.work), "state"), Encrypted: b.place.HasKey()}
 	cfg.CheckRoom = func() error { return b.checkWrite(cfg.Dir, receiveStepBytes) }
+	began := b.clock().UTC() // The backup has all that was acknowledged before.
 	b.archive, err = fetchState(ctx, b.client, b.dataDir, cfg)
 	if errors.Is(err, syscall.ENOSPC) && b.scratch == "" && !b.place.IsPlainFolder() {
 		return fmt.Errorf("%w: set TMPDIR to a folder with room for the metadata", err)
@@ -44,7 +45,7 @@ func (b *backup) receiveState(ctx context.Context) (err error) {
 	}
 	earlier := b.summary
 	b.summary = BackupSummary{
-		Format: backupFormat, Time: b.clock().UTC(), WithBlobs: b.withBlobs,
+		Format: backupFormat, Time: began, WithBlobs: b.withBlobs,
 		Cluster: b.archive.ClusterID(), LogIndex: b.archive.LogIndex(), Level: b.archive.Level(),
 		Copied: earlier.Copied, CopiedBytes: earlier.CopiedBytes, Replaced: earlier.Replaced,
 	}

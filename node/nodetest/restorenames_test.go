@@ -181,7 +181,7 @@ func TestRestoreKeepsAnImmutableNameThroughADeletion(t *testing.T) {
 	nettest.Run(t, func(t *testing.T) {
 		ctx := t.Context()
 		from := Start(t, 1).Members[0]
-		rules, err := policy.Parse([]byte(`{rules: [], immutable: [{repositories: ["**"], tags: ["v*"]}]}`))
+		rules, err := policy.Parse([]byte(`{rules: [{repositories: ["**"], subjects: ["group:admins"], rights: [admin]}], immutable: [{repositories: ["**"], tags: ["v*"]}]}`))
 		from.cluster.must(err, from.running().Metadata().PutPolicy(ctx, from.running().Metadata().LocalPolicy().Revision(), rules))
 		from.pushSeeded("app", "v1", 1, 100<<10)
 		dir, _ := from.backUpAndHide(Bytes(1, 100<<10))

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	pb "google.golang.org/protobuf/proto"
+
 	"github.com/atollregistry/atoll/gateway/advisory"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
@@ -25,7 +27,8 @@ type Setting struct {
 	Set   bool   `json:"set" doc:"It is set for the cluster. Otherwise the value is the default, or from the configuration of the node that answers."`
 	About string `json:"about"`
 
-	Warning string `json:"warning,omitempty" doc:"Why the value that is set may be a mistake."`
+	Warning   string `json:"warning,omitempty" doc:"Why the value that is set may be a mistake."`
+	Unchanged bool   `json:"unchanged,omitempty" doc:"In the answer to a change: it was so already."`
 }
 
 func newSetting(name, value string, set bool, about string) Setting {
@@ -213,13 +216,20 @@ func (k *Keeper) Set(ctx context.Context, name, value string) (Setting, error) {
 	if err := cmp.Or(k.store.CatchUp(ctx), checkUntagged(k.store.Ages(), alone)); err != nil {
 		return Setting{}, err
 	}
-	if err := k.store.ChangeSettings(ctx, func(s *proto.Settings) { _ = k.fields(s)[i].set(value) /* as in the trial */ }); err != nil {
+	var unchanged bool
+	err := k.store.ChangeSettings(ctx, func(s *proto.Settings) {
+		before := pb.Clone(s)
+		_ = k.fields(s)[i].set(value) // as in the trial
+		unchanged = pb.Equal(before, s)
+	})
+	if err != nil {
 		return Setting{}, err
 	}
 	settings, err := k.Settings(ctx)
 	if err != nil {
 		return Setting{}, err
 	}
+	settings[i].Unchanged = unchanged
 	return settings[i], nil
 }
 

@@ -12,6 +12,7 @@ import (
 // secretFile is a flag that names a file with a robot's secret.
 type secretFile struct {
 	Secret access.Secret
+	path   string
 	cmd    *cobra.Command
 }
 
@@ -20,12 +21,12 @@ func (s *secretFile) addFlag(cmd *cobra.Command) {
 	cmd.Flags().Var(s, "secret-file", "use the secret in `FILE`, with 32 or more random characters, instead of a new one")
 }
 
-func (s *secretFile) String() string { return "" }
+func (s *secretFile) String() string { return s.path }
 func (s *secretFile) Type() string   { return "string" }
 
 func (s *secretFile) Set(path string) error {
 	secret, err := textfile.ReadSecret(path)
 	cli.PrintWarnings(s.cmd.ErrOrStderr(), yamltext.DoubtValue("the secret in "+path, secret))
-	s.Secret = access.Secret(secret)
+	s.Secret, s.path = access.Secret(secret), path
 	return err
 }

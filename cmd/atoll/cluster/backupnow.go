@@ -31,7 +31,7 @@ unless every place that has answered gets a good backup. Ending it does not stop
 			if !wait {
 				return cli.Printf(cmd, before, "the backup has begun: 'atoll status' shows when it is done\n")
 			}
-			after, err := awaitBackups(cmd)
+			after, err := awaitBackups(cmd, *before)
 			if err != nil {
 				return fmt.Errorf("the backup has begun, and 'atoll status' shows when it is done: %w", err)
 			}
@@ -42,14 +42,20 @@ unless every place that has answered gets a good backup. Ending it does not stop
 	return cli.ForCluster(cmd)
 }
 
-func awaitBackups(cmd *cobra.Command) ([]backups.NodeBackups, error) {
-	for {
+// awaitBackups waits for the nodes that were asked, and for a while for one of them that does not answer.
+func awaitBackups(cmd *cobra.Command, asked []backups.NodeBackups) ([]backups.NodeBackups, error) {
+	fellSilent := func(n backups.NodeBackups) bool {
+		return n.Error != "" && slices.ContainsFunc(asked, func(was backups.NodeBackups) bool { return was.Node == n.Node && was.Error == "" })
+	}
+	for patience := 15; ; {
 		nodes, err := cli.Run(cmd, backups.ListBackups, api.None{})
 		if err != nil {
 			return nil, err
 		}
 		if !slices.ContainsFunc(*nodes, func(n backups.NodeBackups) bool { return n.Pending }) {
-			return *nodes, nil
+			if patience--; patience == 0 || !slices.ContainsFunc(*nodes, fellSilent) {
+				return *nodes, nil
+			}
 		}
 		if err := loop.Sleep(cmd.Context(), time.Second); err != nil {
 			return nil, err

@@ -52,7 +52,11 @@ func changeSetting(cmd *cobra.Command, name, value string) error {
 		if now.Warning != "" {
 			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", now.Warning)
 		}
-		_, err := fmt.Fprintf(w, "%s is now %s\n", now.Name, cli.Dash(now.Value))
+		form := "%s is now %s\n"
+		if now.Unchanged {
+			form = "nothing was changed: %s is %s already\n"
+		}
+		_, err := fmt.Fprintf(w, form, now.Name, cli.Dash(now.Value))
 		return err
 	}
 	if value == "" {

@@ -26,9 +26,12 @@ func resolve(cmd *cobra.Command, text string, use reference.Use) (reference.Refe
 	if !shortForm.MatchString(short) {
 		return imagename.Parse(cmd, text, use)
 	}
-	ref, err := imagename.Parse(cmd, name+"@"+reference.DigestOf(reference.SHA256, nil), use) // Hosts are told as with any digest.
+	ref, err := imagename.ParseParts(cmd, name+"@"+reference.DigestOf(reference.SHA256, nil), use) // Hosts are told as with any digest.
 	if err == nil {
 		ref.Digest, err = completeDigest(cmd.Context(), cli.Data(cmd), short, ref.Repository)
+	}
+	if err == nil {
+		err = imagename.CheckParts(cmd, ref, use)
 	}
 	return ref, err
 }

@@ -50,6 +50,7 @@ func newRepositoryListCommand() *cobra.Command {
 					return fmt.Errorf("--%s: %q is not one of %s", c.flag, *c.value, strings.Join(c.words, ", "))
 				}
 			}
+			imagename.WarnIfAbsent(cmd, in.Project)
 			columns := []string{"REPOSITORY", "TAGS", "LAST PUSH", "KIND", "VISIBILITY", "SIZE", "PULLS", "DESCRIPTION"}
 			return cli.PrintList(cmd, contents.ListRepositories, in, columns, func(r contents.Repository) []string {
 				return []string{

@@ -35,7 +35,7 @@ deleted images have. Pulls show within a minute.
 With --days, show the size and the pulls of a repository, a project or the cluster on each
 of the last 90 days. For the cluster, operators also see when the disks will be full.`,
 		Example:    "  atoll repository usage --depth 1\n  atoll repository usage team --sort size\n  atoll repository usage team/app --days",
-		SuggestFor: []string{"du", "quota"},
+		SuggestFor: []string{"du"},
 		Args:       cobra.MaximumNArgs(1),
 		PreRunE:    imagename.InLastArgument(reference.ToLook),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -29,6 +29,7 @@ policy. Every node has the same log, for retention.trail (90 days).`,
 		Example: "  atoll log team/app --since 7d\n  atoll log --account robot:ci --json\n  atoll log --project payments",
 		PreRunE: imagename.InFlag(&repository, reference.ToLook),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			imagename.WarnIfAbsent(cmd, project)
 			columns := []string{"TIME", "BY", "ACTION", "WHAT", "DETAILS"}
 			in := events.ListLogInput{Repository: repository, Project: project, Account: account, Since: since.Time}
 			return cli.PrintList(cmd, events.ListLog, in, columns, logRow)

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
 	"github.com/atollregistry/atoll/gateway/api/webhooks"
 )
 
@@ -18,6 +19,7 @@ func newListCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Short: "List the webhooks that you manage", Example: "  atoll webhook list", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			imagename.WarnIfAbsent(cmd, project)
 			columns := []string{"NAME", "STATE", "WAITING", "SET ASIDE", "DELIVERED", "REPOSITORIES", "ENDPOINT", "BY"}
 			in := webhooks.ListWebhooksInput{Project: project}
 			return cli.PrintList(cmd, webhooks.ListWebhooks, in, columns, func(w webhooks.Webhook) []string {

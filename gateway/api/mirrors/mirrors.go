@@ -113,6 +113,9 @@ type RunMirrorInput struct {
 
 func (r *routes) run(ctx context.Context, in *RunMirrorInput) (*Mirror, error) {
 	m, err := r.find(ctx, in.Name)
+	if err == nil && mirror.Rests(r.Store, m) {
+		err = r.Store.RequireTakesImages(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}

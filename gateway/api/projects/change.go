@@ -231,7 +231,7 @@ func (r *routes) warnings(ctx context.Context, before, after *proto.Project) (wa
 	warnings = append(warnings, r.surprises(before, after)...)
 	if !pb.Equal(before.GetRules(), after.GetRules()) {
 		doubts, err := r.DoubtRules(ctx, after.GetName(), after.GetRules())
-		if warnings = append(warnings, doubts...); err != nil {
+		if warnings = slices.Concat(warnings, doubts, r.api.DoubtHosts(ctx, r.Store, after.GetRules())); err != nil {
 			warnings = append(warnings, "the patterns could not be tried on the tags that exist: check them yourself")
 		}
 	}

@@ -163,6 +163,11 @@ func (p *plan) doubtPatterns(ctx context.Context) (warnings []string) {
 			patterns = append(patterns, api.PatternsOf(account.GetRules())...)
 		}
 	}
+	for _, name := range names(p.next.projects) {
+		if project := p.next.projects[name]; project != p.old.projects[name] {
+			warnings = append(warnings, p.api.DoubtHosts(ctx, p.Store, project.GetRules())...)
+		}
+	}
 	for _, hook := range p.in.Webhooks {
 		patterns = append(patterns, hook.Repositories...)
 	}

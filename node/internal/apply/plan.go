@@ -125,6 +125,9 @@ func (p *plan) hasProject(at configfile.Path, name, advice string) bool {
 	if _, listed := p.in.Projects[name]; name == "" || listed || p.next.projects[name] != nil {
 		return true
 	}
+	if p.onlyChanged { // The plan for the whole files has found it.
+		advice += ", or apply them once without --watch if it was removed in the cluster"
+	}
 	p.in.Refusef(at, "there is no project %.80s, or it is pruned: add it to the files%s", name, advice)
 	return false
 }

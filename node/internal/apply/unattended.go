@@ -20,6 +20,7 @@ import (
 // the objects and read before them, so nothing that is yet to be given passes for revoked.
 
 const (
+	keysPart = "keys "
 	// unattendedSource has these records. No file has their section, so they mean nothing to the runs of other sources.
 	unattendedSource, loginsSection = "apply-watch", "logins"
 	// unattendedLevel is the level from which a cluster has these records.
@@ -86,7 +87,7 @@ func (p *plan) isIssuerOfLevel5(at configfile.Path) bool {
 
 // withholdsKeys reports whether somebody has replaced or removed the keys of an issuer or a signer since the files gave them.
 func (p *plan) withholdsKeys(kind, name, keys string, differ bool) bool {
-	withheld := keys != "" && p.logins.repeat(keysObject(kind, name), fmt.Sprintf("keys %x", sha256.Sum256([]byte(keys)))) && differ
+	withheld := keys != "" && p.logins.repeat(keysObject(kind, name), fmt.Sprintf("%s%x", keysPart, sha256.Sum256([]byte(keys)))) && differ
 	if withheld {
 		p.warn(staySo, kind+" "+name)
 	}
@@ -172,7 +173,8 @@ func (p *plan) planLogins() {
 	next := maps.Clone(p.logins.earlier)
 	maps.DeleteFunc(next, func(o object, _ map[string]bool) bool {
 		if o.section != loginsSection {
-			return p.logins.given[object{o.section, whole}] != nil
+			withdrawn := object{strings.TrimPrefix(o.section, contentPrefix), o.name}
+			return p.logins.given[object{o.section, whole}] != nil || p.removes() && p.earlier[withdrawn][whole] && !p.given[withdrawn][whole]
 		}
 		return p.old.accounts[o.name] != nil && p.next.accounts[o.name] == nil || slices.Contains(p.logins.pruned, o)
 	})
@@ -188,15 +190,17 @@ func (p *plan) planLogins() {
 	p.at(stageForget, change, func(ctx context.Context) error { return p.writeLogins(ctx, records) })
 }
 
-// rememberSecrets keeps the secrets of all earlier runs on record, since files can be rolled back. It forgets only one that this run
-// prunes while nobody has set its end.
+// rememberSecrets keeps the secrets, keys and replaced passwords of all earlier runs on record, since files can be rolled back. It
+// forgets only a secret that this run prunes while nobody has set its end, and a password that this run replaces.
 func (p *plan) rememberSecrets(o object) {
 	for part := range p.logins.earlier[o] {
 		id, isSecret := strings.CutPrefix(part, secretPart)
 		lasts := func(secret *proto.AccountSecret) bool { return secret.GetId() == id && secret.GetExpiresUnixMs() == 0 }
 		had := slices.ContainsFunc(p.old.accounts[o.name].GetSecrets(), lasts)
 		keeps := slices.ContainsFunc(p.next.accounts[o.name].GetSecrets(), lasts)
-		if isSecret && (!had || keeps) {
+		hash, isPassword := strings.CutPrefix(part, passwordPart)
+		replaced := isPassword && hash != string(p.old.accounts[o.name].GetPasswordHash())
+		if isSecret && (!had || keeps) || replaced || strings.HasPrefix(part, keysPart) {
 			p.logins.given.add(o, part)
 		}
 	}

@@ -138,6 +138,7 @@ func TestAnEditBringsBackNoReplacedKey(t *testing.T) {
 	f.values["env:NEW"] = prod.Keys()
 	f.applied(pruning, strings.Replace(file, "KEYS", "NEW", 1))
 	want := f.Store.LocalIssuer("prod").GetKeys()[0].GetId()
+	f.applied(watching, strings.Replace(file, "KEYS", "NEW", 1)) // The edit below is also a rollback.
 	warnings := f.applied(watching, strings.Replace(file, "registry", "edited", 1)).Warnings
 	if got := f.Store.LocalIssuer("prod"); got.GetKeys()[0].GetId() != want || got.GetAudience() != "edited" || !strings.Contains(fmt.Sprint(warnings), "stay so") {
 		t.Errorf("the issuer is %v, and its key should be %s; the warnings are %q", got, want, warnings)

@@ -66,7 +66,7 @@ func (p *plan) isUnchanged(at configfile.Path, content any, keys []string) bool 
 	}
 	values := valuesOf(at, reflect.ValueOf(content))
 	slices.Sort(values)
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %t %t", values, keys, p.prune, p.sync))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q", values, keys))
 	same := p.logins.repeat(contentObject(at), fmt.Sprintf("%x", sum)) && samePassword || p.isIssuerOfLevel5(at)
 	if o := objectAt(at); same && p.isOfSource(at) { // Its source still gives all of it.
 		p.given.add(o, names(p.earlier[o])...)

@@ -91,7 +91,7 @@ func (f *containerdFlags) run(cmd *cobra.Command, host string) error {
 	for _, ca := range inherited {
 		fmt.Fprintf(cmd.OutOrStdout(), "it names the CA in %s: run this again if you remove that file\n", ca)
 	}
-	config.daemon.warnOfConfigPath(cmd.ErrOrStderr())
+	config.daemon.warnOfConfigPath(cmd.ErrOrStderr(), filepath.Dir(dir))
 	config.warnOfCredentials(cmd.ErrOrStderr(), f.registry, f.edge)
 	return nil
 }

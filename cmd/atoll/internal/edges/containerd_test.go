@@ -77,7 +77,7 @@ func TestContainerdKeepsTheCAs(t *testing.T) {
 		{file: "containerd/certs.d/_default/hosts.toml", content: `[host."http://mirror"]`, names: "atoll-ca.crt"},
 	} {
 		t.Chdir(t.TempDir())
-		for name, content := range map[string]string{c.file: c.content, "ca.pem": ca, "containerd/config.toml": "config_path = '" + c.configPath + "'"} {
+		for name, content := range map[string]string{c.file: c.content, "ca.pem": ca, "containerd/config.toml": "plugins.cri.registry.config_path = '" + c.configPath + "'"} {
 			if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(content), 0o600)); err != nil {
 				t.Fatal(err)
 			}
@@ -106,7 +106,10 @@ func TestContainerdWarnsOfConfigPath(t *testing.T) {
 		local   = "[plugins.'io.containerd.cri.v1.images']\nuse_local_image_pull = true\n"
 	)
 	for text, warns := range map[string]bool{
-		"": false,
+		"":                         false,
+		old + "config_path = '/a'": true,
+		"version = 2\n" + old + "config_path = '/b'":                      true,
+		"version = 2\n" + old + "config_path = '/a'\nmirrors.x = {}":      true,
 		"version = 2\n" + old + "config_path = '/a'":                      false,
 		"version = 2\n" + old + "config_path = ''":                        true,
 		"version = 2\n" + current + "config_path = '/a'":                  true,
@@ -123,7 +126,7 @@ func TestContainerdWarnsOfConfigPath(t *testing.T) {
 			t.Fatal(err)
 		}
 		var out strings.Builder
-		readDaemonConfig(file).warnOfConfigPath(&out)
+		readDaemonConfig(file).warnOfConfigPath(&out, "/a")
 		if (out.Len() > 0) != warns {
 			t.Errorf("for %q it prints %q", text, &out)
 		}

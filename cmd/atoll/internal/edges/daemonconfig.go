@@ -24,6 +24,7 @@ type imageSettings struct {
 		ConfigPath string `toml:"config_path"`
 		Configs    map[string]struct{ Auth any }
 		Auths      map[string]any
+		Mirrors    map[string]any
 	}
 }
 
@@ -37,7 +38,7 @@ func readDaemonConfig(file string) daemonConfig {
 		Plugins map[string]imageSettings
 	}
 	c := daemonConfig{file: file, table: "io.containerd.grpc.v1.cri", fault: toml.Unmarshal(content, &parsed)}
-	if _, short := parsed.Plugins["cri"]; short && parsed.Version < 2 {
+	if parsed.Version < 2 { // Later releases migrate such a file, and earlier ones ignore the long name in it.
 		c.table = "cri"
 	} else if parsed.Version > 2 {
 		c.table = "io.containerd.cri.v1.images"
@@ -48,11 +49,15 @@ func readDaemonConfig(file string) daemonConfig {
 
 // warnOfConfigPath says so if the kubelet's pulls may ignore hosts.toml. From containerd 2.1 on they go through the transfer
 // service, which takes all of config_path for the name of one folder. The default is empty, or has two folders.
-func (c daemonConfig) warnOfConfigPath(out io.Writer) {
+func (c daemonConfig) warnOfConfigPath(out io.Writer, folder string) {
 	advice := fmt.Sprintf("name exactly one folder as config_path in [plugins.%q.registry], and restart containerd", c.table)
 	switch folders := filepath.SplitList(c.images.Registry.ConfigPath); {
 	case c.fault != nil:
 		fmt.Fprintf(out, "warning: %s can't be read, so its config_path is unknown: %v\n", c.file, c.fault)
+	case len(folders) > 0 && len(c.images.Registry.Mirrors) > 0:
+		fmt.Fprintf(out, "warning: %s has registry.mirrors beside config_path, which containerd refuses: move the mirrors into hosts.toml files\n", c.file)
+	case len(folders) == 1 && !isSameFolder(folders[0], folder):
+		fmt.Fprintf(out, "warning: %s has another folder in config_path, so pulls bypass the edge: run this again with --dir %s\n", c.file, folders[0])
 	case c.table == "" || c.images.LocalPull:
 	case len(folders) == 0:
 		fmt.Fprintf(out, "warning: %s has no config_path where its version has that, so pulls may bypass the edge: unless a file that it imports does, %s\n", c.file, advice)
@@ -68,4 +73,10 @@ func (c daemonConfig) hasCredentials(host string) bool {
 		}
 	}
 	return false
+}
+
+func isSameFolder(a, b string) bool {
+	infoA, errA := os.Stat(a)
+	infoB, errB := os.Stat(b)
+	return a == b || errA == nil && errB == nil && os.SameFile(infoA, infoB)
 }

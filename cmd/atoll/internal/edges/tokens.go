@@ -32,6 +32,9 @@ and goes on after it has expired. Whoever has it can fetch what the group opens 
 			if err != nil {
 				return err
 			}
+			if token.ID == 1 {
+				cli.PrintWarnings(cmd.ErrOrStderr(), []string{"this is the first token of group " + t.group + ": 'atoll edge group list' shows the others"})
+			}
 			fmt.Fprintf(cmd.ErrOrStderr(), "token %d of group %s enrols edges until %s, and is not shown again\n", token.ID, t.group, moment(token.Expires))
 			return cli.Printf(cmd, token, "%s\n", token.Token)
 		},

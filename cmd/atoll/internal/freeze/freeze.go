@@ -55,3 +55,13 @@ func NewUnfreezeCommand() *cobra.Command {
 		},
 	})
 }
+
+// Mention has a command warn that it removes no image during a freeze.
+func Mention(cmd *cobra.Command) *cobra.Command {
+	cmd.PostRun = func(cmd *cobra.Command, _ []string) {
+		if now, err := cli.Run(cmd, freeze.GetFreeze, api.None{}); err == nil && now.Frozen {
+			cli.PrintWarnings(cmd.ErrOrStderr(), []string{"no image or history expires while the cluster is frozen: 'atoll cluster unfreeze' ends that"})
+		}
+	}
+	return cmd
+}

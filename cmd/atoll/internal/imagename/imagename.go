@@ -2,10 +2,12 @@
 package imagename
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,6 +20,32 @@ import (
 
 // Parse returns the image that an argument names in the command's cluster, and prints the warnings about that.
 func Parse(cmd *cobra.Command, text string, use reference.Use) (reference.Reference, error) {
+	image, err := ParseParts(cmd, text, use)
+	if err == nil {
+		err = CheckParts(cmd, image, use)
+	}
+	return image, err
+}
+
+// CheckParts warns if an image's tag points to another digest than the one beside it. It refuses to delete by such a name.
+func CheckParts(cmd *cobra.Command, image reference.Reference, use reference.Use) error {
+	if image.Tag == "" || image.Digest == "" {
+		return nil
+	}
+	tagged, err := cli.Run(cmd, contents.GetImage, contents.GetImageInput{Repository: image.Repository, Reference: image.Tag})
+	if err != nil || tagged.Digest == image.Digest {
+		return nil //nolint:nilerr // A tag that is gone contradicts nothing.
+	}
+	doubt := fmt.Sprintf("%s:%s is %s, not %s", image.Repository, image.Tag, tagged.Digest, image.Digest)
+	if use == reference.ToDelete {
+		return fmt.Errorf("%s, so nothing was deleted: give the tag or the digest alone", doubt)
+	}
+	cli.PrintWarnings(cmd.ErrOrStderr(), []string{doubt + ": the digest counts"})
+	return nil
+}
+
+// ParseParts is Parse without CheckParts.
+func ParseParts(cmd *cobra.Command, text string, use reference.Use) (reference.Reference, error) {
 	resolved, err := Resolve(cmd, text, use)
 	if err != nil {
 		return reference.Reference{}, err
@@ -40,11 +68,24 @@ func Pattern(cmd *cobra.Command, text string, use reference.Use) (string, error)
 	return resolved.Name, err
 }
 
+// WarnIfAbsent says so if no repository has a name, or could match a pattern. It does not wait long for a quorum.
+func WarnIfAbsent(cmd *cobra.Command, name string) {
+	if name == "" || strings.ContainsAny(name, ":@") { // Commands say themselves that an image is missing.
+		return
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), 2*time.Second)
+	defer cancel()
+	found, err := cli.Do(ctx, cli.Data(cmd), contents.ResolveName, contents.ResolveNameInput{Text: name, Use: string(reference.ToLook), Find: true})
+	if err == nil && found.Absent {
+		cli.PrintWarnings(cmd.ErrOrStderr(), []string{fmt.Sprintf("no repository that you may pull from matches %s: 'atoll search' finds names", name)})
+	}
+}
+
 // InLastArgument has a command get its last argument, if it has one, as Pattern returns it.
 func InLastArgument(use reference.Use) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) (err error) {
 		if len(args) > 0 {
-			args[len(args)-1], err = Pattern(cmd, args[len(args)-1], use)
+			err = InFlag(&args[len(args)-1], use)(cmd, nil)
 		}
 		return err
 	}
@@ -53,7 +94,9 @@ func InLastArgument(use reference.Use) func(*cobra.Command, []string) error {
 // InFlag is InLastArgument for the value of a flag.
 func InFlag(value *string, use reference.Use) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, _ []string) (err error) {
-		*value, err = Pattern(cmd, *value, use)
+		if *value, err = Pattern(cmd, *value, use); err == nil && use != reference.ToChange {
+			WarnIfAbsent(cmd, *value)
+		}
 		return err
 	}
 }
