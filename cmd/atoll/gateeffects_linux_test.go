@@ -80,7 +80,7 @@ func TestSignersAndPagesTellTheirEffects(t *testing.T) {
 	post := func(page, form string) string {
 		return g.http(200, "POST", "/ui/"+page, form, "Content-Type", formType)
 	}
-	g.has("page", post("signers", "do=remove&name=release"), "The gates stop prod/app:v1", `<a href="signers">Signers</a>)`)
+	g.has("page", post("signers", "do=remove&name=release"), "The gates stop prod/app:v1", "or the page Signers")
 	g.has("page", post("gates", "do=except&image=prod/app&days=1&reason=hotfix"), "Exception added", "This lets clients pull prod/app:v1")
 }
 

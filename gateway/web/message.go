@@ -34,11 +34,13 @@ func pageOfCommand(words []string) string {
 
 // shownPart is a part of a message, with where it leads.
 type shownPart struct {
-	Command, Title, Address, Text string
+	Text, Command, Page string
+	Section             *help.Section
 }
 
+// partsTemplate has no links to pages, since the reader may be refused there.
 var partsTemplate = template.Must(template.New("").Parse(`{{range .}}{{.Text}}{{with .Command}}<code>{{.}}</code>{{end}}` +
-	`{{if .Address}}{{if .Command}} (or the page {{end}}<a href="{{.Address}}">{{.Title}}</a>{{if .Command}}){{end}}{{end}}{{end}}`))
+	`{{with .Page}} (or the page {{.}}){{end}}{{with .Section}}<a href="{{.Address}}">{{.Title}}</a>{{end}}{{end}}`))
 
 func titleOf(page string) string {
 	for _, section := range menuSections {
@@ -49,7 +51,7 @@ func titleOf(page string) string {
 	return ""
 }
 
-// showMessage returns a message as a sentence, in which commands lead to their pages, and sections to the manual.
+// showMessage returns a message as a sentence, in which commands name their pages, and sections lead to the manual.
 func showMessage(text string) (template.HTML, error) {
 	var parts []shownPart
 	for _, part := range message.Parts(wording.Sentence(text)) {
@@ -57,11 +59,10 @@ func showMessage(text string) (template.HTML, error) {
 		switch part.Kind {
 		case message.Command:
 			line := strings.Trim(part.Text, "'")
-			page := pageOfCommand(strings.Fields(line)[1:])
-			shown = shownPart{Command: line, Title: titleOf(page), Address: page}
+			shown = shownPart{Command: line, Page: titleOf(pageOfCommand(strings.Fields(line)[1:]))}
 		case message.Section:
 			if section, found := help.Find(part.Text); found { // Otherwise the message is from a node of a later release.
-				shown = shownPart{Title: section.Title, Address: section.Address()}
+				shown = shownPart{Section: &section}
 			}
 		}
 		parts = append(parts, shown)

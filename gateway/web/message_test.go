@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-func TestRemediesLeadToTheirPages(t *testing.T) {
+func TestRemediesNameTheirPages(t *testing.T) {
 	for message, want := range map[string]string{
-		"n2 is empty: 'atoll node remove n2' takes it out": `n2 is empty: <code>atoll node remove n2</code> (or the page <a href="cluster">Nodes</a>) takes it out`,
+		"n2 is empty: 'atoll node remove n2' takes it out": `n2 is empty: <code>atoll node remove n2</code> (or the page Nodes) takes it out`,
 		"run 'atoll cluster refill --from <DIR>'":          "Run <code>atoll cluster refill --from &lt;DIR&gt;</code>",
 		"<b> (docs/later.md), 'atoll '":                    "&lt;b&gt; (docs/later.md), <code>atoll </code>",
 	} {

@@ -153,6 +153,7 @@ func fillTheRest(t *testing.T, c *Cluster) {
 		}),
 		store.PutUpstream(ctx, &atoll.Upstream{Name: "hub", Url: nowhere, User: "u", Password: "p", Repositories: []string{all}}),
 		store.PutWebhook(ctx, &atoll.PutWebhook{Webhook: &atoll.Webhook{Name: "ci", Url: nowhere, Repositories: []string{all}, Secret: "s", Paused: true}}),
+		store.SetFreeze(ctx, "a move"), store.SetFreeze(ctx, ""),
 		store.ChangeAwaited(ctx, []*atoll.AwaitedName{{Kind: metadata.AwaitedTag, Repository: "b", Name: "late"}}, nil),
 		store.PutLogin(ctx, &atoll.LoginRecord{Subject: "user:sso:ann", Id: "one", ExpiresUnixMs: time.Now().Add(time.Hour).UnixMilli()}),
 		store.PutSession(ctx, &atoll.Session{Sha256: bytes.Repeat([]byte{1}, 32), Subject: "user:ann", ExpiresUnixMs: time.Now().Add(time.Hour).UnixMilli()}))
