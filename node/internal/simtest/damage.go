@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/opencontainers/go-digest"
+
+	"github.com/atollregistry/atoll/blobstore/layout"
 )
 
 const (
@@ -93,7 +95,7 @@ type remains struct {
 // survey looks at the files on all disks that a site has or had, and asks no node.
 func (w *world) survey(s *site) remains {
 	found := remains{map[string]string{}, map[string]bool{}}
-	sound := map[string][]string{}
+	sound, givingWay := map[string][]string{}, s.extentsThatGiveWay()
 	for _, m := range slices.Concat(s.machines, s.former) {
 		for _, path := range files(m.volumes, shardFiles) {
 			content, err := os.ReadFile(path)
@@ -101,6 +103,9 @@ func (w *world) survey(s *site) remains {
 				continue
 			}
 			extent, number, _ := strings.Cut(filepath.Base(path), ".")
+			if givingWay[extent] {
+				continue
+			}
 			if !slices.Contains(sound[extent], number) {
 				sound[extent] = append(sound[extent], number)
 			}
@@ -108,7 +113,7 @@ func (w *world) survey(s *site) remains {
 				continue
 			}
 			if digest, whole := w.layerOfSize[binary.LittleEndian.Uint64(content[len(content)-extentBytesFromEnd:])]; whole {
-				found.layers[digest] += fmt.Sprintf(" shards of %.8s up to %s (retired %t);", extent, m.name, m.retired)
+				found.layers[digest] += fmt.Sprintf(" shards of %s up to %s (retired %t);", extent, m.name, m.retired)
 			} else {
 				found.parts[extent] = true
 			}
@@ -123,6 +128,29 @@ func (w *world) survey(s *site) remains {
 		}
 	}
 	return found
+}
+
+// extentsThatGiveWay returns those whose replacement has rot. Holders confirm a new shard without reading it, so these go all the same.
+func (s *site) extentsThatGiveWay() map[string]bool {
+	written, rotten := map[string]time.Time{}, map[string]bool{}
+	for _, m := range s.machines {
+		for _, path := range files(m.volumes, shardFiles) {
+			extent, _, _ := strings.Cut(filepath.Base(path), ".")
+			rotten[extent] = rotten[extent] || len(s.rotten[filepath.Base(path)]) > 0
+			if info, err := os.Stat(path); err == nil && (written[extent].IsZero() || info.ModTime().Before(written[extent])) {
+				written[extent] = info.ModTime()
+			}
+		}
+	}
+	giving := map[string]bool{}
+	for old := range written {
+		for next := range written {
+			if rotten[next] && written[next].After(written[old]) && strings.HasPrefix(next, old[:min(len(old), 2*layout.OriginBytes)]) {
+				giving[old] = true
+			}
+		}
+	}
+	return giving
 }
 
 // layerInPiece returns the digest of the layer that a file of a cache has whole; empty for none.
