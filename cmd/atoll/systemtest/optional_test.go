@@ -165,9 +165,9 @@ func TestOptionalFilesKeepNoMemberDown(t *testing.T) {
 					return nil
 				})
 				serves()
-				if status := proctest.HTTPStatus(t, "http://"+n3.operations+"/readyz"); status == http.StatusOK {
-					t.Error("the node without its audit log is ready")
-				}
+				proctest.Eventually(t, proctest.ReadyTimeout, "the node without its audit log has heard that others are ready, and is not", func() bool {
+					return proctest.HTTPStatus(t, "http://"+n3.operations+"/readyz") != http.StatusOK
+				})
 			}
 			serves()
 
