@@ -197,6 +197,10 @@ func (r *recipes) undo() {
 	r.run("undo.md: Restore a deleted repository")
 	r.wantImage(":1.0", "web")
 	r.want(r.run("undo.md: See who changed what"), "robot:shop+ci")
+
+	r.run("push.md: Copy or rename an image")
+	r.want(r.operate("image show --json shop/site:1.0"), imageID(r.t, "web"))
+	r.sh("atoll tag restore shop/web:1.0", "atoll repository delete shop/site")
 }
 
 func (r *recipes) refusedClients() {

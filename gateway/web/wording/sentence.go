@@ -15,6 +15,9 @@ import (
 // durations are as Go writes them: 5m0s.
 var durations = regexp.MustCompile(`\b(\d+h)?(\d+m)?\d+s\b`)
 
+// confirmation is a remedy by a flag, for which a page has a box.
+var confirmation = regexp.MustCompile(`(confirm th(?:is|at)) with --[a-z-]+`)
+
 func durationWord(text string) string {
 	d, err := time.ParseDuration(text)
 	if err != nil {
@@ -40,6 +43,7 @@ func Sentence(text string) string {
 	for _, part := range parts {
 		if part.Kind == message.Text {
 			part.Text = strings.ReplaceAll(" "+durations.ReplaceAllStringFunc(part.Text, durationWord), " user:", " ")[1:]
+			part.Text = confirmation.ReplaceAllString(part.Text, "$1 below")
 		}
 		text += part.Text
 	}
