@@ -19,6 +19,7 @@ import (
 
 	"github.com/rs/zerolog"
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/sync/singleflight"
 	"golang.org/x/time/rate"
 	"google.golang.org/grpc"
 
@@ -84,6 +85,8 @@ type Store struct {
 	confirmPace *rate.Limiter
 	// confirmations has the slots of those reads. They wait for their pace, so they must take none from clients.
 	confirmations chan struct{}
+	// confirmReads lets the holders of a replaced extent, which ask at the same time, share one read of each shard.
+	confirmReads singleflight.Group
 	// spillFailed is when a scratch file last could not be written; nil for never.
 	spillFailed atomic.Pointer[time.Time]
 	// spillDamaged is when a scratch file last could not be read. Further ones would have their bytes fetched twice.

@@ -24,7 +24,7 @@ const (
 	findTimeout = 3 * time.Second
 	// maxFound bounds the files that a node lists for one search.
 	maxFound = 1000
-	// freshFor is how long after its write a shard counts as sound without being read.
+	// freshFor is how long after its write a shard is read without a pace. The write has had one, and its repair waits for the space.
 	freshFor = 10 * time.Minute
 	// confirmTimeout is what a holder gets for a confirmation, beside the time to read the shards.
 	confirmTimeout = 30 * time.Second
@@ -73,11 +73,11 @@ func (s *Store) confirm(ctx context.Context, shard *proto.ShardRef) error {
 		if err != nil {
 			return err
 		}
+		wait := func(bytes int) error { return s.confirmPace.WaitN(ctx, bytes) }
 		if file.Age().Abs() < freshFor {
-			_, err = d.Describe(id)
-			return err
+			wait = func(int) error { return ctx.Err() }
 		}
-		_, err = d.Verify(id, func(bytes int) error { return s.confirmPace.WaitN(ctx, bytes) })
+		_, err, _ = s.confirmReads.Do(id.String(), func() (any, error) { return d.Verify(id, wait) })
 		return err
 	}
 	return ErrShardUnknown

@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"github.com/opencontainers/go-digest"
-
-	"github.com/atollregistry/atoll/blobstore/layout"
 )
 
 const (
@@ -95,7 +93,7 @@ type remains struct {
 // survey looks at the files on all disks that a site has or had, and asks no node.
 func (w *world) survey(s *site) remains {
 	found := remains{map[string]string{}, map[string]bool{}}
-	sound, givingWay := map[string][]string{}, s.extentsThatGiveWay()
+	sound := map[string][]string{}
 	for _, m := range slices.Concat(s.machines, s.former) {
 		for _, path := range files(m.volumes, shardFiles) {
 			content, err := os.ReadFile(path)
@@ -103,9 +101,6 @@ func (w *world) survey(s *site) remains {
 				continue
 			}
 			extent, number, _ := strings.Cut(filepath.Base(path), ".")
-			if givingWay[extent] {
-				continue
-			}
 			if !slices.Contains(sound[extent], number) {
 				sound[extent] = append(sound[extent], number)
 			}
@@ -128,29 +123,6 @@ func (w *world) survey(s *site) remains {
 		}
 	}
 	return found
-}
-
-// extentsThatGiveWay returns those whose replacement has rot. Holders confirm a new shard without reading it, so these go all the same.
-func (s *site) extentsThatGiveWay() map[string]bool {
-	written, rotten := map[string]time.Time{}, map[string]bool{}
-	for _, m := range s.machines {
-		for _, path := range files(m.volumes, shardFiles) {
-			extent, _, _ := strings.Cut(filepath.Base(path), ".")
-			rotten[extent] = rotten[extent] || len(s.rotten[filepath.Base(path)]) > 0
-			if info, err := os.Stat(path); err == nil && (written[extent].IsZero() || info.ModTime().Before(written[extent])) {
-				written[extent] = info.ModTime()
-			}
-		}
-	}
-	giving := map[string]bool{}
-	for old := range written {
-		for next := range written {
-			if rotten[next] && written[next].After(written[old]) && strings.HasPrefix(next, old[:min(len(old), 2*layout.OriginBytes)]) {
-				giving[old] = true
-			}
-		}
-	}
-	return giving
 }
 
 // layerInPiece returns the digest of the layer that a file of a cache has whole; empty for none.

@@ -1,0 +1,36 @@
+package blobstore
+
+import (
+	"os"
+	"testing"
+
+	"github.com/atollregistry/atoll/proto"
+)
+
+// The files that a shard replaces go on its holder's word, and may be the last copy.
+func TestHolderConfirmsNoNewShardWithRot(t *testing.T) {
+	c := startCluster(t, 3, nil)
+	extent := c.nodes[0].push(900_000, 1).extents[0]
+	shard := &proto.ShardRef{ExtentId: extent.GetId(), NodeId: extent.GetHolders()[0]}
+	isConfirmed := func() bool {
+		sound, err := c.nodes[0].store.confirmOn(t.Context(), shard.GetNodeId(), []*proto.ShardRef{shard}, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return sound[0]
+	}
+	if !isConfirmed() {
+		t.Fatal("a sound shard is not confirmed")
+	}
+	content, err := os.ReadFile(c.shardPath(extent, 0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	content[len(content)/2] ^= 1
+	if err := os.WriteFile(c.shardPath(extent, 0), content, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if isConfirmed() {
+		t.Error("a shard with a rotten cell is confirmed")
+	}
+}
