@@ -3,6 +3,7 @@ package apply
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	pb "google.golang.org/protobuf/proto"
@@ -63,7 +64,7 @@ func (p *plan) planAccounts() {
 	listed := map[string]configfile.Path{}
 	for _, written := range names(p.in.Users) {
 		if e := p.beginAccount(listed, pathOf(kindUser, written), proto.AccountKind_ACCOUNT_KIND_USER); e != nil {
-			user := complete(p, e.at, p.in.Users[written], userOf(e.old))
+			user := complete(p, e.at, p.in.Users[written], userOf(e.old), e.old != nil)
 			p.describeAccount(e, user)
 			_, same := p.samePassword.Load(written)
 			withheld := p.withholdsPassword(e, supplied(user.Password), same)
@@ -76,7 +77,7 @@ func (p *plan) planAccounts() {
 	}
 	for _, written := range names(p.in.Robots) {
 		if e := p.beginAccount(listed, pathOf(kindRobot, written), proto.AccountKind_ACCOUNT_KIND_ROBOT); e != nil {
-			p.wantRobot(e, complete(p, e.at, p.in.Robots[written], robotOf(e.old)))
+			p.wantRobot(e, complete(p, e.at, p.in.Robots[written], robotOf(e.old), e.old != nil))
 			p.planAccount(e)
 		}
 	}
@@ -151,6 +152,7 @@ func (p *plan) describeAccount(e *accountEdit, given configfile.User) {
 		e.next.Groups = append(e.next.Groups, folded)
 	}
 	e.next.Groups = p.mergeGroups(e.at, e.old.GetGroups(), e.next.GetGroups())
+	e.next.Groups = keepUneditedEntries(p, e.at, e.next.GetGroups(), e.old.GetGroups(), func(group string) string { return group })
 	slices.Sort(e.next.Groups)
 	e.next.Groups = slices.Compact(e.next.Groups)
 }
@@ -167,6 +169,7 @@ func (p *plan) wantRobot(e *accountEdit, given configfile.Robot) {
 	for _, rule := range given.Rules {
 		rules = append(rules, &proto.PolicyRule{Repositories: rule.Repositories, Rights: rule.Rights})
 	}
+	rules = keepUneditedEntries(p, e.at, rules, e.old.GetRules(), func(r *proto.PolicyRule) string { return fmt.Sprint(r.GetRepositories(), r.GetRights()) })
 	if at := e.at.To("rules"); !p.in.Damaged(e.at) && !p.in.Refuse(at, policy.CheckOwn(rules)) &&
 		(project == "" || !p.in.Refuse(at, policy.CheckProjectOwn(project, rules))) {
 		e.next.Rules = rules

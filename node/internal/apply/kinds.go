@@ -40,7 +40,7 @@ func edits[R, T any](p *plan, kind string, section map[string]T, stored map[stri
 	for _, name := range names(section) {
 		old, exists := stored[name]
 		e := edit[R, T]{at: pathOf(kind, name), name: name, old: old}
-		e.given = complete(p, e.at, section[name], objectOf(old))
+		e.given = complete(p, e.at, section[name], objectOf(old), exists)
 		if !exists {
 			count++
 			e.count = count

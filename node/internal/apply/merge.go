@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"strings"
@@ -40,10 +41,10 @@ func partOf(entry *proto.Policy) string {
 	return fmt.Sprintf("entry %.8x", sha256.Sum256(encoded))
 }
 
-// mergeRules returns the given entries with those of the cluster that stay, or nil if none stays.
+// mergeRules returns the given entries with those of the cluster that stay, or nil if that leaves the given ones as they are.
 func (p *plan) mergeRules(at configfile.Path, old, given *proto.Policy) (merged *proto.Policy) {
 	if !p.isOfSource(at) {
-		return nil
+		return p.keepUneditedRules(at, given, old)
 	}
 	for _, entry := range entriesOf(given) {
 		p.give(at, partOf(entry))
@@ -63,7 +64,7 @@ func (p *plan) mergeRules(at configfile.Path, old, given *proto.Policy) (merged 
 		}
 		pb.Merge(merged, entry)
 	}
-	return merged
+	return cmp.Or(p.keepUneditedRules(at, cmp.Or(merged, given), old), merged)
 }
 
 // claimPolicy has a source's first file take over the entries of the default policy, which nobody has chosen, and so replace them.

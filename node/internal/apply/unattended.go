@@ -15,8 +15,8 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// An unattended run applies an object whole if the files change any of it (unchanged.go). Even so, it gives each secret, password and key
-// only once, so that neither an edit nor a rollback of the files brings back one that somebody has revoked. The records are written after
+// A rollback of the files is an edit like any other (edited.go). So an unattended run gives each secret, password and key only once,
+// and never brings back one that somebody has revoked. The records are written after
 // the objects and read before them, so nothing that is yet to be given passes for revoked.
 
 const (

@@ -207,3 +207,29 @@ func TestContentIsHashedAsEver(t *testing.T) {
 		t.Errorf("%s, want %s", got, want)
 	}
 }
+
+func TestAnEditUndoesNothingElseInItsObject(t *testing.T) {
+	const file = `
+policy: {rules: [{repositories: ["**"], subjects: ["group:admins"], rights: [admin]}, {repositories: [first], subjects: [anonymous], rights: [pull]}]}
+projects:
+  shop:
+    description: first
+    visibility: public
+    members: {"user:kim": owner, "user:first": reader}
+    rules: {immutable: [{tags: [first]}, {tags: [admins]}]}
+users: {kim: {groups: [Admins, first]}}
+robots: {ci: {rules: [{repositories: [first], rights: [pull]}, {repositories: [admins], rights: [push]}]}}
+edge-groups: {ship: {open: [admins], warmers: ["user:first"]}}
+`
+	byHand := strings.NewReplacer("admins", "others", "Admins", "others", "public", "private", "owner", "developer").Replace
+	edited := strings.NewReplacer("first", "second").Replace
+	f := newFixture(t)
+	f.applied(watching, file)
+	f.applied(pruning, byHand(file))
+	f.applied(watching, file)
+	warnings := fmt.Sprint(f.applied(watching, edited(file)).Warnings)
+	if !strings.Contains(warnings, "stay so: edge-group ship, policy, project shop, robot ci, user kim;") {
+		t.Errorf("the warnings are %s", warnings)
+	}
+	f.wantChanges(pruning, edited(byHand(file)))
+}

@@ -68,6 +68,9 @@ func (p *plan) isUnchanged(at configfile.Path, content any, keys []string) bool 
 	slices.Sort(values)
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q", values, keys))
 	same := p.logins.repeat(contentObject(at), fmt.Sprintf("%x", sum)) && samePassword || p.isIssuerOfLevel5(at)
+	if o := contentObject(at); same {
+		p.logins.given.add(o, names(p.logins.earlier[o])...)
+	}
 	if o := objectAt(at); same && p.isOfSource(at) { // Its source still gives all of it.
 		p.given.add(o, names(p.earlier[o])...)
 	}
@@ -132,11 +135,11 @@ func (p *plan) hasLeftFiles(at configfile.Path) bool {
 func (p *plan) warnOfSkipped(all *plan) {
 	planned := map[string]bool{}
 	for _, change := range p.changes {
-		planned[change.String()] = true
+		planned[fmt.Sprint(change, change.Details)] = true
 	}
 	skipped := slices.Concat(p.about[staySo], all.about[staySo])
 	for _, change := range all.changes {
-		if change.Kind != kindSource && !planned[change.String()] {
+		if change.Kind != kindSource && !planned[fmt.Sprint(change, change.Details)] {
 			skipped = append(skipped, strings.TrimSpace(change.Kind+" "+change.Name))
 		}
 	}
