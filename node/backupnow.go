@@ -46,7 +46,7 @@ func (b backupRequests) begin(ctx context.Context, _ *api.None) ([]backups.NodeB
 	if slices.ContainsFunc(nodes, func(n backups.NodeBackups) bool { return n.Error == "" }) {
 		return nodes, nil
 	}
-	message := "no backup was begun, since no node that answers has the setting backup.to: set it, or use 'atoll backup --to DIR' (docs/backup.md#on-a-schedule)"
+	message := "no backup was begun, since no node that answers has the setting backup.to: set it, or run 'atoll backup --to DIR' on a node (docs/backup.md#on-a-schedule)"
 	for _, n := range nodes {
 		message += "\n  " + n.Node + ": " + n.Error
 	}

@@ -33,7 +33,7 @@ func TestCopiesByANode(t *testing.T) {
 		t.Errorf("bytes were moved: %+v", copied)
 	}
 	isWhole("prod/app", "v1")
-	s.atoll("copy dev/app:v1 prod/app:v1", "0 new manifests")
+	s.atoll("copy dev/app:v1 prod/app:v1", "nothing was changed")
 	s.refused("copy dev/app:amd64 prod/app:v1", "immutable")
 	s.refused("copy dev/app:v1 other.invalid:5000/prod/app", "stays inside")
 	s.atoll("copy dev/app:v1 dev/app:amd64", "moved dev/app:amd64: from "+platform)

@@ -78,6 +78,9 @@ func TestWrongCallsLeadToRightOnes(t *testing.T) {
 		"inspect":                          {`"atoll image show"`},
 		"cluster status":                   {`did you mean "atoll status"`},
 		"get nodes":                        {`did you mean "atoll node list"`},
+		"get pods":                         {"!did you mean"},
+		"cordon n1":                        {"operations.md#maintenance"},
+		"tag rollback a:1":                 {"undo.md", "!upgrade.md"},
 		"create user ann":                  {`"atoll user add"`},
 		"retention set shop":               {"atoll project rules"},
 		"project change shop --immutable":  {"atoll help projects.md#immutable-tags-and-retention"},
@@ -175,4 +178,12 @@ func TestImageRmKeepsOtherTagsAsDockerDoes(t *testing.T) {
 	s.atoll("tag list web", "v3", "v4", "!v1", "!v2")
 	s.atoll("image delete web:v3", "all its tags")
 	s.refused("image show web:v4", "web:v4")
+}
+
+func TestAccountCommandsSayWhatTheyDidNot(t *testing.T) {
+	s := startSite(t, 1)
+	s.atoll("robot add shop/ci", "named like shop+ci")
+	s.atoll("robot enable shop/ci", "no change")
+	s.atoll("robot disable shop/ci", "!no change")
+	s.atoll("robot disable shop/ci", "no change")
 }

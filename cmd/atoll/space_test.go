@@ -165,7 +165,9 @@ func TestWrongPushIsUndone(t *testing.T) {
 	s.http(412, "POST", "/api/v1/tag/restore?repository=team/app&tag=latest", "", "If-Match", `"`+good+`"`)
 	s.atoll("tag restore team/app:latest", good)
 	s.atoll("tag history team/app:latest", "restored operator "+good[7:19]+" "+wrong[7:19], "moved", "created")
-	s.atoll("tag restore team/app:latest --digest "+wrong[7:19], wrong)
+	s.atoll("tag restore team/app:latest --digest "+wrong[7:19], wrong, "!no need")
+	s.atoll("tag restore team/app:latest --digest "+wrong, "no need to restore")
+	s.atoll("image restore team/app@"+wrong, "no need to restore")
 	s.refused("tag restore team/app:latest --at 1d", "history")
 	s.atoll("tag restore team/app:latest --previous", good)
 

@@ -151,7 +151,7 @@ func TestWordsGetOnlyPointersThatFit(t *testing.T) {
 	}
 	for word, want := range map[string]string{
 		"purge": "space.md#space-now retention.md", "readonly": "operations.md#freeze-the-registry", "quotas": "quotas.md",
-		"rollback": "undo.md#restore-an-overwritten-or-deleted-tag upgrade.md#go-back", "audit": "audit.md", "proxy": "upstreams.md proxies.md",
+		"rollback": "undo.md#restore-an-overwritten-or-deleted-tag", "audit": "audit.md", "proxy": "upstreams.md",
 		"immutable": "projects.md#immutable-tags-and-retention", "rename": "push.md#copy-or-rename-an-image", "can-i": "access.md#who-has-access",
 		"harbor": "harbor.md", "format": "", "verbose": "", "build": "", "the": "", "snapshot": "backup.md", "lock": "",
 		"lock tag": "projects.md#immutable-tags-and-retention", "expire tag": "retention.md",

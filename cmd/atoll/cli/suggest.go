@@ -22,7 +22,7 @@ var (
 
 func isDestructive(cmd *cobra.Command) bool { return slices.Contains(destructiveCommands, cmd.Name()) }
 
-// maxSuggestions bounds the commands that an error names for one word.
+// maxSuggestions bounds the commands that an error names for one word. If more share the word, its arguments are unlikely to fit these.
 const maxSuggestions = 4
 
 // unknownCommand is the error for arguments that begin with a command which a group does not have. It repeats only the first.
@@ -35,7 +35,7 @@ func unknownCommand(group *cobra.Command, args []string) error {
 	if meant := withVerbLast(group, args); meant != nil {
 		return fmt.Errorf("%s: did you mean %q?", unknown, meant.CommandPath())
 	}
-	if meant := suggestCommands(group, word); len(meant) > 0 {
+	if meant := suggestCommands(group, word); len(meant) > 0 && (len(args) == 1 || len(meant) <= maxSuggestions) {
 		return fmt.Errorf("%s: did you mean %s?", unknown, strings.Join(meant[:min(len(meant), maxSuggestions)], " or "))
 	}
 	if !group.HasParent() {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/freeze"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/reference"
@@ -32,7 +33,7 @@ func NewRetentionCommand() *cobra.Command {
 		`Retention rules are part of the policy, or of a project. The cluster deletes a tag or image
 automatically once the plan has listed it for retention.notice (one day). REPOSITORY can be
 a project, or a pattern like 'ci/**'.`,
-		newPlanCommand(), newRunCommand(),
+		newPlanCommand(), freeze.Mention(newRunCommand()),
 		pause("pause", "Pause retention, so that its rules delete nothing", "true"), pause("resume", "Resume retention; deletions start after a new notice period", "false"))
 	group.Example = "  atoll project rules team rules.yaml    # sets a project's rules\n  atoll retention plan 'team/**'"
 	return cli.WithData(group)

@@ -73,6 +73,10 @@ func printCopied(w io.Writer, from string, copied *copies.Copied) error {
 		}
 		fmt.Fprintf(w, "%s %s: %s\n", finding.Kind, name, cli.OneLine(finding.Message))
 	}
+	if copied.Unchanged {
+		_, err := fmt.Fprintf(w, "nothing was changed: %s@%s is there already\n", to, copied.Digest)
+		return err
+	}
 	_, err := fmt.Fprintf(w, "copied %s to %s@%s, with %s\n", from, to, copied.Digest, cli.Count(copied.Manifests, "new manifest"))
 	return err
 }

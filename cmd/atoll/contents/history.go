@@ -99,14 +99,25 @@ change like any other, so a second one undoes the first.`,
 			if err != nil {
 				return fmt.Errorf("%s:%s: %w", ref.Repository, ref.Tag, err)
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "restored %s:%s to %s\n", ref.Repository, ref.Tag, back.Digest)
-			return err
+			if digest == "" && at.IsZero() {
+				fmt.Fprintln(cmd.ErrOrStderr(), "note: the same command would undo this again, so give --digest or --at in scripts")
+			}
+			return printRestored(cmd, back, fmt.Sprintf("%s:%s to %s", ref.Repository, ref.Tag, back.Digest))
 		},
 	}
 	cmd.Flags().StringVar(&digest, "digest", "", "to the image with this `DIGEST`, or its beginning as the history shows it")
 	cmd.Flags().Var(&at, "at", "to the image that it named at this `TIME`, or so long ago")
 	cmd.Flags().Bool("previous", false, "to the image that it named before its last change, as without a flag")
 	return cmd
+}
+
+func printRestored(cmd *cobra.Command, back *contents.Restored, what string) error {
+	said := "restored " + what
+	if back.WasThere {
+		said = "there was no need to restore " + what + ": it is there already"
+	}
+	_, err := fmt.Fprintln(cmd.OutOrStdout(), said)
+	return err
 }
 
 // digestInHistory completes the beginning of a digest that a tag has named.
@@ -147,11 +158,11 @@ func newImageRestoreCommand() *cobra.Command {
 			}
 			name, _ := nameOf(ref)
 			in := contents.RestoreImageInput{Repository: ref.Repository, Digest: ref.Digest}
-			if _, err := cli.Run(cmd, contents.RestoreImage, in); err != nil {
+			back, err := cli.Run(cmd, contents.RestoreImage, in)
+			if err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "restored image %s\n", name)
-			return err
+			return printRestored(cmd, back, "image "+name)
 		},
 	}
 }

@@ -29,7 +29,8 @@ type TagChange struct {
 
 // Restored is what has come back.
 type Restored struct {
-	Digest string `json:"digest" doc:"The image's."`
+	Digest   string `json:"digest" doc:"The image's."`
+	WasThere bool   `json:"was_there,omitempty" doc:"The repository had the image already, and under that tag."`
 }
 
 // RestoredRepository counts what has come back.
@@ -139,14 +140,19 @@ func (c *Contents) restore(ctx context.Context, wanted metadata.TagRestore, tags
 	}
 	what := restoration(wanted.Repository)
 	what.Tags = tags
+	var before metadata.Fate
 	err := c.bringBack(ctx, what, func() (err error) {
+		if err := c.store.CatchUp(ctx); err != nil {
+			return err
+		}
+		before, _ = c.store.LocalFate(wanted.Repository, wanted.Tag, wanted.Digest) // The restore fails alike.
 		what.Digest, err = c.store.RestoreTag(ctx, wanted)
 		return err
 	})
 	if wanted.Digest == "" {
 		err = c.hidePast(ctx, err, wanted.Repository, wanted.Tag, wanted.At)
 	}
-	return Restored{what.Digest}, err
+	return Restored{Digest: what.Digest, WasThere: before.Current == what.Digest || wanted.Tag == "" && before.There}, err
 }
 
 func (c *Contents) restoreRepository(ctx context.Context, in *InRepository) (RestoredRepository, error) {

@@ -17,6 +17,7 @@ type Copied struct {
 	Manifests  int                `json:"manifests" doc:"The manifests that the repository lacked: the image, its platforms, and what is attached to them."`
 	Bytes      int64              `json:"bytes" doc:"Bytes of blobs that were moved: none, unless an upstream had to send them."`
 	Findings   []transfer.Finding `json:"findings,omitempty" doc:"Tags that pointed at something else, and platforms that the source lacks."`
+	Unchanged  bool               `json:"unchanged,omitempty" doc:"The repository had all of it already."`
 }
 
 // CopyImageInput is the input of CopyImage.
@@ -53,5 +54,7 @@ func (r *routes) copy(ctx context.Context, in *CopyImageInput) (*Copied, error) 
 	if err := incomplete("can't copy to "+in.To, report, err); err != nil {
 		return nil, err
 	}
-	return &Copied{Repository: in.To, Tag: tag, Digest: digest, Manifests: report.Manifests, Bytes: report.Bytes, Findings: report.Findings}, nil
+	copied := &Copied{Repository: in.To, Tag: tag, Digest: digest, Manifests: report.Manifests, Bytes: report.Bytes, Findings: report.Findings}
+	copied.Unchanged = report.Tags+report.Manifests+report.Blobs+report.BlobsMounted == 0
+	return copied, nil
 }

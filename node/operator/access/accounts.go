@@ -75,6 +75,9 @@ func (o *Access) CreateAccount(ctx context.Context, made NewAccount) (*AccountAn
 	answer, err := o.createAccount(ctx, made)
 	o.RecordChange(ctx, made.Kind+" add", made.Name, made.String(), err)
 	o.doubtGroups(answer, made.Groups, true)
+	if project, name, found := strings.Cut(made.Name, "/"); found && err == nil && made.Kind == KindRobot {
+		answer.Warnings = append(answer.Warnings, "a slash puts it into no project: a project's robot is named like "+project+"+"+name)
+	}
 	return answer, err
 }
 
@@ -153,12 +156,13 @@ func (o *Access) ChangeAccount(ctx context.Context, name string, change AccountC
 }
 
 func (o *Access) changeAccount(ctx context.Context, name string, change AccountChange) (*AccountAnswer, error) {
-	answer, administered := &AccountAnswer{}, false
+	answer, administered, wasDisabled := &AccountAnswer{}, false, false
 	sent, err := o.accounts().ChangeAccount(ctx, name, func(record *atoll.Account) (err error) {
 		if err := checkKind(record, change.Kind); err != nil {
 			return err
 		}
 		administered = o.administers(record)
+		wasDisabled = record.GetDisabled()
 		if answer.Secret, err = change.apply(record, time.Now()); err != nil {
 			return err
 		}
@@ -181,7 +185,9 @@ func (o *Access) changeAccount(ctx context.Context, name string, change AccountC
 	if change.Password != nil || change.Rotate != nil || change.Revoke != "" {
 		answer.Warnings = append(answer.Warnings, o.leakWarnings(ctx, sent)...)
 	}
-	if change.Disabled != nil && !*change.Disabled {
+	if change.Disabled != nil && *change.Disabled == wasDisabled {
+		answer.Warnings = append(answer.Warnings, "that is no change: it was so already")
+	} else if change.Disabled != nil && wasDisabled {
 		answer.Warnings = append(answer.Warnings, o.doubtSeenSecrets(sent)...)
 	}
 	if answer, err = o.answerAccount(ctx, answer, sent, administered); err != nil || change.Disabled == nil || !*change.Disabled || change.quiet {
