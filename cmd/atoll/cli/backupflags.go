@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"os"
 
@@ -16,7 +15,6 @@ import (
 type BackupFlags struct {
 	given backup.Location
 	at    input.Moment
-	flags *pflag.FlagSet
 }
 
 // Add adds the flags to those of a command.
@@ -26,7 +24,6 @@ func (f *BackupFlags) Add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.given.S3.CredentialsFile, "s3-credentials-file", "", "`FILE` with aws_access_key_id and aws_secret_access_key")
 	flags.StringVar(&f.given.S3.CA, "s3-ca", "", "trust the CA in `FILE` for the S3 server's certificate")
 	flags.StringVar(&f.given.S3.Region, "s3-region", "", "`REGION` of the bucket, if the server does not tell it")
-	f.flags = flags
 }
 
 // AddForReading is Add for a command that only reads backups.
@@ -44,8 +41,6 @@ func (f *BackupFlags) Location(path string) (backup.Location, error) {
 	l.Path = path
 	l.At = f.at.Time
 	switch {
-	case f.flags.Changed("key-file") && l.KeyFile == "": // A script's variable is not set, and the backup would be plain.
-		return l, errors.New("--key-file is empty: name the file, or leave the flag out for a backup that is not encrypted")
 	case !l.IsS3() && l.S3 != backup.Location{}.S3:
 		return l, fmt.Errorf("%s is a folder of this machine, so the flags for S3 don't apply: write s3://BUCKET/PREFIX", path)
 	case !l.IsS3():

@@ -32,7 +32,7 @@ Run that on the node's machine, with --data.`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if cmd.Flags().Changed("from") {
-				if from == "" || strings.Contains(from, "://") {
+				if strings.Contains(from, "://") {
 					return errors.New("--from needs a folder on the node's machine; 'atoll image import' takes images from a backup or another registry")
 				}
 				if from, err = filepath.Abs(from); err != nil {
