@@ -86,3 +86,12 @@ func Printf(cmd *cobra.Command, answer any, format string, args ...any) error {
 		return err
 	})
 }
+
+// Facts returns a function that adds a line to a table of names and values, unless the value is empty.
+func Facts(table io.Writer) func(name, value string) {
+	return func(name, value string) {
+		if value != "" {
+			fmt.Fprintln(table, Row(name, value))
+		}
+	}
+}

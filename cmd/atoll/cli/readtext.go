@@ -29,3 +29,15 @@ func ReadText(stdin io.Reader, what, path string, limit int64) (string, error) {
 	}
 	return text, nil
 }
+
+// ReadOptional is ReadText for a flag that may be left out. A file that is named must not be empty.
+func ReadOptional(stdin io.Reader, flag, path string, limit int64) (string, error) {
+	if path == "" {
+		return "", nil
+	}
+	text, err := ReadText(stdin, flag, path, limit)
+	if err == nil && isBlank(text) {
+		return "", fmt.Errorf("%s: %s is empty: check the command that has written it", flag, path)
+	}
+	return text, err
+}

@@ -18,7 +18,7 @@ import (
 // printImage prints an image as text.
 func printImage(w io.Writer, name string, image *contents.Image) error {
 	table := cli.NewTable(w)
-	fact := facts(table)
+	fact := cli.Facts(table)
 	fact("image", name)
 	fact("digest", image.Digest)
 	if image.Broken {
@@ -78,15 +78,6 @@ func printImage(w io.Writer, name string, image *contents.Image) error {
 	return table.Flush()
 }
 
-// facts returns a function that adds a line to a table of names and values, unless the value is empty.
-func facts(table io.Writer) func(name, value string) {
-	return func(name, value string) {
-		if value != "" {
-			fmt.Fprintln(table, cli.Row(name, value))
-		}
-	}
-}
-
 // texts adds labels or annotations by their names.
 func texts(fact func(name, value string), kind string, values map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
@@ -96,7 +87,7 @@ func texts(fact func(name, value string), kind string, values map[string]string)
 
 // printPlatform goes on with how the image runs, and its layers.
 func printPlatform(w io.Writer, table *tabwriter.Writer, p *contents.Platform) error {
-	fact := facts(table)
+	fact := cli.Facts(table)
 	fact("platform", p.Name)
 	fact("id", p.ConfigDigest)
 	texts(fact, "annotation", p.Annotations)

@@ -14,7 +14,7 @@ import (
 
 // printArtifact goes on with what an artifact says, and its files.
 func printArtifact(w io.Writer, table *tabwriter.Writer, image *contents.Image) error {
-	a, fact := image.Artifact, facts(table)
+	a, fact := image.Artifact, cli.Facts(table)
 	if a.Chart != nil {
 		chartFacts(fact, a.Chart)
 	}

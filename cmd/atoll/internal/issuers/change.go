@@ -3,8 +3,6 @@ package issuers
 import (
 	"cmp"
 	"errors"
-	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -91,7 +89,7 @@ func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
 		}
 	}
 	for flag, value := range map[string]*string{"--keys": &f.Keys, "--ca": &f.CA} {
-		if *value, err = readFile(cmd.InOrStdin(), flag, *value); err != nil {
+		if *value, err = cli.ReadOptional(cmd.InOrStdin(), flag, *value, maxFileBytes); err != nil {
 			return err
 		}
 	}
@@ -104,17 +102,6 @@ func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
 		_, err = issuers.ParseKeys(f.Keys) // so that no private key is sent
 	}
 	return cmp.Or(err, outbound.CheckCA(f.CA))
-}
-
-func readFile(stdin io.Reader, flag, path string) (string, error) {
-	if path == "" {
-		return "", nil
-	}
-	text, err := cli.ReadText(stdin, flag, path, maxFileBytes)
-	if err == nil && strings.TrimSpace(text) == "" {
-		return "", fmt.Errorf("%s: %s is empty: check the command that has written it", flag, path)
-	}
-	return text, err
 }
 
 func save[In any](cmd *cobra.Command, op api.Op[In, issuers.Issuer], in In) error {

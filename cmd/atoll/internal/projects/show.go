@@ -69,11 +69,7 @@ type ShownProject struct {
 
 func printProject(w io.Writer, p ShownProject) error {
 	table := cli.NewTable(w)
-	row := func(name, value string) {
-		if value != "" {
-			fmt.Fprintf(table, "%s\t%s\n", name, cli.OneLine(value))
-		}
-	}
+	row := cli.Facts(table)
 	row("project", p.Name)
 	row("description", p.Description)
 	row("visibility", p.Visibility)

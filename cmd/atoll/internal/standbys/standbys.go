@@ -4,7 +4,6 @@ package standbys
 import (
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -55,13 +54,13 @@ not the one that moves between the sites. A standby keeps the flags that you lea
 		Example: "  atoll standby follow https://main.example.net --token-file standby.token",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			primary.URL = args[0]
-			if primary.Token, err = readFileFlag(cmd, "token-file"); err != nil {
+			if primary.Token, err = cli.ReadOptional(cmd.InOrStdin(), "--token-file", cmd.Flag("token-file").Value.String(), maxFileBytes); err != nil {
 				return err
 			}
 			if primary.Token, err = textfile.Word([]byte(primary.Token)); err != nil {
 				return fmt.Errorf("--token-file: %w", err)
 			}
-			if primary.CA, err = readFileFlag(cmd, "ca"); err != nil {
+			if primary.CA, err = cli.ReadOptional(cmd.InOrStdin(), "--ca", cmd.Flag("ca").Value.String(), maxFileBytes); err != nil {
 				return err
 			}
 			if limit := cmd.Flag("limit"); limit.Changed {
@@ -104,19 +103,6 @@ func printFollowing(w io.Writer, status *standbys.SiteStatus, dryRun bool) {
 		fmt.Fprintln(w, "the command would be refused:", cli.OneLine(refusal))
 	}
 	fmt.Fprintln(w, nothingChanged)
-}
-
-// readFileFlag returns nothing for a flag that was left out.
-func readFileFlag(cmd *cobra.Command, name string) (string, error) {
-	flag := cmd.Flag(name)
-	if !flag.Changed {
-		return "", nil
-	}
-	text, err := cli.ReadText(cmd.InOrStdin(), "--"+name, flag.Value.String(), maxFileBytes)
-	if err == nil && strings.TrimSpace(text) == "" {
-		return "", fmt.Errorf("--%s: %s is empty: check the command that has written it", name, flag.Value)
-	}
-	return text, err
 }
 
 func newPromoteCommand() *cobra.Command {
