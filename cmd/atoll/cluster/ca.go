@@ -33,17 +33,9 @@ func newAuthorityStatusCommand() *cobra.Command {
 		Short: "Show the CA, the nodes' certificates and the progress of a replacement",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			status, err := fetchAuthority(cmd.Context(), cli.Data(cmd))
-			if err != nil {
-				return err
-			}
-			return cli.Print(cmd, status, func(w io.Writer) error { return printAuthority(w, status) })
+			return show(cmd, node.FetchAuthority, printAuthority)
 		},
 	})
-}
-
-func fetchAuthority(ctx context.Context, data string) (*node.AuthorityStatus, error) {
-	return cli.Ask(data, func(folder string) (*node.AuthorityStatus, error) { return node.FetchAuthority(ctx, folder) })
 }
 
 func newAuthorityRotateCommand() *cobra.Command {
@@ -58,11 +50,7 @@ as down. A node that stays down needs a new join token to come back with its dat
 join tokens become invalid.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			status, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.AuthorityStatus, error) { return node.RotateAuthority(cmd.Context(), folder) })
-			if err != nil {
-				return err
-			}
-			return cli.Print(cmd, status, func(w io.Writer) error {
+			return show(cmd, node.RotateAuthority, func(w io.Writer, status *node.AuthorityStatus) error {
 				fmt.Fprintln(w, "replacing the certificate authority: 'atoll cluster ca status' shows progress")
 				if !wait {
 					return nil
@@ -86,7 +74,7 @@ func waitAuthority(ctx context.Context, w io.Writer, data string, last *node.Aut
 		if loop.Sleep(ctx, rotatePoll) != nil {
 			return fmt.Errorf("stopped waiting; the change continues: %w", ctx.Err())
 		}
-		status, err := fetchAuthority(ctx, data)
+		status, err := cli.Ask(data, func(folder string) (*node.AuthorityStatus, error) { return node.FetchAuthority(ctx, folder) })
 		if err != nil {
 			if failed++; failed > drainPatience {
 				return errors.Join(errors.New("the node stopped answering; the change continues"), err)

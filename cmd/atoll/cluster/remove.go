@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"strings"
@@ -27,13 +28,10 @@ no node is removed that still has the only copy of some data, or writes that wai
 		Args:    cobra.ExactArgs(1),
 		Example: "  atoll node remove n3",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			removal, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.Removal, error) {
-				return operator.RemoveAndTell(cmd.Context(), folder, args[0], force, tellRebuild(cmd.ErrOrStderr()))
-			})
-			if err != nil {
-				return err
+			remove := func(ctx context.Context, where string) (*node.Removal, error) {
+				return operator.RemoveAndTell(ctx, where, args[0], force, tellRebuild(cmd.ErrOrStderr()))
 			}
-			return cli.Print(cmd, removal, func(w io.Writer) error { return printRemoval(w, removal) })
+			return show(cmd, remove, printRemoval)
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "don't wait for a drain or a repair, and give up data that only this node has")

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -170,10 +171,7 @@ func running(extents map[string]uint32) string {
 	for _, name := range slices.Sorted(maps.Keys(extents)) {
 		parts = append(parts, fmt.Sprintf("%d extents on %s", extents[name], name))
 	}
-	if len(parts) == 0 {
-		return "nothing"
-	}
-	return strings.Join(parts, ", ")
+	return cmp.Or(strings.Join(parts, ", "), "nothing")
 }
 
 // printBalance prints how full the nodes are as text.

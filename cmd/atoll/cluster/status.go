@@ -275,3 +275,12 @@ func seen(ms int64) string {
 	}
 	return (time.Duration(ms) * time.Millisecond).Round(time.Second).String() + " ago"
 }
+
+// show is cli.Show for a question that a function asks.
+func show[T any](cmd *cobra.Command, ask func(ctx context.Context, where string) (T, error), tell func(io.Writer, T) error) error {
+	answer, err := cli.Ask(cli.Data(cmd), func(where string) (T, error) { return ask(cmd.Context(), where) })
+	if err != nil {
+		return err
+	}
+	return cli.Print(cmd, answer, func(w io.Writer) error { return tell(w, answer) })
+}

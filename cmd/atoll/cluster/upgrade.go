@@ -29,7 +29,7 @@ run for 24 hours. Until then you can go back to the previous release; afterwards
 release refuses the data.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return printUpgrade(cmd, operator.FetchUpgrade)
+			return show(cmd, operator.FetchUpgrade, writeUpgrade)
 		},
 	}
 	cli.AddDataFlag(cmd.PersistentFlags(), new(string))
@@ -44,20 +44,11 @@ release refuses the data.`,
 	} {
 		cmd.AddCommand(&cobra.Command{
 			Use: sub.use, Short: sub.short, Args: cobra.NoArgs,
-			RunE: func(cmd *cobra.Command, _ []string) error { return printUpgrade(cmd, sub.do) },
+			RunE: func(cmd *cobra.Command, _ []string) error { return show(cmd, sub.do, writeUpgrade) },
 		})
 	}
 	cmd.AddCommand(newStopCheckCommand(), newReplicasCommand())
 	return cmd
-}
-
-// printUpgrade sends a request about an upgrade and prints its state.
-func printUpgrade(cmd *cobra.Command, do func(context.Context, string) (*operator.Upgrade, error)) error {
-	upgrade, err := cli.Ask(cli.Data(cmd), func(folder string) (*operator.Upgrade, error) { return do(cmd.Context(), folder) })
-	if err != nil {
-		return err
-	}
-	return cli.Print(cmd, upgrade, func(w io.Writer) error { return writeUpgrade(w, upgrade) })
 }
 
 // writeUpgrade prints the state of an upgrade as text.

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -96,8 +97,5 @@ func printFault(w io.Writer, fault *node.VerifyFault) {
 }
 
 func repositoriesOf(fault *node.VerifyFault) string {
-	if len(fault.Repositories) == 0 {
-		return "no repository"
-	}
-	return strings.Join(fault.Repositories, ", ")
+	return cmp.Or(strings.Join(fault.Repositories, ", "), "no repository")
 }
