@@ -146,11 +146,7 @@ func newAccountEnableCommand(kind string) *cobra.Command {
 		Example: "  atoll " + kind + " enable NAME",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			answer, err := changeAccount(cmd, args[0], node.AccountChange{Kind: kind, Disabled: new(false)})
-			if err != nil {
-				return err
-			}
-			return printAnswer(cmd, "can log in again", answer)
+			return changeAndTell(cmd, args[0], node.AccountChange{Kind: kind, Disabled: new(false)}, "can log in again")
 		},
 	})
 }
@@ -189,4 +185,13 @@ func changeAccount(cmd *cobra.Command, name string, change node.AccountChange) (
 	return cli.Ask(cli.Data(cmd), func(folder string) (*node.AccountAnswer, error) {
 		return node.ChangeAccount(cmd.Context(), folder, name, change)
 	})
+}
+
+// changeAndTell changes an account, and says what is done.
+func changeAndTell(cmd *cobra.Command, name string, change node.AccountChange, done string) error {
+	answer, err := changeAccount(cmd, name, change)
+	if err != nil {
+		return err
+	}
+	return printAnswer(cmd, done, answer)
 }

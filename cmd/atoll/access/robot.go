@@ -130,11 +130,7 @@ The secret itself is accepted, too, but other users of this machine could read i
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id := operator.SecretID(args[1])
-			answer, err := changeAccount(cmd, args[0], node.AccountChange{Kind: node.KindRobot, Revoke: id})
-			if err != nil {
-				return err
-			}
-			return printAnswer(cmd, "no longer has the secret "+id, answer)
+			return changeAndTell(cmd, args[0], node.AccountChange{Kind: node.KindRobot, Revoke: id}, "no longer has the secret "+id)
 		},
 	})
 }

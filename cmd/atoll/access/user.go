@@ -84,11 +84,7 @@ func newUserPasswordCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			answer, err := changeAccount(cmd, args[0], node.AccountChange{Kind: node.KindUser, Password: &password})
-			if err != nil {
-				return err
-			}
-			return printAnswer(cmd, "has a new password, and its tokens are revoked", answer)
+			return changeAndTell(cmd, args[0], node.AccountChange{Kind: node.KindUser, Password: &password}, "has a new password, and its tokens are revoked")
 		},
 	}
 	cmd.Flags().BoolVar(&passwordStdin, "password-stdin", false, "read the password from standard input")

@@ -37,11 +37,7 @@ logins and personal secrets.`,
 				}
 				done = "is invited"
 			}
-			answer, err := changeAccount(cmd, args[0], change)
-			if err != nil {
-				return err
-			}
-			return printAnswer(cmd, done, answer)
+			return changeAndTell(cmd, args[0], change, done)
 		},
 	}
 	cmd.Flags().Var(&ttl, "ttl", invitationTTLHelp)
