@@ -23,10 +23,7 @@ func (p *Pages) showIssuers(w http.ResponseWriter, r *http.Request, fault error)
 		api.List[issuers.Issuer]
 		Forms []issuerForm
 	}
-	if err := call(p, r, issuers.ListIssuers, api.Page{Limit: 1000}, &page.List); err != nil { // That is more than a cluster can have.
-		p.fail(w, r, err)
-		return
-	}
+	err := call(p, r, issuers.ListIssuers, api.Page{Limit: 1000}, &page.List) // That is more than a cluster can have.
 	for _, kind := range []string{login.Kubernetes, login.GitHub, login.GitLab} {
 		form := issuerForm{ID: "add-" + kind, Do: "add"}
 		form.Kind = kind
@@ -41,7 +38,7 @@ func (p *Pages) showIssuers(w http.ResponseWriter, r *http.Request, fault error)
 			form.NewIssuer, form.Failed = typedIssuer(r), true
 		}
 	}
-	p.showAfter(w, r, "issuers", view{Title: "Issuers", Section: "access", Page: page}, fault)
+	p.showUnless(w, r, err, "issuers", view{Title: "Issuers", Section: "access", Page: page}, fault)
 }
 
 func typedIssuer(r *http.Request) issuers.NewIssuer {

@@ -26,10 +26,7 @@ func (p *Pages) showSignersAfter(w http.ResponseWriter, r *http.Request, result 
 		Warnings []string
 	}
 	page.Warnings = result.Warnings
-	if err := call(p, r, signers.ListSigners, api.Page{}, &page.List); err != nil { // A page has as many as a cluster can.
-		p.fail(w, r, err)
-		return
-	}
+	err := call(p, r, signers.ListSigners, api.Page{}, &page.List) // A page has as many as a cluster can.
 	for _, kind := range []string{signers.KindKey, signers.KindKeyless, signers.KindNotation} {
 		page.Forms = append(page.Forms, signerForm{ID: "add-" + kind, Do: "add", Kind: kind})
 	}
@@ -42,7 +39,7 @@ func (p *Pages) showSignersAfter(w http.ResponseWriter, r *http.Request, result 
 			form.NewSigner, form.Failed = typedSigner(r), true
 		}
 	}
-	p.showAfter(w, r, "signers", view{Title: "Signers", Section: "security", Done: done[result.done], Page: page}, fault)
+	p.showUnless(w, r, err, "signers", view{Title: "Signers", Section: "security", Done: done[result.done], Page: page}, fault)
 }
 
 func typedSigner(r *http.Request) signers.NewSigner {

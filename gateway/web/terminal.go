@@ -13,23 +13,16 @@ type codeView struct {
 }
 
 func (p *Pages) offerCode(w http.ResponseWriter, r *http.Request) {
-	if err := p.ask(r, http.MethodGet, "/me/sessions", nil, nil); err != nil { // for who has logged in
-		p.fail(w, r, err)
-		return
-	}
-	p.showCode(w, r, codeView{})
+	err := p.ask(r, http.MethodGet, "/me/sessions", nil, nil) // for who has logged in
+	p.showCode(w, r, err, codeView{})
 }
 
 func (p *Pages) makeCode(w http.ResponseWriter, r *http.Request) {
 	var begun credential
 	err := p.ask(r, http.MethodPost, "/me/sessions", map[string]string{"client": "a terminal, from " + browser(r.UserAgent())}, &begun)
-	if err != nil {
-		p.fail(w, r, err)
-		return
-	}
-	p.showCode(w, r, codeView{begun.Secret, begun.Expires})
+	p.showCode(w, r, err, codeView{begun.Secret, begun.Expires})
 }
 
-func (p *Pages) showCode(w http.ResponseWriter, r *http.Request, shown codeView) {
-	p.show(w, r, http.StatusOK, "code", view{Title: "Code for a terminal", Section: "me", Page: shown})
+func (p *Pages) showCode(w http.ResponseWriter, r *http.Request, unread error, shown codeView) {
+	p.showUnless(w, r, unread, "code", view{Title: "Code for a terminal", Section: "me", Page: shown}, nil)
 }

@@ -26,10 +26,7 @@ func (p *Pages) showUpstreamsWith(w http.ResponseWriter, r *http.Request, fault 
 		Warnings []string
 	}
 	page.Warnings = warnings
-	if err := call(p, r, upstreams.ListUpstreams, api.Page{}, &page.List); err != nil { // A page has more than a cluster can.
-		p.fail(w, r, err)
-		return
-	}
+	err := call(p, r, upstreams.ListUpstreams, api.Page{}, &page.List) // A page has more than a cluster can.
 	s, do := typedUpstream(r), r.PostFormValue("do")
 	typed := upstreamForm{upstreams.Upstream{
 		Name: s.Name, URL: s.URL, User: s.User, NodePasswordFile: s.NodePasswordFile, TTL: s.TTL, Repositories: s.Repositories, Default: *s.Default,
@@ -44,7 +41,7 @@ func (p *Pages) showUpstreamsWith(w http.ResponseWriter, r *http.Request, fault 
 		}
 		page.Forms = append(page.Forms, form)
 	}
-	p.showAfter(w, r, "upstreams", view{Title: "Upstreams", Section: "registries", Page: page}, fault)
+	p.showUnless(w, r, err, "upstreams", view{Title: "Upstreams", Section: "registries", Page: page}, fault)
 }
 
 func typedUpstream(r *http.Request) upstreams.NewUpstream {
