@@ -14,8 +14,8 @@ import (
 )
 
 type policyView struct {
-	Text     string
-	Revision uint64
+	Text     string `json:"text"`
+	Revision uint64 `json:"revision"`
 	// Diff and Warnings are what a text would change, if Checked. Sum is that text's.
 	Checked  bool
 	Sum      string
@@ -30,29 +30,21 @@ type checkView struct {
 	Answer         *policyCheck
 	// User is the answer without a repository.
 	User *struct {
-		Subject   string     `json:"subject"`
-		Source    string     `json:"source"`
-		Entry     string     `json:"entry"`
-		LastLogin *time.Time `json:"last_login"`
-		Groups    []string   `json:"groups"`
-		Rules     []struct {
-			Rule         int      `json:"rule"`
-			Subject      string   `json:"subject"`
-			Repositories []string `json:"repositories"`
-			Rights       string   `json:"rights"`
-		} `json:"rules"`
-		Projects []permissions.ProjectRole `json:"projects"`
-		Warnings []string                  `json:"warnings"`
+		Subject   string                    `json:"subject"`
+		Source    string                    `json:"source"`
+		Entry     string                    `json:"entry"`
+		LastLogin *time.Time                `json:"last_login"`
+		Groups    []string                  `json:"groups"`
+		Rules     []permissions.OwnRule     `json:"rules"`
+		Projects  []permissions.ProjectRole `json:"projects"`
+		Warnings  []string                  `json:"warnings"`
 	}
 }
 
 func (p *Pages) showPolicy(w http.ResponseWriter, r *http.Request) {
-	var current struct {
-		Text     string `json:"text"`
-		Revision uint64 `json:"revision"`
-	}
+	var current policyView
 	err := p.ask(r, http.MethodGet, "/policy", nil, &current)
-	p.showUnless(w, r, err, "policy", view{Title: "Policy", Section: "access", Page: policyView{Text: current.Text, Revision: current.Revision}}, nil)
+	p.showUnless(w, r, err, "policy", view{Title: "Policy", Section: "access", Page: current}, nil)
 }
 
 func (p *Pages) showCheck(w http.ResponseWriter, r *http.Request) {
@@ -81,7 +73,6 @@ func (p *Pages) changePolicy(w http.ResponseWriter, r *http.Request) {
 	// What was edited since its changes were shown is shown again first.
 	apply := r.PostFormValue("do") == "set" && r.PostFormValue("sum") == shown.Sum
 	var change struct {
-		Revision    uint64   `json:"revision"`
 		Diff        string   `json:"diff"`
 		Warnings    []string `json:"warnings"`
 		StopsImages bool     `json:"stops_images"`

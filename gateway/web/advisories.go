@@ -94,17 +94,14 @@ func (p *Pages) projectTotals(r *http.Request, name string) *vulnerabilities.Tot
 type advisoriesPage struct {
 	vulnerabilities.Status
 	// Load is the last one that an operator has started, unless it has succeeded.
-	Load *advisoriesLoad
+	Load *task
 }
-
-// advisoriesLoad is a task.
-type advisoriesLoad struct{ Kind, State, Error string }
 
 func (p *Pages) showAdvisories(w http.ResponseWriter, r *http.Request, fault error) {
 	var page advisoriesPage
-	var tasks api.List[advisoriesLoad]
+	var tasks api.List[task]
 	err := cmp.Or(p.ask(r, http.MethodGet, "/tasks", nil, &tasks), call(p, r, vulnerabilities.GetAdvisories, api.None{}, &page.Status))
-	if i := slices.IndexFunc(tasks.Items, func(t advisoriesLoad) bool { return t.Kind == "advisories" }); i >= 0 && tasks.Items[i].State != "done" {
+	if i := slices.IndexFunc(tasks.Items, func(t task) bool { return t.Kind == "advisories" }); i >= 0 && tasks.Items[i].State != "done" {
 		page.Load = &tasks.Items[i]
 	}
 	live := fault == nil && page.Load != nil && page.Load.State == "running"

@@ -21,7 +21,6 @@ type scrub struct {
 }
 
 type repair struct {
-	Leader          string            `json:"leader"`
 	DegradedExtents uint64            `json:"degraded_extents"`
 	DownShards      uint64            `json:"down_shards"`
 	DrainingShards  uint64            `json:"draining_shards"`

@@ -23,18 +23,11 @@ type ownPermissions struct {
 
 // policyCheck says what somebody may do in a repository.
 type policyCheck struct {
-	Subject    string   `json:"subject"`
-	Repository string   `json:"repository"`
-	Rights     string   `json:"rights"`
-	Warnings   []string `json:"warnings"`
-	Grants     []struct {
-		Rule         int    `json:"rule"`
-		Subject      string `json:"subject"`
-		Repositories string `json:"repositories"`
-		Rights       string `json:"rights"`
-		Role         string `json:"role"`
-		Visibility   string `json:"visibility"`
-	} `json:"grants"`
+	Subject    string                    `json:"subject"`
+	Repository string                    `json:"repository"`
+	Rights     string                    `json:"rights"`
+	Warnings   []string                  `json:"warnings"`
+	Grants     []permissions.AccessGrant `json:"grants"`
 }
 
 func (p *Pages) showGroups(w http.ResponseWriter, r *http.Request) {

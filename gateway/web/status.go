@@ -34,7 +34,6 @@ type node struct {
 	ID            string     `json:"id"`
 	Zone          string     `json:"zone"`
 	Leader        bool       `json:"leader"`
-	Voter         bool       `json:"voter"`
 	Witness       bool       `json:"witness"`
 	SetAside      bool       `json:"set_aside"`
 	Unserved      string     `json:"unserved"`
