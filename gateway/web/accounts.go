@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"slices"
@@ -167,10 +168,7 @@ func words(text string) []string {
 
 // pathPart is a name as one part of a path. A form without a name must not ask for the whole list.
 func pathPart(name string) string {
-	if name == "" {
-		return "-"
-	}
-	return url.PathEscape(name)
+	return url.PathEscape(cmp.Or(name, "-"))
 }
 
 // endLogins takes the form of the page of users that is about those without an account.

@@ -103,15 +103,7 @@ func (p *Pages) showImage(w http.ResponseWriter, r *http.Request, fault error) {
 // shortName is an image's name for a heading, which has only the beginning of a digest.
 func shortName(repository, reference string) string {
 	if algorithm, encoded, isDigest := strings.Cut(reference, ":"); isDigest {
-		reference = algorithm + ":" + encoded[:min(len(encoded), 12)]
-	}
-	return nameOf(repository, reference)
-}
-
-// nameOf is an image as commands name it.
-func nameOf(repository, reference string) string {
-	if strings.Contains(reference, ":") { // a digest
-		return repository + "@" + reference
+		return repository + "@" + algorithm + ":" + encoded[:min(len(encoded), 12)]
 	}
 	return repository + ":" + reference
 }

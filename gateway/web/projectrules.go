@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -68,10 +69,7 @@ type gateForm struct {
 
 // Limit has the fields about vulnerabilities, also if the gate does not look at those.
 func (g gateForm) Limit() gates.GateLimit {
-	if g.Vulnerabilities == nil {
-		return gates.GateLimit{}
-	}
-	return *g.Vulnerabilities
+	return *cmp.Or(g.Vulnerabilities, &gates.GateLimit{})
 }
 
 // gateFormsOf returns a form for a new gate, and one for each gate of a project. With unsaved, the one that was sent is open.
