@@ -10,6 +10,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/time/rate"
 
+	"github.com/atollregistry/atoll/gateway/internal/bounded"
 	"github.com/atollregistry/atoll/gateway/refusal"
 )
 
@@ -38,10 +39,7 @@ func NewRate(perSecond, burst int, m Metrics) *Rate {
 	if perSecond <= 0 {
 		return nil
 	}
-	clients, err := lru.New[netip.Prefix, *rate.Limiter](maxRatedClients)
-	if err != nil {
-		panic(err) // unreachable: the size is positive
-	}
+	clients := bounded.Cache[netip.Prefix, *rate.Limiter](maxRatedClients)
 	if burst <= 0 {
 		burst = burstSeconds * perSecond
 	}

@@ -7,6 +7,7 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
+	"github.com/atollregistry/atoll/gateway/internal/bounded"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/metadata"
@@ -28,10 +29,7 @@ type certificateLogins struct {
 }
 
 func newCertificateLogins() certificateLogins {
-	seen, err := lru.New[certificateLogin, time.Time](maxProven)
-	if err != nil {
-		panic(err) // unreachable: the size is positive
-	}
+	seen := bounded.Cache[certificateLogin, time.Time](maxProven)
 	return certificateLogins{seen}
 }
 

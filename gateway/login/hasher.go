@@ -13,6 +13,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 	"golang.org/x/sync/singleflight"
 
+	"github.com/atollregistry/atoll/gateway/internal/bounded"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
@@ -45,10 +46,7 @@ type Hasher struct {
 }
 
 func newHasher(m limit.Metrics, now func() time.Time) *Hasher {
-	proven, err := lru.New[[sha256.Size]byte, time.Time](maxProven)
-	if err != nil {
-		panic(err) // unreachable: the size is positive
-	}
+	proven := bounded.Cache[[sha256.Size]byte, time.Time](maxProven)
 	atOnce := int64(max(1, runtime.GOMAXPROCS(0)/2)) // leave processor time for transfers
 	h := &Hasher{proven: proven, running: limit.NewNamed("checks of passwords", atOnce, hashWait, ErrBusy, m), now: now, Check: checkPassword, Spend: spendHash}
 	h.cost = func() int { return metadata.PasswordCost }

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/atollregistry/atoll/consensus/dial"
+	"github.com/atollregistry/atoll/gateway/internal/bounded"
 	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -139,10 +140,7 @@ func (e external) claims() *Claims {
 }
 
 func newIssuer(cfg Issuer, loginLife time.Duration, log zerolog.Logger, now func() time.Time) *issuer {
-	verified, err := lru.New[[sha256.Size]byte, external](maxIssuerTokens)
-	if err != nil {
-		panic(err) // unreachable: the size is positive
-	}
+	verified := bounded.Cache[[sha256.Size]byte, external](maxIssuerTokens)
 	cfg.UsernameClaim = cmp.Or(cfg.UsernameClaim, "sub")
 	cfg.Scopes = cmp.Or(cfg.Scopes, defaultScopes)
 	if address, err := url.Parse(cfg.URL); cfg.Name == "" && err == nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/directory"
+	"github.com/atollregistry/atoll/gateway/internal/bounded"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -55,10 +56,7 @@ type person struct {
 }
 
 func newPeople(asked Directory, m limit.Metrics, now func() time.Time) *people {
-	proven, err := lru.New[[sha256.Size]byte, person](maxProven)
-	if err != nil {
-		panic(err) // unreachable: the size is positive
-	}
+	proven := bounded.Cache[[sha256.Size]byte, person](maxProven)
 	p := &people{directory: asked, proven: proven, running: limit.NewNamed("logins at the directory", maxAsking, hashWait, ErrBusy, m), now: now}
 	p.running.MaxWaiting = waitingPerHash * maxAsking
 	return p

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/atollregistry/atoll/consensus/share"
+	"github.com/atollregistry/atoll/gateway/internal/bounded"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -61,10 +62,7 @@ type throttleKey struct {
 }
 
 func newThrottle(m limit.Metrics) *throttle {
-	failures, err := lru.New[throttleKey, *tries](maxThrottled)
-	if err != nil {
-		panic(err) // unreachable: the size is positive
-	}
+	failures := bounded.Cache[throttleKey, *tries](maxThrottled)
 	return &throttle{failures: failures, trying: make(map[throttleKey]int), metrics: m}
 }
 

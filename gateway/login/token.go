@@ -13,6 +13,7 @@ import (
 	"github.com/google/uuid"
 	lru "github.com/hashicorp/golang-lru/v2"
 
+	"github.com/atollregistry/atoll/gateway/internal/bounded"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -114,14 +115,8 @@ type verifiedToken struct {
 
 // NewTokens returns tokens for a service, signed with the first key.
 func NewTokens(keys func() []*proto.TokenKey, service string, now func() time.Time) *Tokens {
-	verified, err := lru.New[[sha256.Size]byte, verifiedToken](maxVerifiedTokens)
-	if err != nil {
-		panic(err) // unreachable: the size is positive
-	}
-	private, err := lru.New[string, ed25519.PrivateKey](maxKnownKeys)
-	if err != nil {
-		panic(err) // unreachable: see above
-	}
+	verified := bounded.Cache[[sha256.Size]byte, verifiedToken](maxVerifiedTokens)
+	private := bounded.Cache[string, ed25519.PrivateKey](maxKnownKeys)
 	return &Tokens{keys: keys, service: service, now: now, verified: verified, private: private}
 }
 

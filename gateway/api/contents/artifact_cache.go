@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 
 	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/atollregistry/atoll/gateway/internal/bounded"
 )
 
 const (
@@ -25,11 +27,7 @@ type unpacked struct {
 }
 
 func newUnpacked() *lru.Cache[unpackedKey, unpacked] {
-	cache, err := lru.New[unpackedKey, unpacked](rememberedArtifacts)
-	if err != nil {
-		panic(err) // only for a size below 1
-	}
-	return cache
+	return bounded.Cache[unpackedKey, unpacked](rememberedArtifacts)
 }
 
 func (c *Contents) remember(key unpackedKey, a *Artifact, blobs []string) {

@@ -10,6 +10,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/atollregistry/atoll/gateway/internal/bounded"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/artifact"
 	"github.com/atollregistry/atoll/proto"
@@ -29,11 +30,7 @@ const (
 
 // newKnownPlatforms returns where platforms are remembered, by the config's digest.
 func newKnownPlatforms() *lru.Cache[string, string] {
-	known, err := lru.New[string, string](knownPlatforms)
-	if err != nil {
-		panic(err) // only for a size below 1
-	}
-	return known
+	return bounded.Cache[string, string](knownPlatforms)
 }
 
 // platformsOfTags returns the platforms of each tag's image, never nil.

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/atollregistry/atoll/gateway/internal/bounded"
 )
 
 const (
@@ -37,10 +39,7 @@ type formatter struct {
 }
 
 func newFormatter(patience time.Duration) *formatter {
-	results, err := lru.New[[sha256.Size]byte, template.HTML](remembered)
-	if err != nil {
-		panic(err) // only for a size below 1
-	}
+	results := bounded.Cache[[sha256.Size]byte, template.HTML](remembered)
 	return &formatter{patience: patience, turn: make(chan struct{}, 1), results: results}
 }
 
