@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"sync"
 
 	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/textfile"
+	"github.com/atollregistry/atoll/node/internal/await"
 	"github.com/atollregistry/atoll/node/internal/place"
 )
 
@@ -70,14 +70,10 @@ func (f File) Check() error {
 
 // SilentFiles tries all files at once, and returns an error for each that does not answer. Their next uses then fail without waiting.
 func (c *Config) SilentFiles() error {
-	files := c.Files()
-	faults := make([]error, len(files))
-	var checks sync.WaitGroup
-	for i, file := range files {
+	faults := await.All(c.Files(), func(file File) error {
 		file.check = answers
-		checks.Go(func() { faults[i] = file.Check() })
-	}
-	checks.Wait()
+		return file.Check()
+	})
 	return errors.Join(faults...)
 }
 

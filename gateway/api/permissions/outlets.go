@@ -58,7 +58,7 @@ func Outlets(ctx context.Context, a *api.API, store *metadata.Store, rules *poli
 		outlets = append(outlets, shown)
 	}
 	for _, hook := range store.LocalWebhooks() {
-		add("webhook", hook, func() bool { return managesWebhook(rules, who, hook) })
+		add("webhook", hook, func() bool { return ManagesWebhook(rules, who, hook) })
 	}
 	for _, mirror := range store.LocalMirrors() {
 		if mirror.GetPushes() && (scope.Tree || !rules.Cached(scope.Name)) { // Mirrors leave out what an upstream fills.
@@ -97,7 +97,8 @@ type outlet interface {
 	GetPaused() bool
 }
 
-func managesWebhook(rules *policy.Compiled, who policy.Subject, hook *proto.Webhook) bool {
+// ManagesWebhook reports whether somebody owns the project of a webhook or, if it has none, manages all its repositories.
+func ManagesWebhook(rules *policy.Compiled, who policy.Subject, hook *proto.Webhook) bool {
 	if hook.GetProject() != "" {
 		return rules.Owns(who, hook.GetProject())
 	}

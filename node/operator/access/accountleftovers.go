@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api/permissions"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -162,19 +163,11 @@ func (o *Access) addRobots(left *Leftovers, q *inquiry) {
 // leftWebhooks returns those that the caller manages.
 func (o *Access) leftWebhooks(q *inquiry) (hooks []LeftWebhook) {
 	for _, hook := range o.Store.LocalWebhooks() {
-		if q.isTheirs(hook.GetAccount()) && (o.team == nil || o.team.managesWebhook(hook)) {
+		if q.isTheirs(hook.GetAccount()) && (o.team == nil || permissions.ManagesWebhook(o.Store.LocalPolicy(), o.team.who, hook)) {
 			hooks = append(hooks, LeftWebhook{Name: hook.GetName(), SetBy: hook.GetAccount(), Paused: hook.GetPaused()})
 		}
 	}
 	return hooks
-}
-
-func (t *team) managesWebhook(hook *atoll.Webhook) bool {
-	rules := t.o.Store.LocalPolicy()
-	if hook.GetProject() != "" {
-		return rules.Owns(t.who, hook.GetProject())
-	}
-	return rules.Manager(t.who).Outside(hook.GetRepositories()) == ""
 }
 
 // leftRoles returns those in projects that the caller manages: each that names who, and otherwise the highest one of their groups.
