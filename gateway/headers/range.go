@@ -110,12 +110,7 @@ func ParseBytes(text string) (uint64, bool) {
 
 // IsDigits reports whether text is a decimal number.
 func IsDigits(text string) bool {
-	for _, c := range []byte(text) {
-		if c < '0' || c > '9' {
-			return false
-		}
-	}
-	return text != ""
+	return text != "" && strings.Trim(text, "0123456789") == ""
 }
 
 // UploadRange formats the Range header with an upload's size. The format cannot express an empty upload: it is "0-0",

@@ -1,6 +1,7 @@
 package reference
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -46,9 +47,7 @@ func MayHaveHost(text string) bool {
 // own without a warning.
 func (r Registry) Resolve(text string, use Use) (name, warning string, err error) {
 	scheme, address, hasScheme := strings.Cut(text, "://")
-	if address != "" {
-		text = address
-	}
+	text = cmp.Or(address, text)
 	isURL := hasScheme && (scheme == "http" || scheme == "https")
 	first, rest, below := strings.Cut(text, "/")
 	switch {

@@ -3,6 +3,7 @@ package edge
 import (
 	"crypto/sha256"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
@@ -167,12 +168,7 @@ func (s *manifestStore) noteUse(m keptManifest) {
 func (s *manifestStore) names(name, digest string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, m := range s.all.Values() {
-		if m.Name == name && m.blobs[digest] {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(s.all.Values(), func(m *keptManifest) bool { return m.Name == name && m.blobs[digest] })
 }
 
 func (s *manifestStore) held() (held []edgewire.HeldManifest) {

@@ -2,6 +2,7 @@ package identity
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/rand"
 	"crypto/x509"
@@ -149,10 +150,7 @@ func makeAuthority(cfg CertificatesConfig, certPath string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	name := cfg.Cluster
-	if name == "" {
-		name = DefaultClusterName
-	}
+	name := cmp.Or(cfg.Cluster, DefaultClusterName)
 	der, err := signAuthority(name, key, time.Now().Add(-certificateBackdate))
 	if err != nil {
 		return nil, fmt.Errorf("sign %s: %w", certPath, err)

@@ -11,6 +11,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 )
 
@@ -71,12 +72,7 @@ func certifies(files RegistryCertificate, authority *x509.Certificate, hosts []s
 	if bytes.Equal(certificate.RawSubject, certificate.RawIssuer) || certificate.CheckSignatureFrom(authority) != nil || time.Until(certificate.NotAfter) < registryRenewal {
 		return false
 	}
-	for _, host := range hosts {
-		if certificate.VerifyHostname(host) != nil {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(hosts, func(host string) bool { return certificate.VerifyHostname(host) != nil })
 }
 
 func (a *certificateAuthority) signRegistry(files RegistryCertificate, hosts []string) error {

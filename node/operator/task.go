@@ -71,8 +71,7 @@ func taskOf(record *atoll.Task) Task {
 	if record.GetEndedUnixMs() == 0 {
 		return t
 	}
-	ended := time.UnixMilli(record.GetEndedUnixMs()).UTC()
-	t.Ended = &ended
+	t.Ended = new(time.UnixMilli(record.GetEndedUnixMs()).UTC())
 	switch {
 	case record.GetCancelled():
 		t.State = TaskCancelled
@@ -112,8 +111,7 @@ func (o *Operations) StartTask(ctx context.Context, kind, about string, work tas
 		return nil, err
 	}
 	o.RecordChange(ctx, "task start", record.GetId(), about, nil)
-	started := taskOf(record)
-	return &started, nil
+	return new(taskOf(record)), nil
 }
 
 // ListTasks returns the tasks of all nodes that answer, the newest first.
@@ -164,8 +162,7 @@ func (o *Operations) Task(ctx context.Context, id string) (*Task, error) {
 		records, err := o.tasksOn(ctx, member)
 		for _, record := range records {
 			if record.GetId() == id {
-				found := taskOf(record)
-				return &found, nil
+				return new(taskOf(record)), nil
 			}
 		}
 		if err == nil {

@@ -2,6 +2,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -214,9 +215,7 @@ func fileLayers(flags *pflag.FlagSet, environ []string) (layers []layer, doubts 
 	if err != nil {
 		return nil, nil, err
 	}
-	if path == "" {
-		path = lookup(environ, Variable)
-	}
+	path = cmp.Or(path, lookup(environ, Variable))
 	if path = input.Unquote(path); path == "" {
 		return nil, nil, nil
 	}

@@ -1,6 +1,7 @@
 package events
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -42,9 +43,7 @@ func (e *Events) readFeed(ctx context.Context, in *ReadEventsInput) (*huma.Strea
 	if err != nil {
 		return nil, errTooManyReaders
 	}
-	if in.LastEventID != "" {
-		in.After = in.LastEventID
-	}
+	in.After = cmp.Or(in.LastEventID, in.After)
 	if r.at, err = r.begin(ctx, in.After); err != nil {
 		place.Release()
 		return nil, err

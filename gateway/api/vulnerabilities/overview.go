@@ -1,6 +1,7 @@
 package vulnerabilities
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -35,10 +36,7 @@ func (o Overview) String() string {
 	if caveat := o.Caveat(); caveat != "" {
 		parts = append(parts, caveat)
 	}
-	if len(parts) == 0 {
-		return "no findings"
-	}
-	return strings.Join(parts, ", ")
+	return cmp.Or(strings.Join(parts, ", "), "no findings")
 }
 
 // SeverityCount is the number of vulnerabilities of one severity.

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -31,9 +32,7 @@ func (p pathVerdict) with(result *atoll.PathResult, prober string) pathVerdict {
 	if result.Fault == "" {
 		return p
 	}
-	if p.fault == "" {
-		p.fault = result.Fault
-	}
+	p.fault = cmp.Or(p.fault, result.Fault)
 	p.by = append(p.by, prober)
 	return p
 }

@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api/packages"
@@ -26,9 +27,7 @@ func foldName(name string) string {
 // its Maven artifact, which may be empty.
 func namesOf(p *proto.ListedPackage) [2]struct{ name, version string } {
 	other, version := p.GetSourceName(), p.GetVersion()
-	if p.GetSourceVersion() != "" {
-		version = p.GetSourceVersion()
-	}
+	version = cmp.Or(p.GetSourceVersion(), version)
 	switch packages.Type(p.GetType()) {
 	case packages.Maven:
 		_, other, _ = strings.Cut(p.GetName(), ":")

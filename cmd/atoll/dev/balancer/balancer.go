@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -213,12 +214,7 @@ func (b *Balancer) candidates() []*Target {
 	turn := b.turn.Add(1)
 	ordered := make([]*Target, 0, len(b.targets))
 	for _, level := range []Readiness{Ready, ReadOnly, Alive, Down} {
-		var equal []*Target
-		for _, t := range b.targets {
-			if t.Get() == level {
-				equal = append(equal, t)
-			}
-		}
+		equal := slices.DeleteFunc(slices.Clone(b.targets), func(t *Target) bool { return t.Get() != level })
 		for i := range equal {
 			ordered = append(ordered, equal[(turn+uint64(i))%uint64(len(equal))])
 		}

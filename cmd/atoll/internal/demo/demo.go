@@ -3,6 +3,7 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/rand"
@@ -75,9 +76,7 @@ func Fill(ctx context.Context, cluster Cluster) (publicKey []byte, err error) {
 		Cluster: cluster, robotSecrets: map[string]string{}, logins: map[string]*auth.Client{}, holders: map[digest.Digest]string{},
 		tagged: map[string]ocispec.Descriptor{}, now: time.Now().UTC().Truncate(time.Second),
 	}
-	if f.Password == "" {
-		f.Password = rand.Text()
-	}
+	f.Password = cmp.Or(f.Password, rand.Text())
 	if f.key, publicKey, err = newKey(); err != nil {
 		return nil, fmt.Errorf("make a key: %w", err)
 	}

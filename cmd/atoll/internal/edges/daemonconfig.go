@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/pelletier/go-toml/v2"
 )
@@ -67,12 +68,9 @@ func (c daemonConfig) warnOfConfigPath(out io.Writer, folder string) {
 }
 
 func (c daemonConfig) hasCredentials(host string) bool {
-	for _, name := range []string{host, "https://" + host, "http://" + host} {
-		if c.images.Registry.Configs[name].Auth != nil || c.images.Registry.Auths[name] != nil {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc([]string{host, "https://" + host, "http://" + host}, func(name string) bool {
+		return c.images.Registry.Configs[name].Auth != nil || c.images.Registry.Auths[name] != nil
+	})
 }
 
 func isSameFolder(a, b string) bool {
