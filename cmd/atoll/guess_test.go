@@ -182,7 +182,7 @@ func TestImageRmKeepsOtherTagsAsDockerDoes(t *testing.T) {
 
 func TestAccountCommandsSayWhatTheyDidNot(t *testing.T) {
 	s := startSite(t, 1)
-	s.atoll("robot add shop/ci", "named like shop+ci")
+	s.has("stderr", s.warnings("robot add shop/ci"), "named like shop+ci")
 	s.atoll("robot enable shop/ci", "no change")
 	s.atoll("robot disable shop/ci", "!no change")
 	s.atoll("robot disable shop/ci", "no change")

@@ -3,7 +3,6 @@ package apply
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 
 	pb "google.golang.org/protobuf/proto"
@@ -151,8 +150,11 @@ func (p *plan) describeAccount(e *accountEdit, given configfile.User) {
 		folded, _ := policy.FoldName(group)
 		e.next.Groups = append(e.next.Groups, folded)
 	}
-	e.next.Groups = p.mergeGroups(e.at, e.old.GetGroups(), e.next.GetGroups())
-	e.next.Groups = keepUneditedEntries(p, e.at, e.next.GetGroups(), e.old.GetGroups(), func(group string) string { return group })
+	written := e.next.GetGroups()
+	e.next.Groups = p.mergeGroups(e.at, e.old.GetGroups(), written)
+	if p.prune || p.in.Has(e.at.To("groups")) {
+		e.next.Groups = keepUneditedEntries(p, e.at, written, e.next.GetGroups(), e.old.GetGroups(), func(group string) entryName { return nameEntry(group, "") })
+	}
 	slices.Sort(e.next.Groups)
 	e.next.Groups = slices.Compact(e.next.Groups)
 }
@@ -169,7 +171,9 @@ func (p *plan) wantRobot(e *accountEdit, given configfile.Robot) {
 	for _, rule := range given.Rules {
 		rules = append(rules, &proto.PolicyRule{Repositories: rule.Repositories, Rights: rule.Rights})
 	}
-	rules = keepUneditedEntries(p, e.at, rules, e.old.GetRules(), func(r *proto.PolicyRule) string { return fmt.Sprint(r.GetRepositories(), r.GetRights()) })
+	if p.prune || p.in.Has(e.at.To("rules")) {
+		rules = keepUneditedEntries(p, e.at, rules, rules, e.old.GetRules(), nameRule)
+	}
 	if at := e.at.To("rules"); !p.in.Damaged(e.at) && !p.in.Refuse(at, policy.CheckOwn(rules)) &&
 		(project == "" || !p.in.Refuse(at, policy.CheckProjectOwn(project, rules))) {
 		e.next.Rules = rules

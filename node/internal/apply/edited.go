@@ -39,24 +39,42 @@ func keepUneditedKeys[T any](p *plan, at configfile.Path, written, wanted, old T
 	return wanted
 }
 
-// keepUneditedEntries returns the wanted entries without those that people have removed since the last unattended run, and then those
-// that they have added.
-func keepUneditedEntries[E any](p *plan, at configfile.Path, wanted, old []E, nameOf func(E) string) (entries []E) {
+// entryName has the parts for what an entry of a list is about, such as a member, and for all of it.
+type entryName struct{ about, whole string }
+
+func nameEntry(about, says string) entryName {
+	return entryName{hashedPart(about), hashedPart(about, says)}
+}
+
+func nameRule(r *proto.PolicyRule) entryName {
+	return nameEntry(fmt.Sprint(r.GetSubjects(), r.GetRepositories()), fmt.Sprint(r.GetRights(), r.GetSparePrivate()))
+}
+
+// keepUneditedEntries returns the wanted entries without those that people have removed since the last unattended run, and with those
+// that they have added or changed. Where the files have changed or dropped the same entry, the files win.
+func keepUneditedEntries[E any](p *plan, at configfile.Path, written, wanted, old []E, nameOf func(E) entryName) (entries []E) {
 	if !p.onlyChanged {
 		return wanted
 	}
 	o := contentObject(at)
-	stored := map[string]bool{}
-	for _, entry := range old {
-		stored[hashedPart(nameOf(entry))] = true
-	}
-	for _, entry := range wanted {
-		if part := hashedPart(nameOf(entry)); !p.logins.repeat(o, part) || stored[part] {
-			entries = append(entries, entry)
-		}
+	earlier, edited, stored := p.logins.earlier[o], map[string]bool{}, map[entryName]bool{}
+	for _, entry := range written {
+		name := nameOf(entry)
+		p.logins.given.add(o, name.about, name.whole)
+		edited[name.about] = edited[name.about] || !earlier[name.whole]
 	}
 	for _, entry := range old {
-		if part := hashedPart(nameOf(entry)); p.logins.earlier[o] != nil && !p.logins.earlier[o][part] && !p.logins.given[o][part] {
+		stored[nameOf(entry)] = true
+	}
+	entries = slices.DeleteFunc(slices.Clone(wanted), func(entry E) bool { return earlier[nameOf(entry).whole] && !stored[nameOf(entry)] })
+	for _, entry := range entries {
+		delete(stored, nameOf(entry))
+	}
+	for _, entry := range old {
+		name := nameOf(entry)
+		byHand := stored[name] && earlier != nil && !earlier[name.whole]
+		dropped := earlier[name.about] && !p.logins.given[o][name.about]
+		if byHand && !dropped && !edited[name.about] {
 			entries = append(entries, entry)
 		}
 	}
@@ -64,9 +82,14 @@ func keepUneditedEntries[E any](p *plan, at configfile.Path, wanted, old []E, na
 }
 
 // keepUneditedRules is keepUneditedEntries for a policy. It returns nil if that leaves the wanted one as it is.
-func (p *plan) keepUneditedRules(at configfile.Path, wanted, old *proto.Policy) *proto.Policy {
+func (p *plan) keepUneditedRules(at configfile.Path, written, wanted, old *proto.Policy) *proto.Policy {
 	given := entriesOf(wanted)
-	entries := keepUneditedEntries(p, at, given, entriesOf(old), partOf)
+	entries := keepUneditedEntries(p, at, entriesOf(written), given, entriesOf(old), func(entry *proto.Policy) entryName {
+		if rules := entry.GetRules(); len(rules) > 0 {
+			return nameRule(rules[0])
+		}
+		return nameEntry(partOf(entry), "")
+	})
 	if slices.Equal(entries, given) {
 		return nil
 	}

@@ -44,7 +44,7 @@ func partOf(entry *proto.Policy) string {
 // mergeRules returns the given entries with those of the cluster that stay, or nil if that leaves the given ones as they are.
 func (p *plan) mergeRules(at configfile.Path, old, given *proto.Policy) (merged *proto.Policy) {
 	if !p.isOfSource(at) {
-		return p.keepUneditedRules(at, given, old)
+		return p.keepUneditedRules(at, given, given, old)
 	}
 	for _, entry := range entriesOf(given) {
 		p.give(at, partOf(entry))
@@ -64,7 +64,7 @@ func (p *plan) mergeRules(at configfile.Path, old, given *proto.Policy) (merged 
 		}
 		pb.Merge(merged, entry)
 	}
-	return cmp.Or(p.keepUneditedRules(at, cmp.Or(merged, given), old), merged)
+	return cmp.Or(p.keepUneditedRules(at, given, cmp.Or(merged, given), old), merged)
 }
 
 // claimPolicy has a source's first file take over the entries of the default policy, which nobody has chosen, and so replace them.

@@ -138,6 +138,7 @@ func (p *plan) withoutLeaving(members []*proto.Member) []*proto.Member {
 func (p *plan) wantedMembers(project configfile.Path, old *proto.Project, given configfile.Members) []*proto.Member {
 	at := project.To("members")
 	roles := map[string]proto.Role{}
+	var inFiles []*proto.Member
 	for _, written := range names(given) {
 		subject, err := policy.ParseMember(written)
 		switch _, twice := roles[subject]; {
@@ -148,6 +149,7 @@ func (p *plan) wantedMembers(project configfile.Path, old *proto.Project, given 
 		default:
 			role, _ := policy.ParseRole(given[written]) // The reader has refused unknown ones.
 			roles[subject] = max(role, proto.Role_ROLE_READER)
+			inFiles = append(inFiles, &proto.Member{Subject: subject, Role: roles[subject]})
 			p.give(project, "member "+subject)
 		}
 	}
@@ -164,10 +166,10 @@ func (p *plan) wantedMembers(project configfile.Path, old *proto.Project, given 
 	for _, subject := range names(roles) {
 		members = append(members, &proto.Member{Subject: subject, Role: roles[subject]})
 	}
-	withRole := func(m *proto.Member) string { return m.GetSubject() + " " + policy.RoleName(m.GetRole()) }
-	members = keepUneditedEntries(p, project, members, old.GetMembers(), withRole)
-	slices.SortStableFunc(members, func(a, b *proto.Member) int { return strings.Compare(a.GetSubject(), b.GetSubject()) })
-	return slices.CompactFunc(members, func(a, b *proto.Member) bool { return a.GetSubject() == b.GetSubject() }) // A new role in the files wins.
+	withRole := func(m *proto.Member) entryName { return nameEntry(m.GetSubject(), policy.RoleName(m.GetRole())) }
+	members = keepUneditedEntries(p, project, inFiles, members, old.GetMembers(), withRole)
+	slices.SortFunc(members, func(a, b *proto.Member) int { return strings.Compare(a.GetSubject(), b.GetSubject()) })
+	return members
 }
 
 func (p *plan) planProject(at configfile.Path, old, next *proto.Project) {

@@ -233,3 +233,15 @@ edge-groups: {ship: {open: [admins], warmers: ["user:first"]}}
 	}
 	f.wantChanges(pruning, edited(byHand(file)))
 }
+
+func TestFilesWinWhereBothHaveChangedAnEntry(t *testing.T) {
+	file := func(members, rules string) string {
+		return "projects: {shop: {members: {" + members + "}}}\nrobots: {ci: {rules: [" + rules + "]}}"
+	}
+	f := newFixture(t)
+	f.applied(watching, file(`"user:kim": developer, "user:max": developer`, "{repositories: [a], rights: [push]}, {repositories: [b], rights: [push]}"))
+	f.applied(pruning, file(`"user:kim": owner, "user:max": owner`, "{repositories: [a], rights: [admin]}, {repositories: [b], rights: [admin]}"))
+	narrowed := file(`"user:max": reader`, "{repositories: [b], rights: [pull]}")
+	f.applied(watching, narrowed)
+	f.wantChanges(pruning, narrowed)
+}
