@@ -43,7 +43,8 @@ func testEdges(t *testing.T, alone bool) {
 			t.Fatalf("the release has %s", got)
 		}
 		k.objects["ConfigMap/registry-ca"] = object{Data: map[string]string{"ca.crt": read(t, filepath.Join(first.volumes["tls"], "ca.crt"))}}
-		k.hostFiles = map[string]string{"/etc/containerd/config.toml": "config_path = '/etc/containerd/certs.d:/etc/docker/certs.d'"}
+		k.hostFiles = map[string]string{"/etc/containerd/config.toml": `version = 3
+plugins."io.containerd.cri.v1.images".registry.config_path = '/etc/containerd/certs.d:/etc/docker/certs.d'`}
 	}
 	k.objects["Secret/atoll-edge-token"] = object{Data: map[string]string{"token": base64.StdEncoding.EncodeToString([]byte(token))}}
 
