@@ -67,6 +67,8 @@ func (c *commandTx) savePolicy(next *proto.Policy) error {
 // policyLevel returns the level that the names, permissions and patterns of a new policy require. The highest comes first.
 func policyLevel(command *proto.Command) uint32 {
 	switch next := command.GetPutPolicy().GetPolicy(); {
+	case policy.HasReport(next):
+		return RunningLevel
 	case policy.HasBypass(next):
 		return GatesLevel
 	case policy.HasPrefixedPatterns(next):

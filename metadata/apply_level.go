@@ -192,6 +192,8 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Command.from_primary":           StandbyLevel,
 	"atoll.v1.DeletedManifest.stranded":       StandbyLevel,
 	"atoll.v1.Project.stranded":               StandbyLevel,
+	"atoll.v1.NewFindings.running":            RunningLevel,
+	"atoll.v1.Upstream.keep_running":          RunningLevel,
 	"atoll.v1.Settings.restore":               2,
 	"atoll.v1.Checkpoint.clock_unix_ms":       clockLevel,
 	"atoll.v1.ExtendUpload.rewritten_bytes":   uploadExtentsLevel,

@@ -49,6 +49,7 @@ func AwaitedRule(definition string) string {
 	return string(map[string]bucket{
 		DefinesProject: bucketProjects, DefinesRuling: bucketRulings, DefinesSigner: signerTable.bucket, DefinesUpstream: upstreamTable.bucket,
 		DefinesEdges: edgeGroupTable.bucket, DefinesMirror: mirrorTable.bucket, DefinesWebhook: webhookTable.bucket, DefinesIssuer: issuerTable.bucket,
+		DefinesReporter: reporterTable.bucket,
 	}[definition])
 }
 

@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"context"
+	"reflect"
 
 	pb "google.golang.org/protobuf/proto"
 
@@ -56,7 +57,8 @@ func (c *commandTx) putSettings(command *proto.PutSettings) error {
 	if err := checkAges(next); err != nil {
 		return err
 	}
-	if current.GetRetentionPaused() && !next.GetRetentionPaused() {
+	newRule := c.level >= RunningLevel && !reflect.DeepEqual(current.CollectUntaggedMs, next.CollectUntaggedMs)
+	if current.GetRetentionPaused() && !next.GetRetentionPaused() || newRule {
 		next.RetentionResumedUnixMs = c.now
 	}
 	if err := c.followInventorySetting(HasInventory(current), next); err != nil {

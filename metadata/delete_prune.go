@@ -107,6 +107,9 @@ func (j pruneJudge) goes(target *proto.Target) (bool, error) {
 		return false, err
 	}
 	if j.GetBasis() != nil {
+		if held, err := j.isHeld(target); err != nil || held {
+			return false, err
+		}
 		activity, err := j.activity(j.GetRepository(), target.GetDigest())
 		if err != nil || activity.GetPulledLogIndex() > j.GetBasis().GetLogIndex() {
 			return false, err
@@ -119,6 +122,14 @@ func (j pruneJudge) goes(target *proto.Target) (bool, error) {
 		return j.tagGoes(target)
 	}
 	return j.manifestGoes(target.GetDigest())
+}
+
+// isHeld reports whether a report keeps a target from rules.
+func (j pruneJudge) isHeld(target *proto.Target) (bool, error) {
+	if target.GetTag() != "" {
+		return j.holdsTag(j.GetRepository(), target.GetTag())
+	}
+	return j.holdsManifest(j.GetRepository(), target.GetDigest())
 }
 
 func (j pruneJudge) tagGoes(target *proto.Target) (bool, error) {
@@ -169,7 +180,7 @@ type RetireOptions struct {
 // Retired counts what was deleted, and what was spared or gone already.
 type Retired struct{ Tags, Images, Spared int }
 
-// Retire deletes the tags and digests, in any order, that retention rules have chosen from an inventory. It spares what was
+// Retire deletes the tags and digests, in any order, that retention rules have chosen from an inventory. It spares what runs or was
 // pushed or pulled since, immutable tags, and whatever a tag, an index or a subject still needs. Errors: ErrChanged if the
 // policy or the project has, ErrRetentionPaused, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) Retire(ctx context.Context, inventory *Inventory, references []string, options RetireOptions) (Retired, error) {

@@ -73,7 +73,10 @@ func (v view) staysUntagged(repository string, manifest *proto.Manifest) (bool, 
 	if inUse, err := v.isFeedInUse(repository, manifest.GetDigest()); err != nil || inUse {
 		return inUse, err
 	}
-	return v.isKeptBySubject(repository, manifest)
+	if kept, err := v.isKeptBySubject(repository, manifest); err != nil || kept {
+		return kept, err
+	}
+	return v.holdsManifest(repository, manifest.GetDigest())
 }
 
 // expireLinks drops links that no manifest has referred to since a time. Their blobs get no further grace.

@@ -210,7 +210,11 @@ func (s *Store) Run(ctx context.Context) error {
 			s.logDuty("release shards of removed nodes", released, err)
 		case <-expire.C:
 			renew = true
-			dropped, err := s.Expire(ctx)
+			command := s.expireNow()
+			if s.Level() >= RunningLevel { // Retention deletes untagged images, after its notice.
+				command.ManifestsBeforeUnixMs = 0
+			}
+			dropped, err := s.collect(ctx, command, expireRounds)
 			s.logDuty("drop expired records", dropped, err)
 		}
 	}
@@ -236,19 +240,19 @@ func (s *Store) releaseAllShards(ctx context.Context) (released int, err error) 
 // Expire drops records that have expired by now and returns their number. It stops after a bounded number of commands;
 // Run goes on at the next interval. Errors: ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) Expire(ctx context.Context) (dropped int, err error) {
-	return s.collect(ctx, expireRounds)
+	return s.collect(ctx, s.expireNow(), expireRounds)
 }
 
 // ExpireAll is Expire without that bound. It drops everything that had expired when it began, unless ctx ends. With an
 // error, too, it returns the number of dropped records.
 func (s *Store) ExpireAll(ctx context.Context) (dropped int, err error) {
-	return s.collect(ctx, math.MaxInt)
+	return s.collect(ctx, s.expireNow(), math.MaxInt)
 }
 
 // collect drops expired records with at most so many commands, and logs them.
-func (s *Store) collect(ctx context.Context, rounds int) (dropped int, err error) {
+func (s *Store) collect(ctx context.Context, command *proto.Expire, rounds int) (dropped int, err error) {
 	s.machine.collected.take() // Other nodes log what they asked for.
-	dropped, err = s.expireBefore(ctx, s.expireNow(), rounds)
+	dropped, err = s.expireBefore(ctx, command, rounds)
 	if dropped > 0 {
 		s.logCollected(ctx)
 	}
@@ -367,7 +371,7 @@ func (v view) expires(command *proto.Expire) (bool, error) {
 // expiresPast reports whether the command would drop history, days, changes or events.
 func (v view) expiresPast(command *proto.Expire) (bool, error) {
 	if before := command.GetHistoryBeforeUnixMs(); before != 0 {
-		if old, err := v.olderThan(bucketDeletedByTime, deletedPrefix(everything), before, 1); err != nil || len(old) > 0 {
+		if old, err := v.oldestHistory(historyOrder(everything), before, 1); err != nil || len(old) > 0 {
 			return len(old) > 0, err
 		}
 	}

@@ -2,7 +2,9 @@ package metadata
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"time"
 
 	"github.com/atollregistry/atoll/proto"
 )
@@ -133,4 +135,37 @@ func (v view) garbageBlob(digest string) (name string, bytes uint64, err error) 
 	var record proto.BlobRecord
 	err = v.MustRecord(bucketBlobs, keyOf(digest), &record)
 	return digest, record.GetSize(), err
+}
+
+// UntaggedRule returns the age at which retention lets untagged images go where no rule is about them. It is 0 while they must stay.
+func (s *Store) UntaggedRule() time.Duration {
+	if s.Level() < RunningLevel || s.expireNow().GetManifestsBeforeUnixMs() == 0 || s.UnfinishedRestore() != nil {
+		return 0
+	}
+	return s.Ages().Untagged
+}
+
+// UntaggedRepositories returns those in which an image has reached that age. Error: ErrUnavailable.
+func (s *Store) UntaggedRepositories(ctx context.Context) (map[string]bool, error) {
+	found := map[string]bool{}
+	if s.UntaggedRule() == 0 {
+		return found, nil
+	}
+	before, errYounger := s.expireNow().GetManifestsBeforeUnixMs(), errors.New("the others are younger")
+	err := s.eachByTime(ctx, bucketUntagged, "", func(v view, unixMS int64, key string) error {
+		repository, _ := splitRepositoryKey(key)
+		if unixMS >= before {
+			return errYounger
+		}
+		if found[repository] {
+			return nil
+		}
+		name, _, err := s.garbageManifest(v, key)
+		found[repository] = name != ""
+		return err
+	})
+	if errors.Is(err, errYounger) {
+		err = nil
+	}
+	return found, err
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/atollregistry/atoll/metadata/internal/state"
@@ -196,12 +197,33 @@ func (c *commandTx) redateDeleted(repository, digest string) error {
 	return c.indexDeleted(repository, deleted, true)
 }
 
+func historyOrder(scope policy.Scope) *span { return &span{Prefix: []byte(deletedPrefix(scope))} }
+
+// oldestHistory returns the keys of at most limit manifests that were deleted before a time, and that no report holds. It moves the
+// beginning of the order past those that one does.
+func (v view) oldestHistory(order *span, before int64, limit int) (keys []string, err error) {
+	err = v.Scan(bucketDeletedByTime, *order, func(rest, _ []byte) error {
+		unixMS, key, err := splitTimeKey(rest)
+		if err != nil || unixMS >= before || len(keys) == limit {
+			return cmp.Or(err, errStop)
+		}
+		held, err := v.holdsManifest(splitRepositoryKey(key))
+		if !held {
+			keys = append(keys, key)
+		} else if len(keys) == 0 {
+			order.After = slices.Clone(rest)
+		}
+		return err
+	})
+	return keys, err
+}
+
 // expireHistory drops what history has kept since before a time; 0 keeps all.
 func (c *commandTx) expireHistory(before int64, limit int) (dropped int, err error) {
 	if before == 0 {
 		return 0, nil
 	}
-	keys, err := c.olderThan(bucketDeletedByTime, deletedPrefix(everything), before, limit)
+	keys, err := c.oldestHistory(historyOrder(everything), before, limit)
 	for ; err == nil && dropped < len(keys) && !c.isOverBudget(dropped); dropped++ {
 		repository, digest := splitRepositoryKey(keys[dropped])
 		err = c.dropDeleted(repository, digest, droppedForAge)
@@ -218,12 +240,13 @@ func (c *commandTx) dropHistory(command *proto.DropHistory) error {
 			return err
 		}
 	}
+	order := historyOrder(scope)
 	for dropped := 0; !c.isOverBudget(dropped); dropped++ {
 		usage, err := c.grownUsage(scope)
 		if err != nil || usage.GetBytes() <= command.GetDownToBytes() {
 			return err
 		}
-		repository, digest, err := c.nextToDrop(scope, onRequest)
+		repository, digest, err := c.nextToDrop(scope, order, onRequest)
 		if err != nil || digest == "" {
 			return err
 		}
@@ -237,9 +260,9 @@ func (c *commandTx) dropHistory(command *proto.DropHistory) error {
 	return nil
 }
 
-// nextToDrop returns the oldest manifest in a scope's history, if there is one. Pinned ones go only on request.
-func (v view) nextToDrop(scope policy.Scope, onRequest bool) (repository, digest string, _ error) {
-	oldest, err := v.olderThan(bucketDeletedByTime, deletedPrefix(scope), math.MaxInt64, 1)
+// nextToDrop returns the oldest manifest in a scope's history, if there is one. Pinned and running ones go only on request.
+func (v view) nextToDrop(scope policy.Scope, order *span, onRequest bool) (repository, digest string, _ error) {
+	oldest, err := v.oldestHistory(order, math.MaxInt64, 1)
 	if err != nil || len(oldest) > 0 || !onRequest {
 		repository, digest = splitRepositoryKey(cmp.Or(oldest...))
 		return repository, digest, err
@@ -263,8 +286,9 @@ func (v view) deletedOwner(repository string, deleted *proto.DeletedManifest) (s
 // by one would ruin many images before the first layer is free.
 func (c *commandTx) dropImageOf(repository, digest, reason string, onRequest bool) error {
 	isSpared := func(manifest string) (bool, error) {
-		pinned, err := c.isPinned(repository, manifest)
-		return pinned && !onRequest, err
+		pinned, pinnedErr := c.isPinned(repository, manifest)
+		held, heldErr := c.holdsManifest(repository, manifest)
+		return (pinned || held) && !onRequest, errors.Join(pinnedErr, heldErr)
 	}
 	for owner, seen := digest, map[string]bool{}; owner != "" && !seen[owner]; {
 		if spared, err := isSpared(owner); err != nil {

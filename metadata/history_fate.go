@@ -2,7 +2,9 @@ package metadata
 
 import (
 	"errors"
+	"time"
 
+	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -56,4 +58,34 @@ func (s *Store) LocalFate(repository, tag, digest string) (fate Fate, err error)
 		return errors.Join(tagErr, thereErr, restorableErr, existsErr, keptErr)
 	}))
 	return fate, err
+}
+
+// LocalRestorable returns the digest of the image that a restore of a missing tag or digest would bring; empty if there is none.
+func (s *Store) LocalRestorable(repository, reference string) string {
+	digest, restorable := reference, false
+	_ = s.machine.view(atLevel(historyLevel, func(v view) error { // After any error, nothing is known to be restorable.
+		used, err := v.scopeUsage(policy.Scope{Name: repository})
+		if used.GetBytes() > 0 && !isDigest(reference) {
+			_, digest, err = s.earlierDigest(v, repository, reference, time.Time{})
+		}
+		if err == nil {
+			restorable, err = v.isRestorable(repository, digest, map[string]bool{})
+		}
+		return err
+	}))
+	if !restorable {
+		return ""
+	}
+	return digest
+}
+
+// LocalRemedy returns the command for that restore; empty if there is none.
+func (s *Store) LocalRemedy(repository, reference string) string {
+	switch {
+	case s.checkNotCached(repository) != nil || s.LocalRestorable(repository, reference) == "":
+		return ""
+	case isDigest(reference):
+		return "'atoll image restore " + repository + "@" + reference + "'"
+	}
+	return "'atoll tag restore " + repository + ":" + reference + "'"
 }

@@ -32,6 +32,8 @@ type TagFacts struct {
 	Restored bool
 	// SubjectExists says that some repository has the image that it is named after.
 	SubjectExists bool
+	// Running says that a report holds it.
+	Running bool
 }
 
 // ImageFacts is what retention rules know of a manifest.
@@ -50,6 +52,8 @@ type ImageFacts struct {
 	Pulled   Pulled
 	// SubjectExists says that some repository has its subject.
 	SubjectExists bool
+	// Running says that a report holds it.
+	Running bool
 }
 
 // Inventory is the content of a repository. Each record is as it was at some moment while it was read.
@@ -160,6 +164,9 @@ func (v view) tagFacts(repository, name string, tag *proto.Tag, countingSince in
 	if named := attachment.NamedAfter(name); named != "" && err == nil {
 		facts.SubjectExists, err = v.isAnywhere(named)
 	}
+	if err == nil {
+		facts.Running, err = v.holdsTag(repository, name)
+	}
 	return facts, err
 }
 
@@ -177,6 +184,9 @@ func (v view) imageFacts(repository string, m *proto.Manifest, countingSince int
 	}
 	if m.GetSubject() != "" && err == nil {
 		facts.SubjectExists, err = v.isAnywhere(m.GetSubject())
+	}
+	if err == nil {
+		facts.Running, err = v.holdsManifest(repository, m.GetDigest())
 	}
 	return facts, errors.Join(ageErr, err)
 }

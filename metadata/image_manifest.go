@@ -214,9 +214,9 @@ func (c *commandTx) checkReferences(command *proto.PutManifest) error {
 }
 
 // missingOf returns the digests that a repository's bucket does not have.
-func (c *commandTx) missingOf(b bucket, repository string, descriptors []*proto.Descriptor) (missing []string, err error) {
+func (v view) missingOf(b bucket, repository string, descriptors []*proto.Descriptor) (missing []string, err error) {
 	for _, d := range descriptors {
-		found, err := c.Has(b, keyOf(repository, d.GetDigest()))
+		found, err := v.Has(b, keyOf(repository, d.GetDigest()))
 		if err != nil {
 			return nil, err
 		}

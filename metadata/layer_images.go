@@ -24,6 +24,8 @@ type LayeredImage struct {
 	IsImage bool
 	// Pulled is zero if it never was.
 	Pulled time.Time
+	// Running says that a site reports it.
+	Running bool
 	// Layers has each layer once, in no order.
 	Layers []ImageLayer
 	// Place is its place in the order of LocalImagesByPull.
@@ -79,6 +81,12 @@ func (l *layerStates) image(v view, repository string, manifest *proto.Manifest)
 	if l.exist {
 		image.Place, err = v.lastUse(repository, manifest.GetDigest())
 		image.Pulled = timeOf(image.Place.PulledUnixMs)
+	}
+	if err == nil {
+		image.Running, err = v.runs(repository, manifest.GetDigest())
+	}
+	if image.Running {
+		image.Place.PulledUnixMs = runningPlace
 	}
 	return image, err
 }

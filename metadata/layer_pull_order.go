@@ -10,8 +10,8 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// Searches begin with the images that were pulled last. Only a manifest that has been pulled has a record in that order. The other
-// images follow by repository and digest, as bucketManifests has them.
+// Searches begin with the images that run, and go on with those that were pulled last. Only a manifest that has been pulled has a record
+// in that order. The other images follow by repository and digest, as bucketManifests has them.
 
 // pullOrderLevel is the level from which the state has that order.
 const pullOrderLevel = 4
@@ -57,15 +57,18 @@ func (s *Store) HasPullOrder() (bool, error) {
 
 // ImagePlace is a place in the order of LocalImagesByPull.
 type ImagePlace struct {
-	// PulledUnixMs is 0 among the images that were never pulled.
+	// PulledUnixMs is 0 among the images that were never pulled, and later than any pull among those that run.
 	PulledUnixMs int64
 	Repository   string
 	// Through is the manifest that was pulled then: the image itself, or an index above it.
 	Through, Digest string
 }
 
+// runningPlace is ImagePlace.PulledUnixMs among the images that run.
+const runningPlace = math.MaxInt64
+
 // FirstImagePlace returns the place before all images.
-func FirstImagePlace() ImagePlace { return ImagePlace{PulledUnixMs: math.MaxInt64} }
+func FirstImagePlace() ImagePlace { return ImagePlace{PulledUnixMs: runningPlace} }
 
 // behindDigests sorts after every digest.
 const behindDigests = "~"
@@ -79,13 +82,20 @@ type ImageSlice struct {
 	Next *ImagePlace
 }
 
-// LocalImagesByPull returns the images that follow a place in this node's state, those that were pulled last first. The repositories
-// must be sorted. Error: ErrLevel.
+// LocalImagesByPull returns the images that follow a place in this node's state, first those that run, and then those that were
+// pulled last. The repositories must be sorted. Error: ErrLevel.
 func (s *Store) LocalImagesByPull(ctx context.Context, repositories []string, after ImagePlace) (slice ImageSlice, _ error) {
 	if after.PulledUnixMs == 0 {
 		return s.neverPulled(repositories, after)
 	}
 	states := s.newLayerStates()
+	if after.PulledUnixMs == runningPlace {
+		running, err := states.running(s, repositories, after)
+		if err != nil || running.Next != nil {
+			return running, err
+		}
+		after = ImagePlace{PulledUnixMs: runningPlace - 1}
+	}
 	for slice.Next == nil { // All pulls so far were in other repositories.
 		err := s.machine.view(atLevel(pullOrderLevel, func(v view) (err error) {
 			slice, after, err = states.pulled(v, repositories, after)
@@ -96,6 +106,49 @@ func (s *Store) LocalImagesByPull(ctx context.Context, repositories []string, af
 		}
 	}
 	return slice, nil
+}
+
+// running reads a page of the next repository with images that run. The slice has no Next if there are no more.
+func (l *layerStates) running(s *Store, repositories []string, after ImagePlace) (slice ImageSlice, _ error) {
+	done := ""
+	wanted := func(repository string) bool {
+		_, found := slices.BinarySearch(repositories, repository)
+		return found && repository != done
+	}
+	for listed, err := range s.LocalRunning("", &proto.RunningImage{Repository: after.Repository}, wanted) {
+		if done = listed.GetRepository(); done != after.Repository {
+			after = ImagePlace{PulledUnixMs: runningPlace, Repository: done}
+		}
+		if err == nil {
+			err = s.machine.view(func(v view) error { return l.addRunning(v, after, &slice) })
+		}
+		if err != nil || slice.Next != nil {
+			return slice, err
+		}
+	}
+	return slice, nil
+}
+
+// addRunning adds the running images that follow a place in its repository.
+func (l *layerStates) addRunning(v view, after ImagePlace, slice *ImageSlice) error {
+	digests, err := v.mayRun(after.Repository)
+	digests = slices.DeleteFunc(digests, func(digest string) bool { return digest <= after.Digest })
+	for _, digest := range digests[:min(len(digests), layeredImagesPage)] {
+		slice.Read++
+		slice.Next = &ImagePlace{PulledUnixMs: runningPlace, Repository: after.Repository, Digest: digest}
+		manifest, err := findRecord[*proto.Manifest](v, bucketManifests, keyOf(after.Repository, digest))
+		var image LayeredImage
+		if manifest != nil {
+			image, err = l.image(v, after.Repository, manifest)
+		}
+		if err != nil {
+			return err
+		}
+		if image.IsImage && image.Running {
+			slice.Images = append(slice.Images, image)
+		}
+	}
+	return err
 }
 
 // pulled reads a page of bucketManifestsByPull, and returns how far it has come.
@@ -184,7 +237,7 @@ func (s *Store) neverPulled(repositories []string, after ImagePlace) (ImageSlice
 	}
 	images, next, err := s.LocalLayeredImages(repositories[at], after.Digest)
 	slice := ImageSlice{Read: 1 + len(images)}
-	slice.Images = slices.DeleteFunc(images, func(image LayeredImage) bool { return !image.Pulled.IsZero() })
+	slice.Images = slices.DeleteFunc(images, func(image LayeredImage) bool { return image.Place.PulledUnixMs != 0 })
 	switch {
 	case next != "":
 		slice.Read = layeredImagesPage

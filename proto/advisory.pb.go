@@ -524,8 +524,10 @@ type NewFindings struct {
 	// Some of the image's tags.
 	Tags           []string `protobuf:"bytes,4,rep,name=tags,proto3" json:"tags,omitempty"`
 	FeedDateUnixMs int64    `protobuf:"varint,5,opt,name=feed_date_unix_ms,json=feedDateUnixMs,proto3" json:"feed_date_unix_ms,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Some of the places where the image runs. From level 6 on.
+	Running       []string `protobuf:"bytes,6,rep,name=running,proto3" json:"running,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NewFindings) Reset() {
@@ -593,6 +595,13 @@ func (x *NewFindings) GetFeedDateUnixMs() int64 {
 	return 0
 }
 
+func (x *NewFindings) GetRunning() []string {
+	if x != nil {
+		return x.Running
+	}
+	return nil
+}
+
 var File_advisory_proto protoreflect.FileDescriptor
 
 const file_advisory_proto_rawDesc = "" +
@@ -639,13 +648,14 @@ const file_advisory_proto_rawDesc = "" +
 	"repository\x18\x01 \x01(\tR\n" +
 	"repository\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\x121\n" +
-	"\bfindings\x18\x03 \x01(\v2\x15.atoll.v1.NewFindingsR\bfindings\"\x90\x01\n" +
+	"\bfindings\x18\x03 \x01(\v2\x15.atoll.v1.NewFindingsR\bfindings\"\xaa\x01\n" +
 	"\vNewFindings\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\rR\x05count\x12\x10\n" +
 	"\x03ids\x18\x02 \x03(\tR\x03ids\x12\x1a\n" +
 	"\bseverity\x18\x03 \x01(\tR\bseverity\x12\x12\n" +
 	"\x04tags\x18\x04 \x03(\tR\x04tags\x12)\n" +
-	"\x11feed_date_unix_ms\x18\x05 \x01(\x03R\x0efeedDateUnixMsB&Z$github.com/atollregistry/atoll/protob\x06proto3"
+	"\x11feed_date_unix_ms\x18\x05 \x01(\x03R\x0efeedDateUnixMs\x12\x18\n" +
+	"\arunning\x18\x06 \x03(\tR\arunningB&Z$github.com/atollregistry/atoll/protob\x06proto3"
 
 var (
 	file_advisory_proto_rawDescOnce sync.Once

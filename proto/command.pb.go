@@ -269,6 +269,8 @@ const (
 	// The subject is the reason. From level 6 on.
 	ChangeAction_CHANGE_ACTION_CLUSTER_FROZEN   ChangeAction = 440
 	ChangeAction_CHANGE_ACTION_CLUSTER_UNFROZEN ChangeAction = 441
+	// From level 6 on.
+	ChangeAction_CHANGE_ACTION_REPORTER_DELETED ChangeAction = 450
 )
 
 // Enum value maps for ChangeAction.
@@ -320,6 +322,7 @@ var (
 		431: "CHANGE_ACTION_STANDBY_TOKEN_DELETED",
 		440: "CHANGE_ACTION_CLUSTER_FROZEN",
 		441: "CHANGE_ACTION_CLUSTER_UNFROZEN",
+		450: "CHANGE_ACTION_REPORTER_DELETED",
 	}
 	ChangeAction_value = map[string]int32{
 		"CHANGE_ACTION_UNSPECIFIED":           0,
@@ -368,6 +371,7 @@ var (
 		"CHANGE_ACTION_STANDBY_TOKEN_DELETED": 431,
 		"CHANGE_ACTION_CLUSTER_FROZEN":        440,
 		"CHANGE_ACTION_CLUSTER_UNFROZEN":      441,
+		"CHANGE_ACTION_REPORTER_DELETED":      450,
 	}
 )
 
@@ -588,6 +592,8 @@ type Command struct {
 	//	*Command_AwaitNames
 	//	*Command_SetFreeze
 	//	*Command_AddTraffic
+	//	*Command_ReportRunning
+	//	*Command_DeleteReporter
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1601,6 +1607,24 @@ func (x *Command) GetAddTraffic() *AddTraffic {
 	return nil
 }
 
+func (x *Command) GetReportRunning() *ReportRunning {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ReportRunning); ok {
+			return x.ReportRunning
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetDeleteReporter() *DeleteReporter {
+	if x != nil {
+		if x, ok := x.Body.(*Command_DeleteReporter); ok {
+			return x.DeleteReporter
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -1993,6 +2017,14 @@ type Command_AddTraffic struct {
 	AddTraffic *AddTraffic `protobuf:"bytes,441,opt,name=add_traffic,json=addTraffic,proto3,oneof"`
 }
 
+type Command_ReportRunning struct {
+	ReportRunning *ReportRunning `protobuf:"bytes,450,opt,name=report_running,json=reportRunning,proto3,oneof"`
+}
+
+type Command_DeleteReporter struct {
+	DeleteReporter *DeleteReporter `protobuf:"bytes,451,opt,name=delete_reporter,json=deleteReporter,proto3,oneof"`
+}
+
 func (*Command_InitCluster) isCommand_Body() {}
 
 func (*Command_PutNode) isCommand_Body() {}
@@ -2186,6 +2218,10 @@ func (*Command_AwaitNames) isCommand_Body() {}
 func (*Command_SetFreeze) isCommand_Body() {}
 
 func (*Command_AddTraffic) isCommand_Body() {}
+
+func (*Command_ReportRunning) isCommand_Body() {}
+
+func (*Command_DeleteReporter) isCommand_Body() {}
 
 // InitCluster gives the cluster its id. It is refused if the cluster has another one.
 type InitCluster struct {
@@ -6969,9 +7005,9 @@ const file_command_proto_rawDesc = "" +
 	"\n" +
 	"\rcommand.proto\x12\batoll.v1\x1a\raddress.proto\x1a\x0eadvisory.proto\x1a\vclock.proto\x1a\n" +
 	"edge.proto\x1a\vflood.proto\x1a\ffreeze.proto\x1a\n" +
-	"gate.proto\x1a\rlisting.proto\x1a\n" +
+	"gate.proto\x1a\rrunning.proto\x1a\rlisting.proto\x1a\n" +
 	"days.proto\x1a\x0finventory.proto\x1a\fissuer.proto\x1a\n" +
-	"loss.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\x10provenance.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0estranded.proto\x1a\x0etimeline.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\x8b4\n" +
+	"loss.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\x10provenance.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0estranded.proto\x1a\x0etimeline.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\x945\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\fR\trequestId\x12 \n" +
@@ -7115,7 +7151,9 @@ const file_command_proto_rawDesc = "" +
 	"\n" +
 	"set_freeze\x18\xb8\x03 \x01(\v2\x13.atoll.v1.SetFreezeH\x00R\tsetFreeze\x128\n" +
 	"\vadd_traffic\x18\xb9\x03 \x01(\v2\x14.atoll.v1.AddTrafficH\x00R\n" +
-	"addTrafficB\x06\n" +
+	"addTraffic\x12A\n" +
+	"\x0ereport_running\x18\xc2\x03 \x01(\v2\x17.atoll.v1.ReportRunningH\x00R\rreportRunning\x12D\n" +
+	"\x0fdelete_reporter\x18\xc3\x03 \x01(\v2\x18.atoll.v1.DeleteReporterH\x00R\x0edeleteReporterB\x06\n" +
 	"\x04bodyJ\x04\b\x14\x10\x15\"\x8c\x01\n" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
@@ -7567,7 +7605,7 @@ const file_command_proto_rawDesc = "" +
 	"\x0fREFUSAL_STANDBY\x10\xc0\x02\x12\x1a\n" +
 	"\x15REFUSAL_PROJECT_LIMIT\x10\xfc\x02\x12\x14\n" +
 	"\x0fREFUSAL_AWAITED\x10\xae\x03\x12\x13\n" +
-	"\x0eREFUSAL_FROZEN\x10\xb8\x03*\xe1\f\n" +
+	"\x0eREFUSAL_FROZEN\x10\xb8\x03*\x86\r\n" +
 	"\fChangeAction\x12\x1d\n" +
 	"\x19CHANGE_ACTION_UNSPECIFIED\x10\x00\x12$\n" +
 	" CHANGE_ACTION_REPOSITORY_CREATED\x10\x01\x12!\n" +
@@ -7615,7 +7653,8 @@ const file_command_proto_rawDesc = "" +
 	"!CHANGE_ACTION_STANDBY_TOKEN_ADDED\x10\xae\x03\x12(\n" +
 	"#CHANGE_ACTION_STANDBY_TOKEN_DELETED\x10\xaf\x03\x12!\n" +
 	"\x1cCHANGE_ACTION_CLUSTER_FROZEN\x10\xb8\x03\x12#\n" +
-	"\x1eCHANGE_ACTION_CLUSTER_UNFROZEN\x10\xb9\x03*~\n" +
+	"\x1eCHANGE_ACTION_CLUSTER_UNFROZEN\x10\xb9\x03\x12#\n" +
+	"\x1eCHANGE_ACTION_REPORTER_DELETED\x10\xc2\x03*~\n" +
 	"\vChangeCause\x12\x1c\n" +
 	"\x18CHANGE_CAUSE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14CHANGE_CAUSE_RESTORE\x10\x01\x12\x1a\n" +
@@ -7755,40 +7794,42 @@ var file_command_proto_goTypes = []any{
 	(*NoteFailedRefill)(nil),       // 115: atoll.v1.NoteFailedRefill
 	(*SetFreeze)(nil),              // 116: atoll.v1.SetFreeze
 	(*AddTraffic)(nil),             // 117: atoll.v1.AddTraffic
-	(*Policy)(nil),                 // 118: atoll.v1.Policy
-	(*Recovery)(nil),               // 119: atoll.v1.Recovery
-	(*Node)(nil),                   // 120: atoll.v1.Node
-	(NodeState)(0),                 // 121: atoll.v1.NodeState
-	(*Extent)(nil),                 // 122: atoll.v1.Extent
-	(*HashState)(nil),              // 123: atoll.v1.HashState
-	(*Manifest)(nil),               // 124: atoll.v1.Manifest
-	(*TagOrigin)(nil),              // 125: atoll.v1.TagOrigin
-	(*NameCheck)(nil),              // 126: atoll.v1.NameCheck
-	(*Tag)(nil),                    // 127: atoll.v1.Tag
-	(*Settings)(nil),               // 128: atoll.v1.Settings
-	(*ImportedDescription)(nil),    // 129: atoll.v1.ImportedDescription
-	(*ImportedDay)(nil),            // 130: atoll.v1.ImportedDay
-	(*Outage)(nil),                 // 131: atoll.v1.Outage
-	(*Activity)(nil),               // 132: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 133: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 134: atoll.v1.Usage
-	(*SigningKey)(nil),             // 135: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 136: atoll.v1.ShardRef
-	(Liveness)(0),                  // 137: atoll.v1.Liveness
-	(*Account)(nil),                // 138: atoll.v1.Account
-	(*AccountUse)(nil),             // 139: atoll.v1.AccountUse
-	(*Session)(nil),                // 140: atoll.v1.Session
-	(*LoginRecord)(nil),            // 141: atoll.v1.LoginRecord
-	(*TokenKey)(nil),               // 142: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),       // 143: atoll.v1.ClusterAuthority
-	(*JoinToken)(nil),              // 144: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),           // 145: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),    // 146: atoll.v1.RegistryCertificate
-	(*NewFindings)(nil),            // 147: atoll.v1.NewFindings
-	(*Ruling)(nil),                 // 148: atoll.v1.Ruling
-	(*WebhookAnswer)(nil),          // 149: atoll.v1.WebhookAnswer
-	(*FollowedRecord)(nil),         // 150: atoll.v1.FollowedRecord
-	(*StandbyProgress)(nil),        // 151: atoll.v1.StandbyProgress
+	(*ReportRunning)(nil),          // 118: atoll.v1.ReportRunning
+	(*DeleteReporter)(nil),         // 119: atoll.v1.DeleteReporter
+	(*Policy)(nil),                 // 120: atoll.v1.Policy
+	(*Recovery)(nil),               // 121: atoll.v1.Recovery
+	(*Node)(nil),                   // 122: atoll.v1.Node
+	(NodeState)(0),                 // 123: atoll.v1.NodeState
+	(*Extent)(nil),                 // 124: atoll.v1.Extent
+	(*HashState)(nil),              // 125: atoll.v1.HashState
+	(*Manifest)(nil),               // 126: atoll.v1.Manifest
+	(*TagOrigin)(nil),              // 127: atoll.v1.TagOrigin
+	(*NameCheck)(nil),              // 128: atoll.v1.NameCheck
+	(*Tag)(nil),                    // 129: atoll.v1.Tag
+	(*Settings)(nil),               // 130: atoll.v1.Settings
+	(*ImportedDescription)(nil),    // 131: atoll.v1.ImportedDescription
+	(*ImportedDay)(nil),            // 132: atoll.v1.ImportedDay
+	(*Outage)(nil),                 // 133: atoll.v1.Outage
+	(*Activity)(nil),               // 134: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 135: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 136: atoll.v1.Usage
+	(*SigningKey)(nil),             // 137: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 138: atoll.v1.ShardRef
+	(Liveness)(0),                  // 139: atoll.v1.Liveness
+	(*Account)(nil),                // 140: atoll.v1.Account
+	(*AccountUse)(nil),             // 141: atoll.v1.AccountUse
+	(*Session)(nil),                // 142: atoll.v1.Session
+	(*LoginRecord)(nil),            // 143: atoll.v1.LoginRecord
+	(*TokenKey)(nil),               // 144: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),       // 145: atoll.v1.ClusterAuthority
+	(*JoinToken)(nil),              // 146: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),           // 147: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),    // 148: atoll.v1.RegistryCertificate
+	(*NewFindings)(nil),            // 149: atoll.v1.NewFindings
+	(*Ruling)(nil),                 // 150: atoll.v1.Ruling
+	(*WebhookAnswer)(nil),          // 151: atoll.v1.WebhookAnswer
+	(*FollowedRecord)(nil),         // 152: atoll.v1.FollowedRecord
+	(*StandbyProgress)(nil),        // 153: atoll.v1.StandbyProgress
 }
 var file_command_proto_depIdxs = []int32{
 	73,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
@@ -7890,84 +7931,86 @@ var file_command_proto_depIdxs = []int32{
 	40,  // 96: atoll.v1.Command.await_names:type_name -> atoll.v1.AwaitNames
 	116, // 97: atoll.v1.Command.set_freeze:type_name -> atoll.v1.SetFreeze
 	117, // 98: atoll.v1.Command.add_traffic:type_name -> atoll.v1.AddTraffic
-	118, // 99: atoll.v1.InitCluster.policy:type_name -> atoll.v1.Policy
-	119, // 100: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
-	120, // 101: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
-	121, // 102: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
-	122, // 103: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
-	123, // 104: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
-	9,   // 105: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
-	122, // 106: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
-	9,   // 107: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
-	124, // 108: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
-	122, // 109: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
-	16,  // 110: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
-	20,  // 111: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
-	125, // 112: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
-	18,  // 113: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
-	126, // 114: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
-	16,  // 115: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
-	16,  // 116: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
-	16,  // 117: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
-	16,  // 118: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
-	127, // 119: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
-	127, // 120: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
-	27,  // 121: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
-	27,  // 122: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
-	30,  // 123: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
-	36,  // 124: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
-	69,  // 125: atoll.v1.Import.changes:type_name -> atoll.v1.Change
-	38,  // 126: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
-	41,  // 127: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
-	128, // 128: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
-	129, // 129: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
-	130, // 130: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
-	131, // 131: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
-	27,  // 132: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	132, // 133: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	133, // 134: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	39,  // 135: atoll.v1.AwaitNames.add:type_name -> atoll.v1.AwaitedName
-	39,  // 136: atoll.v1.AwaitNames.drop:type_name -> atoll.v1.AwaitedName
-	134, // 137: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	135, // 138: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	44,  // 139: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	122, // 140: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	136, // 141: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	137, // 142: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	128, // 143: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	128, // 144: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	138, // 145: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	138, // 146: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	138, // 147: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	139, // 148: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	118, // 149: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	140, // 150: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	141, // 151: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	142, // 152: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	143, // 153: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	144, // 154: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	145, // 155: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	146, // 156: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
-	131, // 157: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
-	0,   // 158: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	67,  // 159: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	1,   // 160: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
-	2,   // 161: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
-	127, // 162: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
-	147, // 163: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
-	73,  // 164: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
-	148, // 165: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
-	69,  // 166: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
-	149, // 167: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
-	70,  // 168: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
-	150, // 169: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
-	69,  // 170: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
-	151, // 171: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
-	172, // [172:172] is the sub-list for method output_type
-	172, // [172:172] is the sub-list for method input_type
-	172, // [172:172] is the sub-list for extension type_name
-	172, // [172:172] is the sub-list for extension extendee
-	0,   // [0:172] is the sub-list for field type_name
+	118, // 99: atoll.v1.Command.report_running:type_name -> atoll.v1.ReportRunning
+	119, // 100: atoll.v1.Command.delete_reporter:type_name -> atoll.v1.DeleteReporter
+	120, // 101: atoll.v1.InitCluster.policy:type_name -> atoll.v1.Policy
+	121, // 102: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
+	122, // 103: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
+	123, // 104: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
+	124, // 105: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
+	125, // 106: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
+	9,   // 107: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
+	124, // 108: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
+	9,   // 109: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
+	126, // 110: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
+	124, // 111: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
+	16,  // 112: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
+	20,  // 113: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
+	127, // 114: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
+	18,  // 115: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
+	128, // 116: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
+	16,  // 117: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
+	16,  // 118: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
+	16,  // 119: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
+	16,  // 120: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
+	129, // 121: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
+	129, // 122: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
+	27,  // 123: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
+	27,  // 124: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
+	30,  // 125: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
+	36,  // 126: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
+	69,  // 127: atoll.v1.Import.changes:type_name -> atoll.v1.Change
+	38,  // 128: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
+	41,  // 129: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
+	130, // 130: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
+	131, // 131: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
+	132, // 132: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
+	133, // 133: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
+	27,  // 134: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	134, // 135: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	135, // 136: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	39,  // 137: atoll.v1.AwaitNames.add:type_name -> atoll.v1.AwaitedName
+	39,  // 138: atoll.v1.AwaitNames.drop:type_name -> atoll.v1.AwaitedName
+	136, // 139: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	137, // 140: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	44,  // 141: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	124, // 142: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	138, // 143: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	139, // 144: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	130, // 145: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	130, // 146: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	140, // 147: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	140, // 148: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	140, // 149: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	141, // 150: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	120, // 151: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	142, // 152: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	143, // 153: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	144, // 154: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	145, // 155: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	146, // 156: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	147, // 157: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	148, // 158: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	133, // 159: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
+	0,   // 160: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
+	67,  // 161: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	1,   // 162: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
+	2,   // 163: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
+	129, // 164: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
+	149, // 165: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
+	73,  // 166: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
+	150, // 167: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
+	69,  // 168: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
+	151, // 169: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
+	70,  // 170: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
+	152, // 171: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
+	69,  // 172: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
+	153, // 173: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
+	174, // [174:174] is the sub-list for method output_type
+	174, // [174:174] is the sub-list for method input_type
+	174, // [174:174] is the sub-list for extension type_name
+	174, // [174:174] is the sub-list for extension extendee
+	0,   // [0:174] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -7982,6 +8025,7 @@ func file_command_proto_init() {
 	file_flood_proto_init()
 	file_freeze_proto_init()
 	file_gate_proto_init()
+	file_running_proto_init()
 	file_listing_proto_init()
 	file_days_proto_init()
 	file_inventory_proto_init()
@@ -8095,6 +8139,8 @@ func file_command_proto_init() {
 		(*Command_AwaitNames)(nil),
 		(*Command_SetFreeze)(nil),
 		(*Command_AddTraffic)(nil),
+		(*Command_ReportRunning)(nil),
+		(*Command_DeleteReporter)(nil),
 	}
 	file_command_proto_msgTypes[23].OneofWrappers = []any{}
 	file_command_proto_msgTypes[44].OneofWrappers = []any{}

@@ -96,7 +96,9 @@ type Upstream struct {
 	// The log index of its last change.
 	Revision uint64 `protobuf:"varint,10,opt,name=revision,proto3" json:"revision,omitempty"`
 	// The name of a file in each node's password folder, in place of password.
-	PasswordFile  string `protobuf:"bytes,11,opt,name=password_file,json=passwordFile,proto3" json:"password_file,omitempty"`
+	PasswordFile string `protobuf:"bytes,11,opt,name=password_file,json=passwordFile,proto3" json:"password_file,omitempty"`
+	// Its images that sites report as running are fetched whole. From level 6 on.
+	KeepRunning   bool `protobuf:"varint,12,opt,name=keep_running,json=keepRunning,proto3" json:"keep_running,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -206,6 +208,13 @@ func (x *Upstream) GetPasswordFile() string {
 		return x.PasswordFile
 	}
 	return ""
+}
+
+func (x *Upstream) GetKeepRunning() bool {
+	if x != nil {
+		return x.KeepRunning
+	}
+	return false
 }
 
 // PutUpstream changes the revision that it names, or with revision 0 adds an upstream.
@@ -756,7 +765,7 @@ var File_upstream_proto protoreflect.FileDescriptor
 
 const file_upstream_proto_rawDesc = "" +
 	"\n" +
-	"\x0eupstream.proto\x12\batoll.v1\"\xa2\x02\n" +
+	"\x0eupstream.proto\x12\batoll.v1\"\xc5\x02\n" +
 	"\bUpstream\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x12\n" +
@@ -769,7 +778,8 @@ const file_upstream_proto_rawDesc = "" +
 	"\bremoving\x18\t \x01(\bR\bremoving\x12\x1a\n" +
 	"\brevision\x18\n" +
 	" \x01(\x04R\brevision\x12#\n" +
-	"\rpassword_file\x18\v \x01(\tR\fpasswordFile\"=\n" +
+	"\rpassword_file\x18\v \x01(\tR\fpasswordFile\x12!\n" +
+	"\fkeep_running\x18\f \x01(\bR\vkeepRunning\"=\n" +
 	"\vPutUpstream\x12.\n" +
 	"\bupstream\x18\x01 \x01(\v2\x12.atoll.v1.UpstreamR\bupstream\"$\n" +
 	"\x0eDeleteUpstream\x12\x12\n" +

@@ -167,7 +167,7 @@ func TestWrongPushIsUndone(t *testing.T) {
 	s.atoll("tag history team/app:latest", "restored operator "+good[7:19]+" "+wrong[7:19], "moved", "created")
 	s.atoll("tag restore team/app:latest --digest "+wrong[7:19], wrong, "!no need")
 	s.atoll("tag restore team/app:latest --digest "+wrong, "no need to restore")
-	s.atoll("image restore team/app@"+wrong, "no need to restore")
+	s.atoll("image restore team/app@"+good, "no need to restore")
 	s.refused("tag restore team/app:latest --at 1d", "history")
 	s.atoll("tag restore team/app:latest --previous", good)
 
@@ -205,7 +205,7 @@ func TestWrongPushIsUndone(t *testing.T) {
 	}
 
 	// Time passes.
-	for _, setting := range []string{"collect.grace", "collect.untagged", "retention.history"} {
+	for _, setting := range []string{"collect.grace", "collect.untagged", "retention.notice", "retention.history"} {
 		s.atoll("settings set " + setting + " 1s")
 	}
 	s.await("one config and one layer are left", func() bool { return printed[node.Status](s, "status").Blobs.Whole == 2 })

@@ -63,7 +63,7 @@ func CheckOwn(rules []*proto.PolicyRule) error {
 		for _, name := range rule.GetRights() {
 			right, err := rightOf(name)
 			f.at(0, "", err)
-			if right == Operate || name == RightBypass {
+			if right == Operate || name == RightBypass || name == rightReport {
 				f.add(0, "a robot can get the right %s only by the policy", name)
 			}
 		}

@@ -61,7 +61,7 @@ func (r Rights) String() string {
 
 // rightOf returns what a right in a policy gives, including what it implies.
 func rightOf(name string) (Rights, error) {
-	if name == RightBypass {
+	if name == RightBypass || name == rightReport {
 		return Pull, nil
 	}
 	for _, known := range rightNames {
@@ -75,7 +75,7 @@ func rightOf(name string) (Rights, error) {
 			return known.right | Pull, nil
 		}
 	}
-	return 0, fmt.Errorf("unknown right %q: the rights are pull, push, delete, admin, operate and bypass-gates", name)
+	return 0, fmt.Errorf("unknown right %q: the rights are pull, push, delete, admin, operate, report and bypass-gates", name)
 }
 
 // Initial returns the policy that a new cluster stores as revision 0. Comments in its text explain it. The caller owns the message.

@@ -45,6 +45,8 @@ type Retention struct {
 	// UntaggedRule is the number of the rule that UntaggedAfter is from; 0 if no rule is about untagged images.
 	UntaggedRule  int
 	UntaggedAfter time.Duration
+	// CollectAfter is the setting collect.untagged, which the caller adds. It counts without UntaggedAfter, and only once an image has no tag.
+	CollectAfter time.Duration
 	// NewestUntagged is how many of the newest images without a tag stay beyond that.
 	NewestUntagged int
 	// ByImage says that the tags of an image count as one, and stay together. The image then goes with them, unless it was used within

@@ -31,8 +31,8 @@ type Tag struct {
 	SubjectExists bool
 	// NameDecides has a tag that is named after another digest count as attached, whatever its manifest is, as below level 3.
 	NameDecides bool
-	// Warm says that edges keep it.
-	Warm bool
+	// Warm says that edges keep it, and Running that a report holds it.
+	Warm, Running bool
 }
 
 // Image is what the rules know of a manifest.
@@ -50,8 +50,8 @@ type Image struct {
 	Kind      artifact.Kind
 	// SubjectExists says that some repository has its subject.
 	SubjectExists bool
-	// Warm says that edges keep it.
-	Warm bool
+	// Warm says that edges keep it, and Running that a report holds it.
+	Warm, Running bool
 	// Admitted is since when the gates let it pass; zero if they don't, or if none enforces.
 	Admitted time.Time
 	Content
@@ -129,6 +129,7 @@ func DecideAndSpare(
 	}
 	g.handDown()
 	spared = g.spareAdmitted(len(tags), now)
+	g.collectUntagged(rules)
 	g.raiseDoubts(len(tags), now)
 	for i := range g.nodes {
 		if decision := g.nodes[i].Decision; !decision.Since.After(now) {
@@ -153,7 +154,7 @@ func (g *graph) keepTags(rules *policy.Retention, tags []Tag) {
 			n.Reason, n.Since = Expired, latest(n.Since, g.due(tag.Pushed, content.ExpiresAfter))
 		}
 		switch {
-		case tag.Immutable, tag.Warm, rules.Names(tag.Name), n.keptElsewhere, rules.ByImage && g.isDetached(n):
+		case tag.Immutable, tag.Warm, tag.Running, rules.Names(tag.Name), n.keptElsewhere, rules.ByImage && g.isDetached(n):
 			n.Since = forever
 		case n.needed && rules.ByImage && !n.isAccessory(): // It has its own times, too.
 		case n.needed:
@@ -219,7 +220,7 @@ func (g *graph) keepImages(rules *policy.Retention, images []Image) {
 		born := cmp.Or(image.SourcePushed, image.Pushed)
 		used := latest(born, image.Pulled)
 		switch n := &nodes[i]; {
-		case n.keptElsewhere, image.Warm, rules.ByImage && g.isDetached(n):
+		case n.keptElsewhere, image.Warm, image.Running, rules.ByImage && g.isDetached(n):
 			n.Since = forever
 		case !n.needed:
 			if image.Untagged.After(image.Pushed) { // Otherwise it has arrived without a tag.
@@ -236,6 +237,16 @@ func (g *graph) keepImages(rules *policy.Retention, images []Image) {
 		}
 	}
 	keepNewest(untagged, rules.NewestUntagged)
+}
+
+// collectUntagged lets images go that no rule is about. Unlike a rule, it takes nothing along: their platforms have ages of their own,
+// and their signatures may serve a copy in another repository.
+func (g *graph) collectUntagged(rules *policy.Retention) {
+	for _, n := range g.images {
+		if n.Reason == Untagged && !n.needed && rules.UntaggedAfter == 0 && rules.CollectAfter > 0 {
+			n.Since = g.due(latest(n.image.Pushed, latest(n.image.Pulled, n.image.Untagged)), rules.CollectAfter)
+		}
+	}
 }
 
 // untaggedUntil returns until when something stays that only its use keeps.

@@ -38,7 +38,7 @@ type PlanEntry struct {
 	Digest       string    `json:"digest"`
 	Reason       string    `json:"reason" enum:"not_kept,untagged,expired" doc:"No rule keeps its tag; it has none and was not pulled for too long; or the time in its label quay.expires-after is over."`
 	Doubt        string    `json:"doubt,omitempty" enum:"higher_version,built_later" doc:"The tag has a higher version, or its image was built later, than every tag that stays."`
-	Rules        []int     `json:"rules" doc:"The numbers of the policy's rules of retention, from 1."`
+	Rules        []int     `json:"rules" doc:"The numbers of the policy's rules of retention, from 1. Without any rule, the setting collect.untagged lets it go."`
 	ProjectRules []int     `json:"project_rules,omitempty" doc:"The same for the rules of the repository's project."`
 	With         string    `json:"with,omitempty" doc:"The index or subject that it goes with."`
 	Due          time.Time `json:"due" doc:"When retention may delete it automatically."`
@@ -67,7 +67,7 @@ func (k *Keeper) Register(a *api.API) {
 		if err != nil {
 			return nil, api.Invalid("%v", err)
 		}
-		names, err := k.ruled(ctx, among)
+		names, err := k.ruled(ctx, among, k.store.UntaggedRepositories)
 		if err != nil {
 			return nil, err
 		}
@@ -117,6 +117,9 @@ func (k *Keeper) plan(ctx context.Context, names []string, in *PlanRetentionInpu
 func (v *verdict) plan(entries int) RepositoryPlan {
 	plan := RepositoryPlan{Repository: v.inventory.Repository, Entries: []PlanEntry{}, Kept: v.kept()}
 	rules := map[retention.Reason][]int{retention.NotKept: v.rules.TagRules, retention.Untagged: {v.rules.UntaggedRule}, retention.Expired: v.rules.ExpiryRules}
+	if v.rules.UntaggedRule == 0 {
+		delete(rules, retention.Untagged)
+	}
 	var doubtful, others []retention.Decision
 	for _, d := range v.decisions {
 		if d.Doubt != "" {

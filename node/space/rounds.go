@@ -62,7 +62,7 @@ func (k *Keeper) ApplyInTime(ctx context.Context) {
 // Round deletes what is due in the repositories that have rested. It returns the first error: one repository does not hold
 // up the others. One round may run at a time.
 func (k *Keeper) Round(ctx context.Context) (first error) {
-	names, err := k.ruled(ctx, policy.Repositories{})
+	names, err := k.ruled(ctx, policy.Repositories{}, k.untaggedLately)
 	if err != nil {
 		return err
 	}
@@ -92,4 +92,14 @@ func (k *Keeper) Round(ctx context.Context) (first error) {
 	}
 	k.looks = looks
 	return first
+}
+
+// untaggedLately looks for untagged images only as often as rounds look at a repository, since that reads all old signatures.
+func (k *Keeper) untaggedLately(ctx context.Context) (_ map[string]bool, err error) {
+	if time.Since(k.untaggedLook.at) >= k.untaggedLook.rest(k.store.Ages().Notice) {
+		if k.untagged, err = k.store.UntaggedRepositories(ctx); err == nil {
+			k.untaggedLook.at = time.Now()
+		}
+	}
+	return k.untagged, err
 }

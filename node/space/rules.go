@@ -27,9 +27,13 @@ type verdict struct {
 	notice  time.Duration
 }
 
-// ruled returns the names of those repositories that have rules, in order. A project's name stands for all of its repositories,
-// unless there is one of that very name.
-func (k *Keeper) ruled(ctx context.Context, among policy.Repositories) ([]string, error) {
+// ruled returns the names of those repositories that have rules or are among the untagged, in order. A project's name stands for all
+// of its repositories, unless there is one of that very name.
+func (k *Keeper) ruled(ctx context.Context, among policy.Repositories, untagged untaggedReader) ([]string, error) {
+	collected, err := untagged(ctx)
+	if err != nil {
+		return nil, err
+	}
 	names, err := k.store.RepositoryNames(ctx)
 	if err == nil && k.store.Level() < level {
 		err = metadata.ErrLevel
@@ -38,8 +42,11 @@ func (k *Keeper) ruled(ctx context.Context, among policy.Repositories) ([]string
 	if p := rules.Project(among.Only()); p != nil && p.Name == among.Only() && !slices.Contains(names, p.Name) {
 		has = func(name string) bool { return policy.InProject(name, p.Name) }
 	}
-	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !has(name) || !rules.Retention(name).Any() }), err
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !has(name) || !collected[name] && !rules.Retention(name).Any() }), err
 }
+
+// untaggedReader is Store.UntaggedRepositories, or what that has returned lately.
+type untaggedReader func(context.Context) (map[string]bool, error)
 
 // inventoryReader is Store.Inventory or Store.InventoryInBackground.
 type inventoryReader func(ctx context.Context, repository string) (*metadata.Inventory, error)
@@ -65,6 +72,7 @@ func (k *Keeper) judgeInventory(ctx context.Context, found *metadata.Inventory, 
 		inventory: found, rules: compiled.Retention(repository), notice: k.store.Ages().Notice,
 		inForce: time.UnixMilli(max(found.Policy.GetRetentionChangedUnixMs(), found.Project.GetRetentionChangedUnixMs(), k.store.LocalSettings().GetRetentionResumedUnixMs())),
 	}
+	v.rules.CollectAfter = k.store.UntaggedRule()
 	tags, images := factsOf(found, compiled)
 	if err := k.markWarm(repository, tags, images); err != nil {
 		return nil, fmt.Errorf("find what edges keep of repository %s: %w", repository, err)
@@ -121,12 +129,12 @@ func factsOf(found *metadata.Inventory, compiled *policy.Compiled) ([]retention.
 	for i, t := range found.Tags {
 		tags[i] = retention.Tag{
 			Name: t.Name, Digest: t.Digest, Pushed: t.Pushed, Pulled: t.Pulled.Last, Immutable: compiled.Immutable(found.Repository, t.Name),
-			Copied: t.Copied, FirstPushed: t.FirstPushed, Restored: t.Restored, SubjectExists: t.SubjectExists,
+			Copied: t.Copied, FirstPushed: t.FirstPushed, Restored: t.Restored, SubjectExists: t.SubjectExists, Running: t.Running,
 		}
 	}
 	for i, m := range found.Images {
 		images[i] = retention.Image{
-			Digest: m.Digest, MediaType: m.MediaType, Kind: m.Kind, Subject: m.Subject, SubjectExists: m.SubjectExists, Children: m.Children,
+			Digest: m.Digest, MediaType: m.MediaType, Kind: m.Kind, Subject: m.Subject, SubjectExists: m.SubjectExists, Children: m.Children, Running: m.Running,
 			Pushed: m.Pushed, Pulled: m.Pulled.Last, PulledByDigest: m.Pulled.LastByDigest, Untagged: m.Untagged, SourcePushed: m.SourcePushed,
 		}
 	}
@@ -190,7 +198,7 @@ type Taken struct{ Tags, Images, Blobs, Bytes uint64 }
 // Apply deletes what the rules let go, without notice. With forever, history does not keep it, and its space is given
 // back at once. progress gets the sums so far. If it leaves repositories alone for a standby, it does the rest and then fails.
 func (k *Keeper) Apply(ctx context.Context, among policy.Repositories, forever bool, progress func(Taken)) error {
-	names, err := k.ruled(ctx, among)
+	names, err := k.ruled(ctx, among, k.store.UntaggedRepositories)
 	if err != nil {
 		return err
 	}

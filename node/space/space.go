@@ -34,8 +34,10 @@ type Keeper struct {
 	blobs Blobs
 	log   zerolog.Logger
 	plans *share.Pool
-	// looks belong to Round, by repository.
-	looks map[string]look
+	// looks belong to Round, by repository. So does the last look for untagged images, with the repositories that it has found.
+	looks        map[string]look
+	untaggedLook look
+	untagged     map[string]bool
 	// tags and images count what rules have taken through this node, gaveWay the bytes of history that it has dropped.
 	tags, images, gaveWay atomic.Uint64
 	// fault says why the last round of the rules failed, while this node leads.

@@ -32,8 +32,8 @@ func (c *releasedCluster) wantShown(words, line string) {
 	}
 }
 
-// A standby of the last release goes on following a primary whose upgrade is final. Another one begins to follow only then,
-// and takes over in a planned switch.
+// A standby of the last release follows an upgraded primary, whose upgrade waits for it. Once it is upgraded too, it takes over in a
+// planned switch.
 func TestStandbyOfTheLastRelease(t *testing.T) {
 	besideOthers(t)
 	released, present := lastRelease.program(t), program(t, "atoll")
@@ -41,29 +41,32 @@ func TestStandbyOfTheLastRelease(t *testing.T) {
 	secret := primary.operate("robot", "create", "ci", "--push=team/**")
 	before, after, last := imageOf("", stripedBytes), imageOf("", stripedBytes), imageOf("", stripedBytes)
 	must(t, primary.client("ci", secret).pushImage(releasedRepository, "before", before))
-	early := primary.startStandby(released, "early")
+	standby := primary.startStandby(released, "second")
 
 	primary.stop(primary.nodes...)
 	primary.startAll(present)
-	early.awaitPrimary()
-	primary.operate("upgrade", "finish")
-	primary.waitLevel(newestLevel)
+	standby.awaitPrimary()
+	primary.wantFailure(primary.nodes[0], "a standby has a lower level", "upgrade finish")
 	must(t, primary.client("ci", secret).pushImage(releasedRepository, "after", after))
 	primary.operate("gate", "ban", releasedRepository+":before", "--reason=it has a key")
-	late := primary.startStandby(released, "late")
-
-	for _, standby := range []*releasedCluster{early, late} {
-		standby.awaitPrimary()
-		standby.waitLevel(lastRelease.level)
-		client := standby.client("ci", secret)
-		must(t, client.pullImage(releasedRepository, "after", after))
-		if err := client.pullImage(releasedRepository, "before", before); statusOf(err) != http.StatusForbidden {
-			t.Errorf("a pull of a banned image from a standby: %v", err)
-		}
+	standby.awaitPrimary()
+	client := standby.client("ci", secret)
+	must(t, client.pullImage(releasedRepository, "after", after))
+	if err := client.pullImage(releasedRepository, "before", before); statusOf(err) != http.StatusForbidden {
+		t.Errorf("a pull of a banned image from a standby: %v", err)
 	}
 
-	late.operate("standby", "promote")
-	must(t, late.client("ci", secret).pushImage(releasedRepository, "last", last))
+	standby.stop(standby.nodes...)
+	standby.startAll(present)
+	standby.finishUpgrade(newestLevel)
+	standby.awaitPrimary()
+	primary.stop(primary.nodes...) // Otherwise it remembers the lower level for a minute.
+	primary.startAll(present)
+	standby.awaitPrimary()
+	primary.finishUpgrade(newestLevel)
+	standby.awaitPrimary()
+	standby.operate("standby", "promote")
+	must(t, standby.client("ci", secret).pushImage(releasedRepository, "last", last))
 	primary.awaitPrimary()
 	must(t, primary.client("ci", secret).pullImage(releasedRepository, "last", last))
 }

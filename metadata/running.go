@@ -1,0 +1,162 @@
+package metadata
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/atollregistry/atoll/metadata/attachment"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// This file says whether an image runs. Nothing is marked: the answer follows from the reports, the tags and the indexes as they are now.
+
+const (
+	// requestedFor is how long after its last request an image counts as in use.
+	requestedFor = 30 * 24 * time.Hour
+	// maxRelatives bounds the indexes above a manifest that count with it, and the platforms beside it. Beyond that, the index keeps it.
+	maxRelatives = 64
+)
+
+// InUse reports whether an image is reported as running, or was requested lately. Rules of retention have their own times for the latter.
+func InUse(running bool, pulled, now time.Time) bool {
+	return running || now.Sub(pulled) <= requestedFor
+}
+
+// isReported reports whether a list has a reference of a repository or, without one, anything of it.
+func (v view) isReported(repository string, reference ...string) (bool, error) {
+	if level, err := v.Level(); err != nil || level < RunningLevel {
+		return false, err
+	}
+	return v.HasPrefix(bucketRunning, keyOf(slices.Concat([]string{repository}, reference, []string{""})...))
+}
+
+// runs reports whether a list has one of the names of a manifest, which may be in history or gone.
+func (v view) runs(repository, digest string) (bool, error) {
+	names, err := v.reportedNames(repository, digest)
+	return len(names) > 0, err
+}
+
+// reportedNames returns the digests and tags of a manifest and its relatives that are on a list.
+func (v view) reportedNames(repository, digest string) (reported []string, _ error) {
+	if some, err := v.isReported(repository); err != nil || !some || digest == "" {
+		return nil, err
+	}
+	relatives, err := v.relatives(repository, digest, maxRelatives)
+	if err != nil {
+		return nil, err
+	}
+	for _, relative := range relatives {
+		tags, _, err := v.Suffixes(bucketTagsByManifest, span{Prefix: keyOf(repository, relative, "")}, math.MaxInt)
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range append(tags, relative) {
+			if listed, err := v.HasPrefix(bucketRunning, keyOf(repository, name, "")); err != nil {
+				return nil, err
+			} else if listed {
+				reported = append(reported, name)
+			}
+		}
+	}
+	return reported, nil
+}
+
+// relatives returns a manifest with all its parts, the indexes above it, and their other parts. Only its own parts may exceed the limit.
+func (v view) relatives(repository, digest string, limit int) (found []string, _ error) {
+	seen := map[string]bool{}
+	add := func(digests []string, room int) {
+		for _, next := range digests {
+			if !seen[next] && len(found) < room {
+				seen[next] = true
+				found = append(found, next)
+			}
+		}
+	}
+	addParts := func(from, room int) error {
+		for i := from; i < len(found) && len(found) < room; i++ {
+			manifest, _, err := v.anyManifest(repository, found[i])
+			if err != nil {
+				return err
+			}
+			add(partsOf(manifest), room)
+		}
+		return nil
+	}
+	add([]string{digest}, 1)
+	if err := addParts(0, math.MaxInt); err != nil {
+		return nil, err
+	}
+	own := len(found)
+	for queue := []string{digest}; len(queue) > 0; queue = queue[1:] {
+		for _, parents := range []bucket{bucketManifestParents, bucketDeletedParents} {
+			before := len(found)
+			indexes, _, err := v.Suffixes(parents, span{Prefix: keyOf(repository, queue[0], "")}, own+limit-before)
+			if err != nil {
+				return nil, err
+			}
+			add(indexes, own+limit)
+			queue = append(queue, found[before:]...)
+		}
+	}
+	err := addParts(own, own+limit)
+	return found, err
+}
+
+// holdsTag reports whether a list has a tag, or the image that the tag is named after, as that of a signature is.
+func (v view) holdsTag(repository, tag string) (bool, error) {
+	if listed, err := v.isReported(repository, tag); err != nil || listed {
+		return listed, err
+	}
+	return v.runs(repository, attachment.NamedAfter(tag))
+}
+
+// holdsManifest reports whether a manifest runs, or the image that it refers to.
+func (v view) holdsManifest(repository, digest string) (bool, error) {
+	if some, err := v.isReported(repository); err != nil || !some {
+		return false, err
+	}
+	if runs, err := v.runs(repository, digest); err != nil || runs {
+		return runs, err
+	}
+	manifest, _, err := v.anyManifest(repository, digest)
+	if err != nil {
+		return false, err
+	}
+	return v.runs(repository, manifest.GetSubject())
+}
+
+// digestOf returns a digest as it is, and for a tag the one that it points at; empty for none.
+func (v view) digestOf(repository, reference string) (string, error) {
+	if isDigest(reference) {
+		return reference, nil
+	}
+	tag, err := findRecord[*proto.Tag](v, bucketTags, keyOf(repository, reference))
+	return tag.GetDigest(), err
+}
+
+// mayRun returns the sorted digests of a repository among which are all that run.
+func (v view) mayRun(repository string) (digests []string, _ error) {
+	if some, err := v.isReported(repository); err != nil || !some {
+		return nil, err
+	}
+	for rest := (span{Prefix: keyOf(repository, "")}); ; {
+		next, _, err := v.Suffixes(bucketRunning, rest, 1)
+		if err != nil || len(next) == 0 {
+			slices.Sort(digests)
+			return slices.Compact(digests), err
+		}
+		reference, _ := splitRepositoryKey(next[0])
+		rest.After = behindKeysOf(reference)
+		digest, digestErr := v.digestOf(repository, reference)
+		relatives, err := v.relatives(repository, digest, math.MaxInt32)
+		if err := cmp.Or(digestErr, err); err != nil {
+			return nil, err
+		}
+		digests = append(digests, relatives...)
+	}
+}
+
+// behindKeysOf sorts after all keys that have a name as their first part, and before those of the next name.
+func behindKeysOf(name string) []byte { return append([]byte(name), separator+1) }
