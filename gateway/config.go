@@ -81,6 +81,8 @@ type Config struct {
 	Gates Gates
 	// IsBuildCache reports whether a manifest is a build cache that no runtime can start. Gates let who may push read those. It may be nil.
 	IsBuildCache func(ctx context.Context, repository string, manifest *proto.Manifest) (bool, error)
+	// Remedy returns the command that restores a missing tag or digest, or an empty string. It may be nil.
+	Remedy func(repository, reference string) string
 	// IsBroken reports whether a manifest needs a blob that is lost. It may be nil.
 	IsBroken func(repository string, manifest *proto.Manifest) (bool, error)
 	// Level returns the cluster's level. With nil, all nodes are taken to run this release.

@@ -13,6 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/gateway/errcode"
 	"github.com/atollregistry/atoll/gateway/headers"
 	"github.com/atollregistry/atoll/gateway/internal/bodies"
 	"github.com/atollregistry/atoll/gateway/manifests"
@@ -31,7 +32,7 @@ func (g *gateway) getManifest(ctx context.Context, x *exchange) error {
 		_ = g.cfg.Want(ctx, x.repository, x.reference) // The client asks again.
 	}
 	if err != nil {
-		return fmt.Errorf("look up manifest %s: %w", x.reference, err)
+		return fmt.Errorf("look up manifest %s: %w", x.reference, g.explainDeleted(x, err))
 	}
 	if err := g.hideBroken(x, manifest); err != nil {
 		return err
@@ -78,6 +79,19 @@ func (g *gateway) getManifest(ctx context.Context, x *exchange) error {
 	_, _ = x.w.Write(content) // a client that has gone shows in x.w.err
 	g.reportPull(x, manifest)
 	return nil
+}
+
+// explainDeleted tells a client that the image which it may pull can be restored. Clients know the first words, and HEAD has no body.
+func (g *gateway) explainDeleted(x *exchange, err error) error {
+	row := errcode.Find(err)
+	if g.cfg.Remedy == nil || x.r.Method != http.MethodGet || row.Status != http.StatusNotFound {
+		return err
+	}
+	remedy := g.cfg.Remedy(x.repository, x.reference)
+	if remedy == "" {
+		return err
+	}
+	return refusal.New(err, row.Message+": it was deleted, and "+remedy+" brings it back", map[string]string{"name": x.repository, "reference": x.reference})
 }
 
 func (g *gateway) lookUpManifest(ctx context.Context, x *exchange) (*proto.Manifest, error) {

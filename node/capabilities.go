@@ -49,6 +49,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		clientPathCapability(c, p.prober),
 		freezeCapability(c),
 		retentionCapability,
+		runningCapability(c, upstreams, gatekeeper),
 		shareCapability(c, &p.pressure),
 		clockCapability(c),
 		timelineCapability,

@@ -5,6 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/node/space"
 )
 
@@ -15,6 +16,7 @@ func openRetention(c *core) (*space.Keeper, capability) {
 	keeper.Unaccounted = c.blobs.Unaccounted
 	keepRoom := func(ctx context.Context) { keeper.Evict(ctx, c.eviction) }
 	return keeper, capability{
+		gateway:  func(cfg *gateway.Config) { cfg.Remedy = c.store.LocalRemedy },
 		routes:   keeper.Register,
 		metrics:  []prometheus.Collector{keeper},
 		problems: func(context.Context) (problems, notes []string, err error) { return nil, keeper.Notes(), nil },

@@ -142,11 +142,21 @@ func (r *runner) deleteGone(ctx context.Context, e *ends, tags []string) error {
 	return nil
 }
 
+// isRunning reports whether a site runs a tag, which is named as at the source. In doubt it does.
+func (r *runner) isRunning(name string) bool {
+	repository, tag, _ := strings.Cut(name, ":")
+	if !r.mirror.GetPushes() {
+		repository = r.scope.atTarget(repository)
+	}
+	held, err := r.Store.LocalHoldsTag(repository, tag)
+	return held || err != nil
+}
+
 // deleteTag asks the source once more: the tag may be back, or its list may have been incomplete.
 func (r *runner) deleteTag(ctx context.Context, e *ends, name string) error {
 	repository, tag, _ := strings.Cut(name, ":")
 	head, err := e.target.Resolve(ctx, r.scope.atTarget(repository), tag)
-	if errors.Is(err, transfer.ErrMissing) {
+	if errors.Is(err, transfer.ErrMissing) || r.isRunning(name) {
 		return nil
 	}
 	if err != nil {

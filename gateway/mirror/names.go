@@ -59,6 +59,19 @@ func TargetName(mirror *proto.Mirror, name string) string {
 	return mirror.GetPrefix() + strings.Join(elements[stripped:], "/")
 }
 
+// LocalName returns what this cluster calls a repository of the mirror's other registry; empty if the mirror does not copy it, or has
+// stripped its name on the way there.
+func LocalName(mirror *proto.Mirror, name string) string {
+	copied := scope{mirror: mirror, isCached: func(string) bool { return false }}
+	if !mirror.GetPushes() && copied.hasRepository(name) {
+		return TargetName(mirror, name)
+	}
+	if own := strings.TrimPrefix(name, mirror.GetPrefix()); mirror.GetPushes() && copied.hasRepository(own) && TargetName(mirror, own) == name {
+		return own
+	}
+	return ""
+}
+
 // place returns those of the source's repositories that get a name of their own at the target, in order, and faults for the others.
 func (s scope) place(names []string) (placed, faults []string) {
 	sources := map[string][]string{}

@@ -83,6 +83,7 @@ func (r *runner) bringUpToDate(ctx context.Context) error {
 	}
 	// Counted before the copy: the tags of a wrong source must not make the loss look small.
 	gone, planErr := r.scope.findGone(ctx, e.source, e.target)
+	gone.tags = slices.DeleteFunc(gone.tags, r.isRunning)
 	if err := cmp.Or(r.copyAll(ctx, e), planErr); err != nil || !r.passes(gone.hold()) {
 		return err
 	}

@@ -95,6 +95,7 @@ func (p *Pages) showImage(w http.ResponseWriter, r *http.Request, fault error) {
 		return
 	}
 	shown.Others = slices.DeleteFunc(others.Items, func(tag contents.Tag) bool { return tag.Digest == shown.Image.Digest || tag.Kind != shown.Image.Kind })
+	shown.Running = p.runningOf(r, repository, shown.Image.Digest)
 	shown.Verdict = p.gateVerdict(r, repository, shown.Image.Digest)
 	shown.MayDelete = slices.Contains(about.Rights, "delete") && !shown.Image.Immutable && shown.Image.Index == ""
 	p.showAfter(w, r, "image", view{Title: shortName(repository, shown.Reference), Section: "home", Page: shown}, fault)

@@ -16,6 +16,7 @@ type imageView struct {
 	Repository, Reference string
 	Image                 contents.Image
 	Referrers             api.List[contents.Referrer]
+	Running               runningView
 	// Package is what is looked for among the packages of an SBOM.
 	Package string
 	// Others are tags that the image may be compared with.

@@ -19,7 +19,7 @@ var pagesOfCommands = map[string]string{
 	"retention": "retention", "repository usage": "usage", "repository upload": "uploads", "project": "projects", "policy": "policy", "policy check": "check",
 	"user": "accounts", "robot": "robots", "issuer": "issuers", "gate": "gates", "security signer": "signers", "security inventory": "inventory",
 	"security advisories": "advisories", "mirror": "mirrors", "webhook": "webhooks", "upstream": "upstreams",
-	"standby": "standbys", "standby follow": "", "standby rescue": "",
+	"standby": "standbys", "standby follow": "", "standby rescue": "", "running": "running", "running report": "",
 }
 
 // pageOfCommand returns the page for the words after "atoll"; empty for none.

@@ -12,6 +12,7 @@ func (p *Pages) addPages() {
 	p.withForms("webhooks", p.showWebhooks, p.createWebhook)
 	p.withForms("webhook", p.showWebhook, p.controlWebhook)
 	p.withForms("retention", p.showRetention, p.runRetention)
+	p.withForms("running", p.showRunning, p.removeReporter)
 	p.withForms("uploads", p.showUploads, p.cancelUploads)
 	p.withForms("signers", p.showSigners, p.changeSigners)
 	p.withForms("issuers", p.showIssuers, p.changeIssuers)
@@ -59,7 +60,7 @@ var menuSections = []menuSection{
 	{"home", "Home", []tab{{"./", "Home", toEverybody}}},
 	{"projects", "Projects", []tab{{"projects", "Projects", toEverybody}}},
 	{"activity", "Activity", []tab{{"activity", "Activity", toUsers}, {"webhooks", "Webhooks", toAdmins}}},
-	{"storage", "Storage", []tab{{"usage", "Usage", toUsers}, {"retention", "Retention", toUsers}, {"uploads", "Uploads", toAdmins}}},
+	{"storage", "Storage", []tab{{"usage", "Usage", toUsers}, {"retention", "Retention", toUsers}, {"running", "Running", toUsers}, {"uploads", "Uploads", toAdmins}}},
 	{"security", "Security", []tab{
 		{"find", "Findings", toEverybody},
 		{"signers", "Signers", toUsers},
@@ -133,6 +134,7 @@ var helpTopics = map[string]string{
 	"tasks":              "backup#verify",
 	"tokens":             "operations#add-a-node",
 	"upgrade":            "upgrade",
+	"running":            "running",
 	"uploads":            "limits#unfinished-uploads",
 	"upstreams":          "upstreams",
 	"usage":              "space#usage",
@@ -172,7 +174,8 @@ var done = map[string]string{
 	"upstream-save": "Upstream saved.", "upstream-remove": "Upstream removed.",
 	"restore": "Restored.", "history": "History emptied.", "retention": "Retention started.", "setting": "Setting saved on all nodes.",
 	"verify": "Verification started.", "refill": "Refill started.", "task": "Task ended.", "upload-cancel": "Done. These uploads are left.",
-	"hold": "Upgrade held: the cluster stays at its level.", "resume": "Upgrade resumed.", "finish": "The next level has begun.",
+	"reporter-remove": "Reporter removed.",
+	"hold":            "Upgrade held: the cluster stays at its level.", "resume": "Upgrade resumed.", "finish": "The next level has begun.",
 	"describe": "Description saved.", "tag": "Tag deleted.", "image": "Image deleted.", "repository": "Repository deleted.",
 	"logins": "All logins of this user have ended.", "disabled": "Account disabled.",
 }

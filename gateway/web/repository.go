@@ -16,6 +16,7 @@ const pageLength = 50
 type repositoryView struct {
 	Repository contents.RepositoryDetails
 	Tags       tagTable
+	Running    runningView
 	// Pull is the usual command for the main image; empty if there is none.
 	Pull   string
 	Readme contents.Readme
@@ -58,6 +59,7 @@ func (p *Pages) showRepository(w http.ResponseWriter, r *http.Request, fault err
 		return
 	}
 	shown.Pull = p.pullOf(r, shown)
+	shown.Running = p.runningOf(r, name, "")
 	shown.Trends, shown.Recent = p.trendsOf(r, name), p.recentOf(r, name)
 	v.Page = shown
 	p.showAfter(w, r, "repository", v, fault)

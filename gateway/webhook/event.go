@@ -114,6 +114,7 @@ type newFindings struct {
 	Severity string    `json:"severity"`
 	Tags     []string  `json:"tags,omitempty"`
 	FeedDate time.Time `json:"feedDate"`
+	Running  []string  `json:"running,omitempty"`
 }
 
 func (e event) findings() *newFindings {
@@ -121,7 +122,7 @@ func (e event) findings() *newFindings {
 	if f == nil {
 		return nil
 	}
-	return &newFindings{f.GetCount(), f.GetIds(), f.GetSeverity(), f.GetTags(), time.UnixMilli(f.GetFeedDateUnixMs()).UTC()}
+	return &newFindings{f.GetCount(), f.GetIds(), f.GetSeverity(), f.GetTags(), time.UnixMilli(f.GetFeedDateUnixMs()).UTC(), f.GetRunning()}
 }
 
 // trustChange is what both formats say about a ban, an exception or a signer.

@@ -137,6 +137,7 @@ type Upstream struct {
 	Repositories []string `yaml:"repositories,omitempty,flow" doc:"The names there that may be fetched, or patterns like library/*. By default all."`
 	TTL          string   `yaml:"ttl,omitempty" doc:"How long a tag is served without a check, like 10m or 1d. By default 1h."`
 	Default      *bool    `yaml:"default,omitempty" doc:"Use it for names that no repository here has. By default docker.io is used, unless another says true."`
+	KeepRunning  bool     `yaml:"keep-running,omitempty" doc:"Fetch its images that sites report as running, with all their platforms."`
 }
 
 // Mirror copies images from another registry, or to one.

@@ -119,7 +119,7 @@ func policyKeys() schema {
 	keys, repositories := protectionKeys(), texts("Names, or patterns like team/**.")
 	keys["rules"] = described(listOf(objectOf(schema{
 		"repositories": repositories, "subjects": texts("user:NAME, group:NAME, robot:NAME, authenticated or anonymous."),
-		"rights":        texts("What they may do there.", "pull", "push", "delete", "admin", "operate", "bypass-gates"),
+		"rights":        texts("What they may do there.", "pull", "push", "delete", "admin", "operate", "report", "bypass-gates"),
 		"spare-private": schema{"type": "boolean", "description": "The rule gives nothing in private projects."},
 	})), "Who may do what.")
 	keys["quotas"] = described(listOf(objectOf(schema{

@@ -39,13 +39,14 @@ type NewFindings struct {
 	Severity string    `json:"severity" doc:"The highest severity."`
 	Tags     []string  `json:"tags,omitempty" doc:"Some of the image's tags."`
 	FeedDate time.Time `json:"feed_date"`
+	Running  []string  `json:"running,omitempty" doc:"Some of the places where the image runs."`
 }
 
 func findingsOf(f *proto.NewFindings) *NewFindings {
 	if f == nil {
 		return nil
 	}
-	return &NewFindings{f.GetCount(), f.GetIds(), f.GetSeverity(), f.GetTags(), time.UnixMilli(f.GetFeedDateUnixMs()).UTC()}
+	return &NewFindings{f.GetCount(), f.GetIds(), f.GetSeverity(), f.GetTags(), time.UnixMilli(f.GetFeedDateUnixMs()).UTC(), f.GetRunning()}
 }
 
 // WithActions has a request say what must have happened.

@@ -148,8 +148,9 @@ type Image struct {
 	Tags     []string `json:"tags"`
 	Platform string   `json:"platform,omitempty"`
 	// Pulled is zero if it never was.
-	Pushed time.Time `json:"pushed"`
-	Pulled time.Time `json:"pulled,omitzero"`
+	Pushed  time.Time `json:"pushed"`
+	Pulled  time.Time `json:"pulled,omitzero"`
+	Running []string  `json:"running,omitempty" doc:"Some of the places where it runs."`
 }
 
 // Coverage counts the images that a search has covered, each platform as one.

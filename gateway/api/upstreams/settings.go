@@ -38,6 +38,7 @@ type UpstreamSettings struct {
 	TTL              string   `json:"ttl,omitempty" doc:"How long a tag is served without a check, like 10m or 1d. By default 1h."`
 	Repositories     []string `json:"repositories,omitempty" doc:"The names at the upstream that may be fetched, or patterns like library/*. By default all."`
 	Default          *bool    `json:"default,omitempty" doc:"Use this upstream for names that no repository here has, as docker's registry-mirrors requires. By default, docker.io is used."`
+	KeepRunning      *bool    `json:"keep_running,omitempty" doc:"Fetch its images that sites report as running, with all their platforms."`
 }
 
 // Merge sets what is given in a record, and the defaults of what it still lacks. The API and apply both call it. The error has a line
@@ -45,6 +46,7 @@ type UpstreamSettings struct {
 func (s UpstreamSettings) Merge(u *proto.Upstream) error {
 	u.Repositories = merge.List(s.Repositories, u.GetRepositories(), "**")
 	u.Default = *cmp.Or(s.Default, &u.Default)
+	u.KeepRunning = *cmp.Or(s.KeepRunning, &u.KeepRunning)
 	registry := merge.Registry{
 		URL: s.URL, User: s.User, Password: s.Password, PasswordFile: s.NodePasswordFile, NoLogin: s.NoLogin, CA: s.CA, NoCA: s.NoCA,
 	}

@@ -35,6 +35,7 @@ type Upstream struct {
 	User         string         `json:"user,omitempty"`
 	OwnCA        bool           `json:"own_ca"`
 	TTL          string         `json:"ttl"`
+	KeepRunning  bool           `json:"keep_running,omitempty"`
 	Repositories []string       `json:"repositories"`
 	Default      bool           `json:"default"`
 	State        string         `json:"state" doc:"unused, ok, denied (every request so far), failing or removing. Like the limit and the error, it is what running nodes have seen since the last change."`
@@ -108,7 +109,7 @@ func (r *routes) describe(u upstream.Report) Upstream {
 	shown := Upstream{
 		Name: u.GetName(), URL: u.GetUrl(), User: u.GetUser(), OwnCA: u.GetCa() != "", TTL: policy.FormatAge(time.Duration(u.GetTtlMs()) * time.Millisecond),
 		Repositories: u.GetRepositories(), Default: u.GetDefault(), State: u.State(), Bytes: used.GetBytes() - used.GetHistoryBytes(),
-		NodePasswordFile: u.GetPasswordFile(),
+		NodePasswordFile: u.GetPasswordFile(), KeepRunning: u.GetKeepRunning(),
 	}
 	if h.GetError() != "" {
 		shown.LastError, shown.LastErrorAt = h.GetError(), time.UnixMilli(h.GetErrorUnixMs()).UTC()

@@ -64,8 +64,8 @@ type Totals struct {
 
 // Ranking has the worst images and the commonest vulnerabilities, without findings that are suppressed.
 type Ranking struct {
-	InUse           bool          `json:"in_use" doc:"Only the images that were pulled in the last 30 days count. If there are none, all do."`
-	Images          []RankedImage `json:"images" doc:"Up to 10, by their critical vulnerabilities, then by the high ones, and so on."`
+	InUse           bool          `json:"in_use" doc:"Only the images that run or were pulled in the last 30 days count. If there are none, all do."`
+	Images          []RankedImage `json:"images" doc:"Up to 10: those that run first, by their critical vulnerabilities, then by the high ones, and so on."`
 	Vulnerabilities []Spread      `json:"vulnerabilities" doc:"Up to 10, by the number of images."`
 	Coverage        Coverage      `json:"coverage"`
 }

@@ -15,6 +15,7 @@ import (
 // upstreamOf returns an upstream as a file has it, with its password. A configfile.Secret is never written, so this serves for dumps, too.
 func upstreamOf(record *proto.Upstream) configfile.Upstream {
 	u := configfile.Upstream{URL: record.GetUrl(), Login: loginOf(record), Repositories: record.GetRepositories(), TTL: ageOf(record != nil, record.GetTtlMs())}
+	u.KeepRunning = record.GetKeepRunning()
 	if record.GetDefault() || record.GetName() == upstream.Hub {
 		u.Default = new(record.GetDefault())
 	}
@@ -48,7 +49,7 @@ func (p *plan) planUpstreams() {
 		settings := upstreams.UpstreamSettings{
 			URL: written.URL, CA: e.given.CA.Text, NoLogin: e.given.User == "",
 			User: e.given.User, Password: p.passwordFor(e.at, e.old, e.given.User, written.Login), NodePasswordFile: written.NodePasswordFile,
-			Repositories: e.given.Repositories, TTL: e.given.TTL, Default: new(e.name == chosen),
+			Repositories: e.given.Repositories, TTL: e.given.TTL, Default: new(e.name == chosen), KeepRunning: &e.given.KeepRunning,
 		}
 		next := &proto.Upstream{ // The URL and the password stay even with prune.
 			Name: e.name, Revision: e.old.GetRevision(), TtlMs: upstreams.DefaultTTL.Milliseconds(),

@@ -18,12 +18,13 @@ import (
 )
 
 const (
-	// inUse is how long after its last pull an image counts as in use.
-	inUse = 30 * 24 * time.Hour
-	// maxAnnouncedIDs and maxAnnouncedTags bound what an event names, and maxIDBytes each id there.
-	maxAnnouncedIDs  = 20
-	maxAnnouncedTags = 5
-	maxIDBytes       = 100
+	// runningMark begins the positions of the first pass, which has the images that run. It sorts before all repositories.
+	runningMark = "!"
+	// These bound what an event names, and maxIDBytes each id there.
+	maxAnnouncedIDs    = 20
+	maxAnnouncedTags   = 5
+	maxAnnouncedPlaces = 3
+	maxIDBytes         = 100
 	// patience is how often the leader tries an image whose packages or statements can't be read, before it goes on without them.
 	patience = 5
 )
@@ -56,6 +57,8 @@ type comparison struct {
 	before, after *feed
 	// lenient says that an image which can't be read does not hold up the others any longer.
 	lenient bool
+	// early has the images that the first pass has taken. It is nil if that pass began under another leader.
+	early map[string]bool
 }
 
 // announce completes a comparison from where the state says that it is.
@@ -65,7 +68,7 @@ func (f *Finder) announce(ctx context.Context, state *proto.Advisories, lenient 
 	after, afterErr := f.feed(ctx, state.GetAnnouncing())
 	err := errors.Join(beforeErr, afterErr)
 	if err == nil {
-		err = comparison{f, before, after, lenient}.run(ctx, batch)
+		err = comparison{Finder: f, before: before, after: after, lenient: lenient}.run(ctx, batch)
 	}
 	if metadata.IsAbsent(err) || errors.Is(err, advisory.ErrDamaged) {
 		f.Log.Warn().Err(err).Msg("two feeds of advisories can't be compared, so new findings are not announced")
@@ -85,20 +88,42 @@ func (c comparison) run(ctx context.Context, batch *proto.AnnounceFindings) erro
 	byPosition := func(a, b string) int { return strings.Compare(a+"@", b+"@") }
 	slices.SortFunc(repositories, byPosition)
 	reached, _, begun := strings.Cut(batch.GetFrom(), "@")
-	for _, repository := range repositories {
-		if begun && byPosition(repository, reached) < 0 {
-			continue
-		}
-		if err := c.Inventory.Each(ctx, repository, func(image inventory.Image) error { return c.add(ctx, batch, image) }); err != nil {
-			return err
+	if !begun {
+		c.early = map[string]bool{}
+	}
+	marks := []string{""}
+	if len(c.Store.LocalReporters()) > 0 {
+		marks = []string{runningMark, ""}
+	}
+	for _, mark := range marks {
+		for _, repository := range repositories {
+			if begun && byPosition(mark+repository, reached) < 0 {
+				continue
+			}
+			if err := c.Inventory.Each(ctx, repository, func(image inventory.Image) error { return c.add(ctx, batch, mark, image) }); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
+// takes reports whether an image belongs to the pass with a mark. One that starts or stops between the passes is in one of them.
+func (c comparison) takes(mark string, image inventory.Image) bool {
+	switch {
+	case c.early == nil:
+		return image.Running == (mark == runningMark)
+	case mark != runningMark:
+		return !c.early[positionOf(image)]
+	case image.Running:
+		c.early[positionOf(image)] = true
+	}
+	return image.Running
+}
+
 // add adds what is new in an image to a batch, and proposes that if it is full.
-func (c comparison) add(ctx context.Context, batch *proto.AnnounceFindings, image inventory.Image) error {
-	if !isWatched(image, c.Now()) || positionOf(image) <= batch.GetFrom() {
+func (c comparison) add(ctx context.Context, batch *proto.AnnounceFindings, mark string, image inventory.Image) error {
+	if !isWatched(image, c.Now()) || !c.takes(mark, image) || mark+positionOf(image) <= batch.GetFrom() {
 		return nil
 	}
 	news, err := c.newsOf(ctx, image)
@@ -111,7 +136,7 @@ func (c comparison) add(ctx context.Context, batch *proto.AnnounceFindings, imag
 	if len(batch.GetImages()) < metadata.MaxAnnounced {
 		return nil
 	}
-	batch.To = positionOf(image)
+	batch.To = mark + positionOf(image)
 	if err := c.Store.AnnounceFindings(ctx, batch); err != nil {
 		return err
 	}
@@ -122,7 +147,7 @@ func (c comparison) add(ctx context.Context, batch *proto.AnnounceFindings, imag
 // isWatched reports whether new findings in an image become events. One that waits has had none so far, and a layer that is yet to be
 // read may replace what the others have.
 func isWatched(image inventory.Image, now time.Time) bool {
-	return image.State != packages.Waiting && now.Sub(image.Pulled) <= inUse
+	return image.State != packages.Waiting && metadata.InUse(image.Running, image.Pulled, now)
 }
 
 func positionOf(image inventory.Image) string { return image.Repository + "@" + image.Digest }
@@ -155,6 +180,12 @@ func (c comparison) newsOf(ctx context.Context, image inventory.Image) (*proto.N
 		if len(news.Ids) < maxAnnouncedIDs && len(finding.ID) <= maxIDBytes && !slices.Contains(news.Ids, finding.ID) {
 			news.Ids = append(news.Ids, finding.ID)
 		}
+	}
+	if news.Running, err = c.Store.LocalPlaces(image.Repository, image.Digest); err != nil {
+		return nil, err
+	}
+	if len(news.Running) > maxAnnouncedPlaces {
+		news.Running = append(news.Running[:maxAnnouncedPlaces], "and more")
 	}
 	news.Tags, err = c.Store.LocalTagsOf(image.Repository, image.Digest, maxAnnouncedTags)
 	return news, err

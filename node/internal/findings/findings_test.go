@@ -88,8 +88,8 @@ func TestNewFindings(t *testing.T) {
 func TestWhichImagesAreWatched(t *testing.T) {
 	now := time.Now()
 	for want, images := range map[bool][]inventory.Image{
-		true:  {{State: packages.Examined, Pulled: now.Add(-inUse)}, {State: packages.NotExamined, Pulled: now}},
-		false: {{State: packages.Examined, Pulled: now.Add(-inUse - 1)}, {State: packages.Examined}, {State: packages.Waiting, Pulled: now}},
+		true:  {{State: packages.Examined, Pulled: now.Add(-30 * 24 * time.Hour)}, {State: packages.NotExamined, Pulled: now}},
+		false: {{State: packages.Examined, Pulled: now.Add(-30*24*time.Hour - 1)}, {State: packages.Examined}, {State: packages.Waiting, Pulled: now}},
 	} {
 		for _, image := range images {
 			if isWatched(image, now) != want {

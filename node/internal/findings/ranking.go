@@ -66,7 +66,7 @@ type countedImage struct {
 // lookInto is an inventory.Look. The images in use come first, and if there are some, it ends after them with errRestUnused.
 func (r *ranker) lookInto(ctx context.Context, images []inventory.Image, _ *inventory.Counts, _ bool) error {
 	for _, image := range images {
-		if r.Now().Sub(image.Pulled) <= inUse {
+		if metadata.InUse(image.Running, image.Pulled, r.Now()) {
 			r.anyInUse = true
 		} else if r.anyInUse {
 			return errRestUnused
@@ -98,7 +98,15 @@ func (r *ranker) add(image inventory.Image, findings []vulnerabilities.Finding) 
 		r.spreads[finding.ID] = spread
 	}
 	r.worst = append(r.worst, countedImage{image, vulnerabilities.CountOf(findings)})
-	slices.SortStableFunc(r.worst, func(a, b countedImage) int { return worseFirst(a.counts, b.counts) })
+	slices.SortStableFunc(r.worst, func(a, b countedImage) int {
+		switch {
+		case a.image.Running == b.image.Running:
+			return worseFirst(a.counts, b.counts)
+		case a.image.Running:
+			return -1
+		}
+		return 1
+	})
 	r.worst = r.worst[:min(len(r.worst), maxRanked)]
 }
 

@@ -21,8 +21,6 @@ const (
 	// surveyTime is how long evidence is gathered before a change. urgentTime also includes the search for the images.
 	surveyTime = 15 * time.Second
 	urgentTime = 5 * time.Second
-	// inUse is how long after its last pull an image counts as in use.
-	inUse = 30 * 24 * time.Hour
 	// maxNamed bounds each list of a preview.
 	maxNamed     = 50
 	maxNamedTags = 5
@@ -133,7 +131,7 @@ func (v *survey) endedBans() (lines []string) {
 	return brief.List(lines, maxNamed, "and %d more")
 }
 
-// candidates returns the images of the repositories that the change reaches, the last pulled first.
+// candidates returns the images of the repositories that the change reaches: those that run, and then the last pulled first.
 func (v *survey) candidates(ctx context.Context) (candidates []candidate, _ error) {
 	if len(v.rulings)+len(v.before.rules.AllGates())+len(v.after.rules.AllGates()) == 0 {
 		return nil, nil
@@ -172,7 +170,8 @@ func (v *survey) candidates(ctx context.Context) (candidates []candidate, _ erro
 		}
 	}
 	slices.SortStableFunc(candidates, func(a, b candidate) int { return b.Pulled.Last.Compare(a.Pulled.Last) })
-	return candidates, nil
+	running := slices.DeleteFunc(slices.Clone(candidates), func(c candidate) bool { return !c.Running })
+	return append(running, slices.DeleteFunc(candidates, func(c candidate) bool { return c.Running })...), nil
 }
 
 func (v *survey) impactOn(ctx context.Context, repository string) (*impact, error) {
@@ -233,7 +232,7 @@ func (v *survey) compare(ctx context.Context, c candidate, members []member) {
 	var unjudged bool
 	for _, m := range members {
 		pulled := slices.MaxFunc([]time.Time{c.Pulled.Last, c.partsPulled[m.digest]}, time.Time.Compare)
-		mayStop := stop == "" && time.Since(pulled) <= inUse
+		mayStop := stop == "" && metadata.InUse(c.Running && c.Subject == "", pulled, time.Now())
 		mayOpen := opening == "" && c.opens
 		if !mayStop && !mayOpen || !c.all && !slices.Contains(c.digests, m.digest) {
 			continue
@@ -250,11 +249,11 @@ func (v *survey) compare(ctx context.Context, c candidate, members []member) {
 		switch after, err := v.refusal(ctx, v.after, c, m); {
 		case isGone(err):
 		case err != nil && served && !m.attachment:
-			stop = c.describeStop(pulled, "it could not be judged now, and may still pass: a gate that reports admits images in the background")
+			stop = v.describeStop(c.image, pulled, "it could not be judged now, and may still pass: a gate that reports admits images in the background")
 		case err != nil:
 			unjudged = true
 		case served && after != "":
-			stop = c.describeStop(pulled, after)
+			stop = v.describeStop(c.image, pulled, after)
 		case !served && after == "":
 			opening = fmt.Sprintf("%s, refused so far (%s)", c.name(), before)
 		}
@@ -295,7 +294,10 @@ func (i image) name() string {
 	return i.repository + "@" + i.Digest
 }
 
-func (i image) describeStop(pulled time.Time, reason string) string {
+func (v *survey) describeStop(i image, pulled time.Time, reason string) string {
+	if places, _ := v.Store.LocalPlaces(i.repository, i.Digest); len(places) > 0 { // A damaged state ends the node.
+		return fmt.Sprintf("%s, which runs (%s): %s", i.name(), strings.Join(places, ", "), reason)
+	}
 	return fmt.Sprintf("%s, last pulled %s: %s", i.name(), pulled.UTC().Format("2006-01-02 15:04 MST"), reason)
 }
 

@@ -33,6 +33,7 @@ type Image struct {
 	Repository, Digest string
 	// Pulled is zero if it never was.
 	Pushed, Pulled time.Time
+	Running        bool
 	State          packages.State
 
 	place metadata.ImagePlace
@@ -88,7 +89,7 @@ func (i *Inventory) ImageOf(layered metadata.LayeredImage) Image {
 func imageOf(judge judge, layered metadata.LayeredImage, wished []filterKey) Image {
 	image := Image{
 		Repository: layered.Repository, Digest: layered.Manifest.GetDigest(), State: packages.Examined,
-		Pushed: time.UnixMilli(layered.Manifest.GetCreatedUnixMs()), Pulled: layered.Pulled, place: layered.Place,
+		Pushed: time.UnixMilli(layered.Manifest.GetCreatedUnixMs()), Pulled: layered.Pulled, Running: layered.Running, place: layered.Place,
 	}
 	if len(layered.Layers) > maxImageLayers {
 		image.State = packages.NotExamined
@@ -109,6 +110,9 @@ func (i *Inventory) Describe(ctx context.Context, image Image) (packages.Image, 
 	shown := packages.Image{Repository: image.Repository, Digest: image.Digest, Tags: []string{}, Pushed: image.Pushed.UTC(), Pulled: image.Pulled.UTC()}
 	records, _, err := i.store.ImageRecords(ctx, image.Repository, image.Digest)
 	if err != nil {
+		return shown, err
+	}
+	if shown.Running, err = i.store.LocalPlaces(image.Repository, image.Digest); err != nil {
 		return shown, err
 	}
 	tags, err := i.store.LocalTagsOf(image.Repository, image.Digest, maxShownTags)

@@ -16,8 +16,8 @@ import (
 // maxWalked is how many manifests one walk reads.
 const maxWalked = 10_000
 
-// walk goes through the images of some repositories, those that were pulled last first. If they are few, it reads and sorts them at
-// once, whatever the size of the cluster. Otherwise it follows the order that the state has.
+// walk goes through the images of some repositories, those that run or were pulled last first. If they are few, it reads and sorts
+// them at once, whatever the size of the cluster. Otherwise it follows the order that the state has.
 type walk struct {
 	*Inventory
 	repositories []string
@@ -76,8 +76,16 @@ func (w *walk) sortAll(ctx context.Context) error {
 	return err
 }
 
+// used returns an image's last pull, or a time after all pulls if it runs.
+func (i Image) used() time.Time {
+	if i.Running {
+		return time.UnixMilli(i.place.PulledUnixMs)
+	}
+	return i.Pulled
+}
+
 func compareImages(a, b Image) int {
-	if order := cmp.Or(b.Pulled.Compare(a.Pulled), b.Pushed.Compare(a.Pushed)); order != 0 {
+	if order := cmp.Or(b.used().Compare(a.used()), b.Pushed.Compare(a.Pushed)); order != 0 {
 		return order
 	}
 	return cmp.Or(strings.Compare(a.Repository, b.Repository), strings.Compare(a.Digest, b.Digest))
@@ -85,7 +93,7 @@ func compareImages(a, b Image) int {
 
 // sortedPlace and statePlace spell the places of the two orders. Only the first has a number in its second field.
 func sortedPlace(i Image) string {
-	return fmt.Sprintf("%d,%d,%s,%s", i.Pulled.UnixMilli(), i.Pushed.UnixMilli(), i.Repository, i.Digest)
+	return fmt.Sprintf("%d,%d,%s,%s", i.used().UnixMilli(), i.Pushed.UnixMilli(), i.Repository, i.Digest)
 }
 
 func statePlace(p metadata.ImagePlace) string {

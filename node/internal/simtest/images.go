@@ -7,6 +7,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/copies"
+	"github.com/atollregistry/atoll/gateway/api/running"
 )
 
 var transferKinds = []kind{
@@ -25,6 +26,8 @@ var deletionKinds = []kind{
 	{name: "restore a tag", weight: 2, take: (*step).restoreTag, routes: []string{contents.RestoreTag.ID}},
 	{name: "restore an image", weight: 2, take: (*step).restoreImage, routes: []string{contents.RestoreImage.ID}},
 	{name: "restore a repository", weight: 1, take: (*step).restoreRepository, routes: []string{contents.RestoreRepository.ID}},
+	{name: "report an image as running", weight: 5, take: (*step).reportRunning, routes: []string{running.Report.ID}},
+	{name: "report an image as gone", weight: 2, take: (*step).stopRunning, routes: []string{running.RemoveReporter.ID}},
 }
 
 func (s *step) clientOf(at *machine, repository string, l *login) registryClient {

@@ -23,6 +23,7 @@ const (
 	ofImage        = "image"
 	ofTag          = "tag"
 	ofRepository   = "repository"
+	ofRunning      = "running"
 	ofBan          = "ban"
 	ofAccount      = "account"
 	ofLogin        = "login"

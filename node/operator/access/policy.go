@@ -253,6 +253,9 @@ func (o *Access) checkSubject(ctx context.Context, subject string, image api.Res
 	}
 	check.decide(compiled, who)
 	check.warnOfWithheld(compiled, who)
+	if compiled.Reports(who) {
+		check.Warnings = append(check.Warnings, "the permission report also lets it keep the images that it may pull from being deleted by rules")
+	}
 	if compiled.BypassesGates(who, repository) {
 		check.Warnings = append(check.Warnings, "the permission bypass-gates also lets it read the images that gates and bans refuse there")
 	}

@@ -65,6 +65,11 @@ func ChangePassword(ctx context.Context, server, current, next string) error {
 	return err
 }
 
+// SenderAs returns Sender for a registry, with a name and a password in the place of a session. ca is as in Login.
+func SenderAs(server, ca, name, password string) api.Sender {
+	return clientFor(server, ca, basic(name, password)).Call
+}
+
 func basic(name, password string) string {
 	return "Basic " + base64.StdEncoding.EncodeToString([]byte(name+":"+password))
 }

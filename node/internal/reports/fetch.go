@@ -1,0 +1,86 @@
+package reports
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/metadata/policy"
+)
+
+const (
+	// fetchPause is the least time between two looks for images to fetch. A long look rests restFactor times as long.
+	fetchPause = 10 * time.Second
+	restFactor = 100
+	// maxIndexDepth bounds how deep indexes may be nested.
+	maxIndexDepth = 4
+)
+
+// fetchPauses keep an image that can't be had from using up the upstream's rate limit.
+var fetchPauses = loop.Backoff{First: time.Minute, Max: 6 * time.Hour}
+
+// attempts are the fetches of an image that is not whole yet.
+type attempts struct {
+	count int
+	next  time.Time
+}
+
+// Fetch completes the running images of the upstreams that keep those, until ctx ends. It is a duty of the leader.
+func (k *Keeper) Fetch(ctx context.Context) {
+	var lacking map[imageName]attempts
+	for pause := fetchPause; loop.Sleep(ctx, pause) == nil; {
+		began := time.Now()
+		lacking = k.findLacking(lacking)
+		pause = max(fetchPause, restFactor*time.Since(began))
+		for name, tried := range lacking {
+			if ctx.Err() != nil || time.Now().Before(tried.next) || !k.Store.LocalUpstream(policy.ProjectName(name.repository)).GetKeepRunning() {
+				continue
+			}
+			if err := k.fetch(ctx, name, maxIndexDepth); err != nil && ctx.Err() == nil {
+				k.Log.Warn().Err(err).Str("repository", name.repository).Str("reference", name.reference).Msg("a running image is not fetched yet")
+			}
+			lacking[name] = attempts{tried.count + 1, time.Now().Add(fetchPauses.After(tried.count + 1))}
+		}
+	}
+}
+
+// findLacking returns the images to fetch, with their attempts so far. It ignores errors, since a damaged state ends the node.
+func (k *Keeper) findLacking(earlier map[imageName]attempts) map[imageName]attempts {
+	lacking := map[imageName]attempts{}
+	for _, source := range k.Store.LocalUpstreams() {
+		if !source.GetKeepRunning() {
+			continue
+		}
+		var last imageName
+		for record, err := range k.Store.LocalRunning(source.GetName()+"/", nil, func(string) bool { return true }) {
+			name := imageName{record.GetRepository(), record.GetReference()}
+			if err != nil || name == last {
+				continue
+			}
+			last = name
+			if stock, _ := k.Store.LocalStock(name.repository, name.reference); stock.Partial+stock.Absent > 0 {
+				lacking[name] = earlier[name]
+			}
+		}
+	}
+	return lacking
+}
+
+// fetch stores an image with all its platforms, and with its signatures where a gate may ask for them.
+func (k *Keeper) fetch(ctx context.Context, name imageName, depth int) error {
+	manifest, _, err := k.Upstreams.Manifest(ctx, name.repository, name.reference)
+	if err != nil {
+		return err
+	}
+	faults := []error{k.Upstreams.FetchBlobs(ctx, name.repository, manifest)}
+	for _, part := range manifest.GetManifests() {
+		if depth > 0 {
+			faults = append(faults, k.fetch(ctx, imageName{name.repository, part.GetDigest()}, depth-1))
+		}
+	}
+	if len(k.Store.LocalPolicy().Gates(name.repository)) > 0 {
+		faults = append(faults, k.Upstreams.FetchAttached(ctx, name.repository, manifest.GetDigest()))
+	}
+	return cmp.Or(faults...)
+}
