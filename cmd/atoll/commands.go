@@ -24,6 +24,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/projects"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/pull"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/refuse"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/reporter"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/signers"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/standbys"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/topics"
@@ -87,7 +88,7 @@ func imageSection(short *shortNames) cli.Section {
 	return cli.Section{Title: "Work with images", Commands: []*cobra.Command{
 		short.into(contents.NewRepositoryCommand(), contents.NewUsageCommand, uploads.NewCommand, access.NewAccessCommand, events.NewCommand),
 		short.into(contents.NewImageCommand(), contents.NewCopyCommand, moving.NewImportCommand, moving.NewExportCommand, pull.NewCommand),
-		contents.NewTagCommand(), contents.NewSearchCommand(), contents.NewDeleteCommand(), events.NewLogCommand(),
+		contents.NewTagCommand(), contents.NewSearchCommand(), contents.NewDeleteCommand(), reporter.NewCommand(), events.NewLogCommand(),
 	}}
 }
 

@@ -25,6 +25,7 @@ type namedUse struct{ what, with, says string }
 
 // namingCommands has all commands with an argument that names something in this registry, in an order in which they work.
 var namingCommands = []namedUse{
+	{"running list", "NAME:v1", "REPO:v1"},
 	{"image show", "NAME:v1", "DIGEST"}, {"image list", "NAME", "DIGEST"}, {"tag list", "NAME", "DIGEST"}, {"tag history", "NAME:v1", "DIGEST"},
 	{"image compare", "NAME:v1 NAME:v1 --json", "DIGEST"}, {"image packages", "NAME:v1 --json", "DIGEST"},
 	{"image vulnerabilities", "NAME:v1 --json", "DIGEST"}, {"repository show", "NAME", "REPO"}, {"repository describe", "NAME words", "REPO"},
@@ -93,6 +94,12 @@ func TestOneNameMeansOneImage(t *testing.T) {
 		return answer + s.atoll("warm list --group hosts")
 	})
 	for _, use := range namingCommands {
+		if use.what == "running list" {
+			s.fillNames()
+			s.atoll(s.reportOf(ownName+":v1", cachedName+":v1"))
+		} else {
+			s.atoll(s.reportOf() + " --allow-empty")
+		}
 		if !strings.HasSuffix(use.what, "restore") {
 			s.fillNames()
 		}

@@ -63,7 +63,7 @@ func TestEmptyValuesAreRefused(t *testing.T) {
 // takesUnknown has the arguments and flags that need not name anything, each as its command and its flag or place.
 var takesUnknown = []string{
 	// These are new names or texts.
-	"cluster freeze 1", "copy 2", "issuer change --audience", "project remove --confirm", "repository describe 2", "standby token --name",
+	"cluster freeze 1", "copy 2", "issuer change --audience", "project remove --confirm", "repository describe 2", "running report 1", "standby token --name",
 	// These are searches, also for what is gone.
 	"edge remove 1", "find --package", "log --account", "repository list 1", "search 1",
 	// These rules also apply to later repositories.

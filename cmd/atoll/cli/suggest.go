@@ -22,7 +22,7 @@ var (
 
 func isDestructive(cmd *cobra.Command) bool { return slices.Contains(destructiveCommands, cmd.Name()) }
 
-// maxSuggestions bounds the commands that an error names for one word. If more share the word, its arguments are unlikely to fit these.
+// maxSuggestions bounds the commands that an error names for one word.
 const maxSuggestions = 4
 
 // unknownCommand is the error for arguments that begin with a command which a group does not have. It repeats only the first.
@@ -35,7 +35,11 @@ func unknownCommand(group *cobra.Command, args []string) error {
 	if meant := withVerbLast(group, args); meant != nil {
 		return fmt.Errorf("%s: did you mean %q?", unknown, meant.CommandPath())
 	}
-	if meant := suggestCommands(group, word); len(meant) > 0 && (len(args) == 1 || len(meant) <= maxSuggestions) {
+	meant := suggestCommands(group, word)
+	isVague := (len(meant) == 0 || len(meant) > maxSuggestions) && len(help.About(word, "")) == 0
+	if isVague && len(args) > 1 && len(help.About(args[1], "")) > 0 { // as in "get pods" and "system df"
+		word = args[1]
+	} else if len(meant) > 0 {
 		return fmt.Errorf("%s: did you mean %s?", unknown, strings.Join(meant[:min(len(meant), maxSuggestions)], " or "))
 	}
 	if !group.HasParent() {

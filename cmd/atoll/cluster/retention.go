@@ -132,7 +132,7 @@ func whyItGoes(e space.PlanEntry) string {
 	}
 	name("rule", e.Rules)
 	name("project rule", e.ProjectRules)
-	by := strings.Join(rules, " and ")
+	by := cmp.Or(strings.Join(rules, " and "), "collect.untagged")
 	if e.With != "" {
 		return by + ": goes with " + shortDigest(e.With)
 	}

@@ -42,6 +42,7 @@ func (d *deleter) forCommand(cmd *cobra.Command) *cobra.Command {
 	d.cmd = cmd
 	cmd.Flags().BoolVar(&d.forever, "forever", false, "delete its history too, so that it can't be restored; also for what is deleted already")
 	cli.AddYesFlag(cmd)
+	cmd.Flag("yes").Usage += ", and delete what runs without a question"
 	return cmd
 }
 
@@ -61,7 +62,8 @@ deleted too, unless something else needs them or another tag's history has them;
 delete the index.
 
 On a terminal, a command that deletes several things for good first lists them and counts
-down ten seconds, unless you give --yes. It never waits for input.
+down ten seconds, unless you give --yes. If a site reports something as running, it names
+the places and asks. Without a terminal, that requires --yes.
 
 --history deletes nothing that can be pulled, only the repositories' deleted images.`,
 		Example:    "  atoll delete 'ci/**:pr-*' --dry-run\n  atoll delete team/app@5a1c6bd7f3b0 --forever\n  atoll delete --history 'ci/**'",
@@ -219,8 +221,11 @@ func isAttached(tag contents.Tag) bool {
 	return *tag.AttachedTo != ""
 }
 
-// announce counts down on a terminal before several things go for good. A repository counts as several.
+// announce asks about what runs, and counts down on a terminal before several things go for good. A repository counts as several.
 func (d *deleter) announce(all ...reference.Reference) error {
+	if err := d.askIfRunning(all); err != nil {
+		return err
+	}
 	if !d.forever || d.dryRun || !cli.Watched(d.cmd) || len(all) == 1 && (all[0].Tag != "" || all[0].Digest != "") {
 		return nil
 	}

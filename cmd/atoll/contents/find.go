@@ -104,6 +104,9 @@ func printMatches(w io.Writer, wanted string, found *packages.Matches) error {
 	if err := table.Flush(); err != nil {
 		return err
 	}
+	for _, match := range found.Items {
+		printPlaces(w, match.Image)
+	}
 	if found.Next != "" {
 		fmt.Fprintln(w, "more images may have it: --limit 0 shows all")
 	}
@@ -117,6 +120,12 @@ func foundName(image packages.Image) string {
 		return image.Repository + "@" + shortDigest(image.Digest)
 	}
 	return clip(image.Repository + ":" + strings.Join(image.Tags, ", "))
+}
+
+func printPlaces(w io.Writer, image packages.Image) {
+	if len(image.Running) > 0 {
+		fmt.Fprintln(w, cli.OneLine(strings.TrimSpace(foundName(image)+" "+image.Platform)+" runs at "+strings.Join(image.Running, ", ")))
+	}
 }
 
 func pulledDate(image packages.Image) string {

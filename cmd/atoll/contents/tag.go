@@ -101,6 +101,9 @@ unless something else needs them.`,
 			if err != nil {
 				return err
 			}
+			if err := d.announce(ref); err != nil {
+				return err
+			}
 			return d.delete(ref)
 		},
 	})

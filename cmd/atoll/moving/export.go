@@ -33,8 +33,9 @@ type exportFlags struct {
 func NewExportCommand() *cobra.Command {
 	f := &exportFlags{}
 	cmd := &cobra.Command{
-		Use:   "export IMAGE... --to FILE.tar|FOLDER",
-		Short: "Write images to a file, to carry them to another site",
+		SuggestFor: []string{"save"},
+		Use:        "export IMAGE... --to FILE.tar|FOLDER",
+		Short:      "Write images to a file, to carry them to another site",
 		Long: `Write images as an OCI layout, with all their platforms and signatures. 'atoll image import',
 'docker load', 'podman load' and skopeo read it.
 

@@ -38,8 +38,9 @@ type importFlags struct {
 func NewImportCommand() *cobra.Command {
 	f := &importFlags{options: transfer.Options{Import: true}}
 	cmd := &cobra.Command{
-		Use:   "import SOURCE",
-		Short: "Bring images from another registry, its folder, a file or a backup",
+		SuggestFor: []string{"load"},
+		Use:        "import SOURCE",
+		Short:      "Bring images from another registry, its folder, a file or a backup",
 		Long: `Copy images into the cluster, with their digests, platforms and signatures. SOURCE is
 
   the folder of a docker-registry or of zot, which may be running

@@ -16,8 +16,8 @@ import (
 // settingFlags are the flags of 'atoll upstream add' and 'change'.
 type settingFlags struct {
 	upstreams.UpstreamSettings
-	isDefault            bool
-	passwordFile, caFile string
+	isDefault, keepRunning bool
+	passwordFile, caFile   string
 }
 
 func newAddCommand() *cobra.Command {
@@ -65,6 +65,9 @@ func save[In any](cmd *cobra.Command, op api.Op[In, upstreams.Upstream], in In) 
 	if u.Default {
 		also = ", and by names that no repository here has"
 	}
+	if u.KeepRunning {
+		also += "; those that run are fetched whole"
+	}
 	return cli.Printf(cmd, u, "upstream %s saved: images of %s are pulled as HOST/%[1]s/REPOSITORY%[3]s\n", u.Name, u.URL, also)
 }
 
@@ -78,6 +81,7 @@ func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	flags.StringVar(&f.caFile, "ca", "", "also trust the CA in `FILE` for the upstream's certificate")
 	flags.StringVar(&f.TTL, "ttl", "", "serve a tag for this `TIME` without a check, like 10m or 1d")
 	flags.StringSliceVar(&f.Repositories, "repositories", nil, "fetch only these names of the upstream, or `PATTERNS` like library/*")
+	flags.BoolVar(&f.keepRunning, "keep-running", false, "fetch its images that sites report as running, with all their platforms")
 	flags.BoolVar(&f.isDefault, "default", false, "make this the default upstream, used for names that no repository here has, as docker's registry-mirrors requires")
 	return cli.ForCluster(cmd)
 }
@@ -85,6 +89,9 @@ func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 // complete reads the files.
 func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
 	cli.TrimEntries(f.Repositories)
+	if cmd.Flags().Changed("keep-running") {
+		f.KeepRunning = &f.keepRunning
+	}
 	if cmd.Flags().Changed("default") {
 		f.Default = &f.isDefault
 	}

@@ -1,0 +1,121 @@
+package reporter
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+)
+
+var errUnknownJSON = errors.New("this JSON lists no containers: use 'kubectl get -o json', 'docker inspect', 'podman inspect' or 'crictl ps -a -o json'")
+
+// readJSON reads documents to the end of a text, one entry of a list at a time.
+func (l *list) readJSON(text io.Reader) error {
+	decoder := json.NewDecoder(text)
+	for {
+		begin, err := decoder.Token()
+		next := ""
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil
+		case begin == json.Delim('['):
+			err = eachEntry(decoder, l.addAny)
+		case begin == json.Delim('{'):
+			next, err = l.readObject(decoder)
+		case err == nil:
+			err = errUnknownJSON
+		}
+		if _, isSyntax := errors.AsType[*json.SyntaxError](err); isSyntax {
+			return fmt.Errorf("the JSON is damaged, so check the command that has written it: %w", err)
+		}
+		if err != nil || next != "" { // It is only the first page of a list.
+			return cmp.Or(err, io.ErrUnexpectedEOF)
+		}
+	}
+}
+
+// eachEntry decodes the rest of an array.
+func eachEntry[T any](decoder *json.Decoder, add func(T) error) error {
+	for decoder.More() {
+		var entry T
+		if err := decoder.Decode(&entry); err != nil {
+			return err
+		}
+		if err := add(entry); err != nil {
+			return err
+		}
+	}
+	_, err := decoder.Token()
+	return err
+}
+
+// eachOfList decodes an array, which Go's own types write as null if it is empty.
+func eachOfList[T any](decoder *json.Decoder, add func(T) error) error {
+	begin, err := decoder.Token()
+	if err != nil || begin == nil {
+		return err
+	}
+	if begin != json.Delim('[') {
+		return errUnknownJSON
+	}
+	return eachEntry(decoder, add)
+}
+
+// readObject decodes the rest of an object: a list of Kubernetes or crictl, or one entry. It returns where Kubernetes' next page begins.
+func (l *list) readObject(decoder *json.Decoder) (next string, _ error) {
+	fields, isList := map[string]json.RawMessage{}, false
+	for decoder.More() {
+		key, err := decoder.Token()
+		switch {
+		case err != nil:
+		case key == "items":
+			isList = true
+			kind := strings.TrimSuffix(strings.Trim(string(fields["kind"]), `"`), "List") // The API server names it only here.
+			err = eachOfList(decoder, func(o kubernetesObject) error {
+				o.Kind = cmp.Or(o.Kind, kind)
+				return o.addTo(l)
+			})
+		case key == "containers":
+			isList = true
+			err = eachOfList(decoder, func(c criContainer) error { return c.addTo(l) })
+		default:
+			var value json.RawMessage
+			err = decoder.Decode(&value)
+			fields[fmt.Sprint(key)] = value
+		}
+		if err != nil {
+			return "", err
+		}
+	}
+	if _, err := decoder.Token(); err != nil {
+		return "", err
+	}
+	if !isList {
+		return "", l.addAny(fields)
+	}
+	var page struct{ Continue string }
+	_ = json.Unmarshal(fields["metadata"], &page) // Only Kubernetes has it.
+	return page.Continue, nil
+}
+
+// addAny adds an entry in the form that its fields show.
+func (l *list) addAny(fields map[string]json.RawMessage) error {
+	var entry interface{ addTo(*list) error }
+	switch has := func(name string) bool { return fields[name] != nil }; {
+	case has("metadata") && (has("spec") || has("template")):
+		entry = &kubernetesObject{}
+	case has("Config") && has("Image"), has("ImageID"):
+		entry = &engineContainer{}
+	case has("status") && !has("kind"):
+		entry = &inspectedCRIContainer{}
+	default:
+		return errUnknownJSON
+	}
+	encoded, err := json.Marshal(fields)
+	if err := cmp.Or(err, json.Unmarshal(encoded, entry)); err != nil {
+		return fmt.Errorf("%w: %w", errUnknownJSON, err)
+	}
+	return entry.addTo(l)
+}

@@ -1,0 +1,136 @@
+package reporter
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/atollregistry/atoll/gateway/textfile"
+)
+
+const serviceAccountFolder = "/var/run/secrets/kubernetes.io/serviceaccount"
+
+// listedResources are those that the chart's reporter may list.
+var listedResources = []string{
+	"api/v1/pods", "apis/apps/v1/deployments", "apis/apps/v1/statefulsets", "apis/apps/v1/daemonsets", "apis/batch/v1/cronjobs", "apis/batch/v1/jobs",
+}
+
+// kubernetesObject is a pod, or anything with a template of one. It has only the fields that name images and places.
+type kubernetesObject struct {
+	Kind     string
+	Metadata struct {
+		Namespace, Name string
+		OwnerReferences []struct{ Kind, Name string }
+		Labels          struct {
+			TemplateHash string `json:"pod-template-hash"`
+		}
+	}
+	Spec     podSpec
+	Template *podTemplate
+	Status   struct{ ContainerStatuses, InitContainerStatuses, EphemeralContainerStatuses []containerStatus }
+}
+
+type podTemplate struct{ Spec podSpec }
+
+type podSpec struct {
+	Containers, InitContainers, EphemeralContainers []struct{ Name, Image string }
+	Volumes                                         []struct{ Image struct{ Reference string } }
+	Template, JobTemplate                           *podTemplate
+}
+
+type containerStatus struct {
+	Name, ImageID string
+	VolumeMounts  []struct {
+		VolumeStatus struct{ Image struct{ ImageRef string } }
+	}
+}
+
+func (o kubernetesObject) addTo(l *list) error {
+	place, ids := o.place(), map[string]string{}
+	for _, status := range slices.Concat(o.Status.ContainerStatuses, o.Status.InitContainerStatuses, o.Status.EphemeralContainerStatuses) {
+		ids[status.Name] = status.ImageID
+		for _, mount := range status.VolumeMounts {
+			l.add(place, "", mount.VolumeStatus.Image.ImageRef)
+		}
+	}
+	for t := cmp.Or(o.Template, &podTemplate{o.Spec}); t != nil; t = cmp.Or(t.Spec.JobTemplate, t.Spec.Template) {
+		for _, container := range slices.Concat(t.Spec.Containers, t.Spec.InitContainers, t.Spec.EphemeralContainers) {
+			l.add(place, container.Image, ids[container.Name])
+		}
+		for _, volume := range t.Spec.Volumes {
+			l.add(place, volume.Image.Reference)
+		}
+	}
+	return nil
+}
+
+// scheduledJob is the name of a CronJob's job, which ends with its minute since 1970.
+var scheduledJob = regexp.MustCompile(`^(.+)-\d{8}$`)
+
+// place names the workload, like shop/deployment/web, so that a pod which is replaced changes no report.
+func (o kubernetesObject) place() string {
+	kind, name := o.Kind, o.Metadata.Name
+	if owners := o.Metadata.OwnerReferences; len(owners) > 0 && len(o.Spec.Containers) > 0 {
+		kind, name = owners[0].Kind, owners[0].Name
+	}
+	if deployment, found := strings.CutSuffix(name, "-"+o.Metadata.Labels.TemplateHash); found && kind == "ReplicaSet" {
+		kind, name = "Deployment", deployment
+	}
+	if kind == "Job" && scheduledJob.MatchString(name) {
+		kind, name = "CronJob", scheduledJob.ReplaceAllString(name, "$1")
+	}
+	return path.Join(o.Metadata.Namespace, strings.ToLower(kind), name)
+}
+
+// askKubernetes adds all workloads of the cluster in which this process runs. The folder has its service account's token.
+func (l *list) askKubernetes(ctx context.Context, folder string) error {
+	host := os.Getenv("KUBERNETES_SERVICE_HOST")
+	token, tokenErr := textfile.ReadSecret(filepath.Join(folder, "token"))
+	ca, caErr := textfile.Read(filepath.Join(folder, "ca.crt"))
+	roots := x509.NewCertPool()
+	if host == "" || tokenErr != nil || caErr != nil || !roots.AppendCertsFromPEM(ca) {
+		return errors.New("--from kubernetes works only in a pod with a service account's token: elsewhere, give the output of kubectl")
+	}
+	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}}}
+	defer client.CloseIdleConnections()
+	server := "https://" + net.JoinHostPort(host, os.Getenv("KUBERNETES_SERVICE_PORT"))
+	for _, resource := range listedResources {
+		for next, first := "", true; first || next != ""; first = false {
+			request, err := http.NewRequestWithContext(ctx, http.MethodGet, server+"/"+resource+"?limit=500&continue="+url.QueryEscape(next), nil)
+			if err == nil {
+				request.Header.Set("Authorization", "Bearer "+token)
+				next, err = l.readPage(client, request)
+			}
+			if err != nil {
+				return fmt.Errorf("list the %s of Kubernetes: %w", path.Base(resource), err)
+			}
+		}
+	}
+	return nil
+}
+
+func (l *list) readPage(client *http.Client, request *http.Request) (next string, _ error) {
+	response, err := client.Do(request)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = response.Body.Close() }() // only read
+	decoder := json.NewDecoder(response.Body)
+	if begin, _ := decoder.Token(); response.StatusCode != http.StatusOK || begin != json.Delim('{') {
+		return "", fmt.Errorf("it answered %s, and no list: check that the service account may list them in all namespaces", response.Status)
+	}
+	return l.readObject(decoder)
+}
