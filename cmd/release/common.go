@@ -11,7 +11,7 @@ import (
 // shipped is what a release takes from the repository. Not all of deploy: who has tried Compose has keys there.
 var shipped = []string{
 	"LICENSE", "README.md", "CHANGELOG.md", "docs",
-	"deploy/atoll.service", "deploy/atoll-edge.service", "deploy/atoll-address.service",
+	"deploy/atoll.service", "deploy/atoll-edge.service", "deploy/atoll-address.service", "deploy/atoll-report.service", "deploy/atoll-report.timer",
 	"deploy/compose-production.yaml", "deploy/package", "deploy/prometheus", "deploy/grafana",
 	"deploy/haproxy-tcp.cfg", "deploy/haproxy-tls.cfg", "deploy/nginx.conf", "deploy/Caddyfile", "deploy/traefik.yaml", "deploy/traefik-atoll.yaml",
 }

@@ -164,7 +164,7 @@ func TestFiles(t *testing.T) {
 	sh.run(`for script in deb/DEBIAN/{pre,post}{inst,rm}; do sh -n $script; done`)
 	sh.run(`rpm --dbpath $PWD/db -qp --scripts --qf '%{VERSION}\n[%{FILEMODES:perms} %{FILEGROUPNAME} %{FILENAMES} %{FILEFLAGS:fflags}\n]' $DIST/*.rpm`,
 		"1.2.0~test.1", "useradd", "-rwxr-xr-x root /usr/bin/atoll", "-rw-r----- atoll /etc/atoll.yaml cn", "/usr/lib/systemd/system/atoll.service",
-		"/usr/lib/systemd/system/atoll-edge.service", "/etc/default/atoll-edge cn")
+		"/usr/lib/systemd/system/atoll-edge.service", "/etc/default/atoll-edge cn", "/usr/lib/systemd/system/atoll-report.timer", "/etc/default/atoll-report cn")
 	sh.run(`tar -xf $DIST/*.tar.gz; cmp atoll_*/atoll deb/usr/bin/atoll; atoll_*/atoll version`, "atoll v"+testVersion, nativePlatform)
 	sh.run(`tar -xOf $DIST/*.tgz atoll/Chart.yaml`, "\nversion: "+testVersion, "\nappVersion: "+testVersion)
 	sh.run(`skopeo --insecure-policy copy --all oci-archive:$(ls $DIST/*_oci.tar):`+testVersion+` oci:copy:one; skopeo inspect oci:copy:one`,

@@ -36,6 +36,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api/addresses"
+	"github.com/atollregistry/atoll/gateway/api/running"
 	"github.com/atollregistry/atoll/gateway/issuertest"
 	"github.com/atollregistry/atoll/gateway/registrytest"
 	state "github.com/atollregistry/atoll/metadata"
@@ -432,6 +433,14 @@ func TestAlertsOfSettingsAndDisks(t *testing.T) {
 		cfg.Cluster.CA, cfg.Cluster.Cert, cfg.Cluster.Key = made[0].CA, made[0].Cert, made[0].Key
 	})
 	p.expect("the node's certificate ends", "AtollNodeCertificateExpiring")
+
+	restart(func(*node.Config) {})
+	report := running.ReportInput{OfReporter: running.OfReporter{Name: "prod"}, Body: running.RunningReport{Lines: "app:1", SilentAfterSeconds: 1}}
+	_, reportErr := running.Report.Call(t.Context(), remote.Sender(m.Config.Home()), report)
+	check(t, reportErr)
+	p.expect("a reporter is overdue", "AtollReporterSilent")
+	_, reportErr = running.RemoveReporter.Call(t.Context(), remote.Sender(m.Config.Home()), report.OfReporter)
+	check(t, reportErr)
 
 	restart(func(cfg *node.Config) { cfg.Capacity = layerBytes * 11 / 10 })
 	p.expect("a tenth is free", "AtollSpaceLow")

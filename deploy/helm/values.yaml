@@ -171,6 +171,17 @@ extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
 
+# A CronJob that reports this Kubernetes cluster's images to the registry, so that no rule deletes them.
+reporter:
+  name: ""            # what the registry calls this cluster; empty for no reporter
+  schedule: "*/10 * * * *"
+  silentAfter: 1h
+  audience: ""        # that of this cluster's issuer in atoll; default: the registry's host
+  caConfigMapName: "" # has the registry's CA as ca.crt
+  resources:
+    requests: {cpu: 10m, memory: 64Mi}
+    limits: {cpu: 500m, memory: 256Mi}
+
 # For 'helm template --show-only templates/recover.yaml': a pod that runs 'atoll recover' on a node's volume.
 recover:
   node: ""

@@ -24,6 +24,11 @@ contents:
   - {src: deploy/package/edge-settings, dst: /etc/default/atoll-edge, type: config|noreplace}
   - {src: deploy/atoll-address.service, dst: /lib/systemd/system/atoll-address.service, packager: deb}
   - {src: deploy/atoll-address.service, dst: /usr/lib/systemd/system/atoll-address.service, packager: rpm}
+  - {src: deploy/atoll-report.service, dst: /lib/systemd/system/atoll-report.service, packager: deb}
+  - {src: deploy/atoll-report.service, dst: /usr/lib/systemd/system/atoll-report.service, packager: rpm}
+  - {src: deploy/atoll-report.timer, dst: /lib/systemd/system/atoll-report.timer, packager: deb}
+  - {src: deploy/atoll-report.timer, dst: /usr/lib/systemd/system/atoll-report.timer, packager: rpm}
+  - {src: deploy/package/report-settings, dst: /etc/default/atoll-report, type: config|noreplace}
   - {src: atoll.yaml, dst: /etc/atoll.yaml, type: config|noreplace, file_info: {group: atoll, mode: 0640}}
   - {dst: /etc/atoll, type: dir}
   - {src: deploy/package/logrotate, dst: /etc/logrotate.d/atoll, type: config|noreplace}

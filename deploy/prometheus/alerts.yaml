@@ -251,6 +251,15 @@ groups:
           description: Run 'atoll cluster scrub --now'.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollscruboverdue
 
+      - alert: AtollReporterSilent
+        expr: min by (namespace, job) (atoll_reporters_silent) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A cluster or host has stopped reporting the images that it runs.
+          description: Run 'atoll running reporter list'.
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollreportersilent
+
       - alert: AtollSpaceLow
         expr: max by (namespace, job, name) ((1 - atoll_node_free_bytes / atoll_node_capacity_bytes) and on (namespace, job, instance) atoll_ready == 1) > 0.8
         for: 30m

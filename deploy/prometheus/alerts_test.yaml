@@ -288,6 +288,17 @@ tests:
         eval_time: 70m
         exp_samples: [{labels: 'ALERTS{alertname="AtollScrubOverdue",alertstate="firing",severity="warning",job="atoll",instance="n1"}', value: 1}]
 
+  - name: AtollReporterSilent
+    interval: 1m
+    input_series:
+      - {series: 'atoll_reporters_silent{job="atoll",instance="n1"}', values: 0x9 1x11}
+    alert_rule_test:
+      - {alertname: AtollReporterSilent, eval_time: 19m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS{alertname="AtollReporterSilent"}
+        eval_time: 20m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollReporterSilent",alertstate="firing",severity="warning",job="atoll"}', value: 1}]
+
   - name: AtollSpaceLow
     interval: 1m
     input_series:

@@ -1,4 +1,4 @@
-# Written by '.ci/chart -update' from the chart with the hash c92e916e9c1441153b6a7973a2587bb0cb13b38d49fa2d0db13393c3e4c62f07.
+# Written by '.ci/chart -update' from the chart with the hash d99d1e5b46b609b0f46c524d721d2393d9f7afb3cdd55ff6385a039e275fdd9a.
 ---
 # Source: atoll/templates/disruptionbudget.yaml
 apiVersion: policy/v1

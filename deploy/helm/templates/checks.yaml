@@ -10,8 +10,8 @@
   {{- fail "the alerts find the nodes by a name with atoll in it: choose such a fullnameOverride" }}
 {{- end }}
 {{- if not .Values.replicas }}
-  {{- if not (and (.Values.edges).enabled .Values.host) }}
-    {{- fail "replicas: 0 is for edges alone: set edges.enabled and host as in examples/edges-alone.yaml, or set 3 or more" }}
+  {{- if not (and (or (.Values.edges).enabled (.Values.reporter).name) .Values.host) }}
+    {{- fail "replicas: 0 is for edges alone, or a reporter: set host, and edges.enabled or reporter.name, as in examples/, or set 3 or more" }}
   {{- end }}
 {{- else if lt (int .Values.replicas) 3 }}
   {{- fail "replicas: fewer than 3 nodes can't spare one: set 3 or more, and spread.hosts=preferred to try them on one host" }}

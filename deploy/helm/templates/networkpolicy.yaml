@@ -18,6 +18,10 @@ spec:
         - podSelector:
             matchLabels:
               {{- include "atoll.nodes" . | nindent 14 }}
+        {{- if (.Values.reporter).name }}
+        - podSelector:
+            matchLabels: {app.kubernetes.io/name: atoll-reporter, app.kubernetes.io/instance: {{ .Release.Name | quote }}}
+        {{- end }}
     - ports: [{port: 5100}]
       from:
         - podSelector:
