@@ -79,6 +79,8 @@ func TestWrongCallsLeadToRightOnes(t *testing.T) {
 		"cluster status":                   {`did you mean "atoll status"`},
 		"get nodes":                        {`did you mean "atoll node list"`},
 		"get pods":                         {"!did you mean"},
+		"storage verify":                   {"cluster verify", "!signatures"},
+		"describe node n1":                 {`did you mean "node"?`},
 		"cordon n1":                        {"operations.md#maintenance"},
 		"tag rollback a:1":                 {"undo.md", "!upgrade.md"},
 		"create user ann":                  {`"atoll user add"`},

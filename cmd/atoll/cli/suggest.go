@@ -37,9 +37,12 @@ func unknownCommand(group *cobra.Command, args []string) error {
 	}
 	meant := suggestCommands(group, word)
 	isVague := (len(meant) == 0 || len(meant) > maxSuggestions) && len(help.About(word, "")) == 0
-	if isVague && len(args) > 1 && len(help.About(args[1], "")) > 0 { // as in "get pods" and "system df"
-		word = args[1]
-	} else if len(meant) > 0 {
+	if isVague && len(args) > 1 && !group.HasParent() { // The next word may say more, as in "get pods" and "storage verify".
+		if next := suggestCommands(group, args[1]); len(next) == 1 || len(help.About(args[1], "")) > 0 {
+			word, meant = args[1], next
+		}
+	}
+	if len(meant) > 0 {
 		return fmt.Errorf("%s: did you mean %s?", unknown, strings.Join(meant[:min(len(meant), maxSuggestions)], " or "))
 	}
 	if !group.HasParent() {
@@ -85,7 +88,7 @@ func suggestCommands(group *cobra.Command, word string) (quoted []string) {
 		isNoGuess := command.Parent() == group || !group.HasParent() && command.Name() == word
 		return isDestructive(command) && !isNoGuess
 	})
-	if atTop := commandNamed(group.Root(), word); atTop != nil && !atTop.Hidden && !isDestructive(atTop) {
+	if atTop := commandNamed(group.Root(), word); atTop != nil && !atTop.Hidden && !isDestructive(atTop) && !slices.Contains(meant, atTop) {
 		meant = slices.Insert(meant, 0, atTop)
 	}
 	if len(meant) == 0 {
