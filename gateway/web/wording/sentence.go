@@ -18,6 +18,9 @@ var durations = regexp.MustCompile(`\b(\d+h)?(\d+m)?\d+s\b`)
 // confirmation is a remedy by a flag, for which a page has a box.
 var confirmation = regexp.MustCompile(`(confirm th(?:is|at)) with --[a-z-]+`)
 
+// userNames are shown without the prefix that they have in rules.
+var userNames = strings.NewReplacer(" no user:", " no user ", " user:", " ")
+
 func durationWord(text string) string {
 	d, err := time.ParseDuration(text)
 	if err != nil {
@@ -42,7 +45,7 @@ func Sentence(text string) string {
 	text = ""
 	for _, part := range parts {
 		if part.Kind == message.Text {
-			part.Text = strings.ReplaceAll(" "+durations.ReplaceAllStringFunc(part.Text, durationWord), " user:", " ")[1:]
+			part.Text = userNames.Replace(" " + durations.ReplaceAllStringFunc(part.Text, durationWord))[1:]
 			part.Text = confirmation.ReplaceAllString(part.Text, "$1 below")
 		}
 		text += part.Text
