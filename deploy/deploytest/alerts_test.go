@@ -263,7 +263,7 @@ func TestAlertOfASlowDisk(t *testing.T) {
 	// The same node runs as a process whose syncs are delayed. With -D it is this test's child, and strace ends with it.
 	cfg := m.Config
 	slow := exec.CommandContext(t.Context(), "strace", "-D", "-f", "-o", os.DevNull,
-		"-e", "trace=fsync,fdatasync", "-e", "inject=fsync,fdatasync:delay_enter=110ms",
+		"-e", "trace=fsync,fdatasync", "-e", "inject=fsync,fdatasync:delay_enter=200ms", // The node subtracts its waits for a processor.
 		program, "serve", "--name", cfg.Name, "--data", cfg.Home(), "--capacity", "16MiB", "--log-level", "warn",
 		"--auth-enabled=false", "--registry-plain-http",
 		"--registry-listen", cfg.Registry.Listen, "--operations-listen", cfg.Operations.Listen,

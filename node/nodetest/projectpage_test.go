@@ -126,7 +126,7 @@ func (x *projectPages) addMember() {
 func (x *projectPages) addRobot() {
 	v := x.lea
 	x.root.open("projects")
-	x.root.want(200, x.root.submit("new", "name", "payments-base", "visibility", "internal"), "has no owner", "add a member with the role owner")
+	x.root.want(200, x.root.submit("new", "name", "payments-base", "visibility", "internal"), "has no owner", "--role owner")
 	x.push("root", "password of root", "payments-base/go", "1", "base", "")
 	x.c.Members[0].wantStatus(http.StatusOK, http.MethodPost, "/api/v1/projects", []byte(`{"name": "elsewhere"}`), http.Header{"Content-Type": {"application/json"}})
 	x.push("root", "password of root", "elsewhere/app", "1", "other", "")
@@ -168,7 +168,7 @@ func (x *projectPages) addRules() {
 	x.push("lea", "password of lea", "payments/api", "build-2", "build 2", "")
 	v.want(400, v.submit("retention-add"), "Say which tags the rule keeps")
 	v.want(200, v.sendIn("#retention-add", "[name=preview]", "newest", "1", "untagged", "7"), "not saved", "1 tag: build-1")
-	v.want(200, v.submit("retention-add"), "Rule added", "the newest 1", "after 7 days", "the retention plan shows")
+	v.want(200, v.submit("retention-add"), "Rule added", "the newest 1", "after 7 days", "atoll retention plan")
 	v.want(200, v.press("#rules a"), "tag build-1", "no rule keeps it")
 	if text := v.text(); strings.Contains(text, "tag v1") || strings.Contains(text, "tag build-2") {
 		x.t.Errorf("the plan has the immutable tag, or the newest:\n%s", text)

@@ -12,14 +12,14 @@ import (
 // Two tests cover every route and every bucket, and fail for one that they don't know. These are their rows for running images.
 func init() {
 	apiRoles = append(apiRoles, []roleRequest{
-		{"PUT /reporters/{name}", "/reporters/none", "{}", operators, ""},
-		{"DELETE /reporters/{name}", "/reporters/none", "", operators, ""},
+		{"PUT /reporters/{name}", "/reporters/none", "{}", operators, "open"},
+		{"DELETE /reporters/{name}", "/reporters/none", "", operators, "open"},
 		{"GET /reporters", "/reporters", "", users, ""},
 		{"GET /running", "/running", "", everybody, ""},
 	}...)
 	pageRoles = slices.Concat([]roleRequest{ // The logout must stay the last row.
 		{"GET /ui/running", "/ui/running", "", everybody, ""},
-		{"POST /ui/running", "/ui/running", "name=none", operators, ""},
+		{"POST /ui/running", "/ui/running", "name=none", operators, "open"},
 	}, pageRoles)
 	fillers = append(fillers, func(ctx context.Context, store *metadata.Store) error {
 		var list []*atoll.RunningImage

@@ -191,14 +191,10 @@ func testTimelineOfAFailingNode(t *testing.T) {
 	failing, asked := members[0], members[1]
 	away := failing.Config.Name + " was away"
 	push(t, c, "app", "v1", 1, asked)
-	failing.Stop()
-	failing.Start()
-	asked.awaitEntry(away, endedTimes(1))
-	c.WaitWhole()
-	for count := range uint32(3) {
+	for count := range uint32(4) { // Only absences with the same cause are one entry.
 		failing.Crash()
 		failing.Start()
-		asked.awaitEntry(away, endedTimes(count+2))
+		asked.awaitEntry(away, endedTimes(count+1))
 		c.WaitWhole()
 	}
 	c.Firewall(failing)
