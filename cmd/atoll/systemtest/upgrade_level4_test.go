@@ -58,12 +58,14 @@ func TestStandbyOfTheLastRelease(t *testing.T) {
 
 	standby.stop(standby.nodes...)
 	standby.startAll(present)
-	standby.finishUpgrade(newestLevel)
+	standby.operate("upgrade", "finish")
+	standby.waitLevel(newestLevel)
 	standby.awaitPrimary()
 	primary.stop(primary.nodes...) // Otherwise it remembers the lower level for a minute.
 	primary.startAll(present)
 	standby.awaitPrimary()
-	primary.finishUpgrade(newestLevel)
+	primary.operate("upgrade", "finish")
+	primary.waitLevel(newestLevel)
 	standby.awaitPrimary()
 	standby.operate("standby", "promote")
 	must(t, standby.client("ci", secret).pushImage(releasedRepository, "last", last))
