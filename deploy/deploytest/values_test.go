@@ -38,7 +38,8 @@ func TestHelmUpgradesTheReleasedChart(t *testing.T) {
 					t.Errorf("with %s, an upgrade changes %s", filepath.Base(values), key)
 				}
 			}
-			if after["Job/atoll-guard"].Kind == "" && filepath.Base(values) != "everything.yaml" { // Its image is too old for one.
+			isGuard := func(key string) bool { return strings.HasPrefix(key, "Job/") && strings.HasSuffix(key, "-guard") }
+			if !slices.ContainsFunc(slices.Collect(maps.Keys(after)), isGuard) { // Values may give the release another name.
 				t.Errorf("with %s, there is no guard", filepath.Base(values))
 			}
 		}
