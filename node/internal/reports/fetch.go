@@ -3,6 +3,7 @@ package reports
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/loop"
@@ -13,8 +14,8 @@ const (
 	// fetchPause is the least time between two looks for images to fetch. A long look rests restFactor times as long.
 	fetchPause = 10 * time.Second
 	restFactor = 100
-	// maxIndexDepth bounds how deep indexes may be nested.
-	maxIndexDepth = 4
+	// maxManifests bounds those of one image, which an upstream can nest and repeat at will.
+	maxManifests = 1000
 )
 
 // fetchPauses keep an image that can't be had from using up the upstream's rate limit.
@@ -37,7 +38,7 @@ func (k *Keeper) Fetch(ctx context.Context) {
 			if ctx.Err() != nil || time.Now().Before(tried.next) || !k.Store.LocalUpstream(policy.ProjectName(name.repository)).GetKeepRunning() {
 				continue
 			}
-			if err := k.fetch(ctx, name, maxIndexDepth); err != nil && ctx.Err() == nil {
+			if err := k.fetch(ctx, name); err != nil && ctx.Err() == nil {
 				k.Log.Warn().Err(err).Str("repository", name.repository).Str("reference", name.reference).Msg("a running image is not fetched yet")
 			}
 			lacking[name] = attempts{tried.count + 1, time.Now().Add(fetchPauses.After(tried.count + 1))}
@@ -68,19 +69,23 @@ func (k *Keeper) findLacking(earlier map[imageName]attempts) map[imageName]attem
 }
 
 // fetch stores an image with all its platforms, and with its signatures where a gate may ask for them.
-func (k *Keeper) fetch(ctx context.Context, name imageName, depth int) error {
-	manifest, _, err := k.Upstreams.Manifest(ctx, name.repository, name.reference)
-	if err != nil {
-		return err
-	}
-	faults := []error{k.Upstreams.FetchBlobs(ctx, name.repository, manifest)}
-	for _, part := range manifest.GetManifests() {
-		if depth > 0 {
-			faults = append(faults, k.fetch(ctx, imageName{name.repository, part.GetDigest()}, depth-1))
+func (k *Keeper) fetch(ctx context.Context, name imageName) (first error) {
+	references := []string{name.reference}
+	for i := 0; i < len(references) && ctx.Err() == nil; i++ {
+		if len(references) > maxManifests {
+			return fmt.Errorf("it lists more than %d manifests: pull the platforms that you need through this registry", maxManifests)
+		}
+		manifest, _, err := k.Upstreams.Manifest(ctx, name.repository, references[i])
+		if err == nil {
+			err = k.Upstreams.FetchBlobs(ctx, name.repository, manifest)
+		}
+		if err == nil && len(k.Store.LocalPolicy().Gates(name.repository)) > 0 {
+			err = k.Upstreams.FetchAttached(ctx, name.repository, manifest.GetDigest())
+		}
+		first = cmp.Or(first, err)
+		for _, part := range manifest.GetManifests() {
+			references = append(references, part.GetDigest())
 		}
 	}
-	if len(k.Store.LocalPolicy().Gates(name.repository)) > 0 {
-		faults = append(faults, k.Upstreams.FetchAttached(ctx, name.repository, manifest.GetDigest()))
-	}
-	return cmp.Or(faults...)
+	return first
 }
