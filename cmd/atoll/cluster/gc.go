@@ -24,8 +24,8 @@ func NewCollectCommand() *cobra.Command {
 		Short: "Delete unreferenced data now, or show what would be deleted",
 		Long: `Delete data whose grace period is over: blobs that no manifest refers to, abandoned
 uploads and manifests that have been untagged for collect.untagged. The leader does the same
-every collect.interval. Pushes and pulls continue. Disk space is freed an hour or two
-later.
+every collect.interval, but gives manifests the notice of retention first. Pushes and pulls
+continue. Disk space is freed an hour or two later.
 
 --skip-grace frees at once all that nothing refers to, except what was pushed, mounted or
 confirmed by HEAD in the last hour. Deleted images keep their space while they can be
