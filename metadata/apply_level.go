@@ -193,6 +193,7 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.DeletedManifest.stranded":       StandbyLevel,
 	"atoll.v1.Project.stranded":               StandbyLevel,
 	"atoll.v1.NewFindings.running":            RunningLevel,
+	"atoll.v1.DeletedManifest.attached_by":    RunningLevel,
 	"atoll.v1.Upstream.keep_running":          RunningLevel,
 	"atoll.v1.Settings.restore":               2,
 	"atoll.v1.Checkpoint.clock_unix_ms":       clockLevel,

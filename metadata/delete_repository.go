@@ -39,7 +39,7 @@ func (c *commandTx) deleteRepository(command *proto.DeleteRepository) error {
 		bucket bucket
 		remove func(repository, name string) error
 	}{
-		{bucketTags, c.deleteAnyTag},
+		{bucketTags, c.deleteTagOfRepository},
 		{bucketManifests, c.deleteAnyManifest},
 		{bucketLinks, c.deleteAnyLink},
 	} {
@@ -78,6 +78,26 @@ func (c *commandTx) deleteEach(b bucket, repository string, remove func(reposito
 		more = left
 	}
 	return nil
+}
+
+// deleteTagOfRepository takes a running image's signature along with its tag, so that history knows what it signs.
+func (c *commandTx) deleteTagOfRepository(repository, tag string) error {
+	digest, err := c.digestOf(repository, tag)
+	if err := cmp.Or(err, c.deleteAnyTag(repository, tag)); err != nil || c.level < RunningLevel {
+		return err
+	}
+	subject, subjectErr := c.tagSubject(repository, tag, digest)
+	runs, runsErr := c.subjectRuns(repository, subject)
+	if err := cmp.Or(subjectErr, runsErr); err != nil || !runs {
+		return err
+	}
+	tagged, taggedErr := c.HasPrefix(bucketTagsByManifest, keyOf(repository, digest, ""))
+	signature, _, err := c.anyManifest(repository, digest)
+	if err := cmp.Or(taggedErr, err); err != nil || tagged {
+		return err
+	}
+	deleted := &proto.DeletedManifest{Manifest: signature, SinceUnixMs: c.now, AttachedBy: tag}
+	return c.dropManifest(repository, deleted, proto.ChangeAction_CHANGE_ACTION_MANIFEST_DELETED)
 }
 
 func (c *commandTx) deleteAnyTag(repository, tag string) error {

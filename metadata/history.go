@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/atollregistry/atoll/metadata/attachment"
 	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
@@ -117,10 +118,15 @@ func (c *commandTx) indexDeleted(repository string, deleted *proto.DeletedManife
 	for _, part := range partsOf(manifest) {
 		err = errors.Join(err, c.setMark(bucketDeletedParents, keyOf(repository, part, digest), present))
 	}
-	if err != nil || manifest.GetSubject() == "" {
+	if err != nil || subjectOfDeleted(deleted) == "" {
 		return err
 	}
-	return c.setMark(bucketDeletedReferrers, keyOf(repository, manifest.GetSubject(), digest), present)
+	return c.setMark(bucketDeletedReferrers, keyOf(repository, subjectOfDeleted(deleted), digest), present)
+}
+
+// subjectOfDeleted returns the image that a deleted manifest is attached to, or an empty string.
+func subjectOfDeleted(deleted *proto.DeletedManifest) string {
+	return cmp.Or(deleted.GetManifest().GetSubject(), attachment.NamedAfter(deleted.GetAttachedBy()))
 }
 
 // orderDeleted keeps the order in which history goes. A pinned manifest has no place in it.

@@ -93,7 +93,13 @@ func (r restorer) image(digest string) (there bool, err error) {
 	if r.isOverBudget(int(r.result.GetManifests())) {
 		return false, errUnfinished
 	}
-	return true, r.undelete(deleted)
+	if err := r.undelete(deleted); err != nil || deleted.GetAttachedBy() == "" {
+		return true, err
+	}
+	if taken, err := r.Has(bucketTags, keyOf(r.repository, deleted.GetAttachedBy())); err != nil || taken {
+		return true, err
+	}
+	return true, r.tag(deleted.GetAttachedBy(), digest, r.now, nil)
 }
 
 // undelete moves a manifest from history into the repository.

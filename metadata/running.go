@@ -26,10 +26,14 @@ func InUse(running bool, pulled, now time.Time) bool {
 
 // isReported reports whether a list has a reference of a repository or, without one, anything of it.
 func (v view) isReported(repository string, reference ...string) (bool, error) {
+	return v.hasReports(keyOf(slices.Concat([]string{repository}, reference, []string{""})...))
+}
+
+func (v view) hasReports(prefix []byte) (bool, error) {
 	if level, err := v.Level(); err != nil || level < RunningLevel {
 		return false, err
 	}
-	return v.HasPrefix(bucketRunning, keyOf(slices.Concat([]string{repository}, reference, []string{""})...))
+	return v.HasPrefix(bucketRunning, prefix)
 }
 
 // runs reports whether a list has one of the names of a manifest, which may be in history or gone.
@@ -109,22 +113,41 @@ func (v view) holdsTag(repository, tag string) (bool, error) {
 	if listed, err := v.isReported(repository, tag); err != nil || listed {
 		return listed, err
 	}
-	return v.runs(repository, attachment.NamedAfter(tag))
+	return v.subjectRuns(repository, attachment.NamedAfter(tag))
 }
 
-// holdsManifest reports whether a manifest runs, or the image that it refers to.
+// holdsManifest reports whether a manifest runs, or the image that it is attached to.
 func (v view) holdsManifest(repository, digest string) (bool, error) {
-	if some, err := v.isReported(repository); err != nil || !some {
+	if some, err := v.hasReports(nil); err != nil || !some {
 		return false, err
 	}
 	if runs, err := v.runs(repository, digest); err != nil || runs {
 		return runs, err
 	}
-	manifest, _, err := v.anyManifest(repository, digest)
-	if err != nil {
+	live, liveErr := findRecord[*proto.Manifest](v, bucketManifests, keyOf(repository, digest))
+	deleted, deletedErr := v.deleted(repository, digest)
+	if err := cmp.Or(liveErr, deletedErr); err != nil {
 		return false, err
 	}
-	return v.runs(repository, manifest.GetSubject())
+	return v.subjectRuns(repository, cmp.Or(live.GetSubject(), subjectOfDeleted(deleted)))
+}
+
+// subjectRuns reports whether an image runs from this repository or any other, since signatures may be kept apart from their images.
+func (v view) subjectRuns(repository, subject string) (runs bool, err error) {
+	if some, err := v.hasReports(nil); err != nil || !some || subject == "" {
+		return false, err
+	}
+	if runs, err = v.runs(repository, subject); err != nil || runs {
+		return runs, err
+	}
+	err = v.Scan(bucketRepositoriesByManifest, span{Prefix: []byte(subject)}, func(key, _ []byte) (err error) {
+		rest, other := splitRepositoryKey(string(key))
+		if runs, err = v.runs(other, subject+rest); runs {
+			return errStop
+		}
+		return err
+	})
+	return runs, err
 }
 
 // digestOf returns a digest as it is, and for a tag the one that it points at; empty for none.

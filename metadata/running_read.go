@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/atollregistry/atoll/metadata/artifact"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -15,7 +16,7 @@ const (
 	// maxPlacesShown bounds the places that LocalPlaces names.
 	maxPlacesShown = 10
 	// maxWithConfig bounds the manifests that one ID of an image stands for.
-	maxWithConfig = 16
+	maxWithConfig = 1000
 )
 
 // LocalRunning returns the images on all lists that follow one, which may be nil, by repository, reference and reporter. It has only the
@@ -123,6 +124,19 @@ func (s *Store) LocalManifestsOf(repository, name string) (digests []string, err
 		return cmp.Or(liveErr, err)
 	}))
 	return digests, err
+}
+
+// LocalConfigs returns the digests of the configs of an image's platforms.
+func (s *Store) LocalConfigs(repository, digest string) ([]string, error) {
+	return readLocal(s, func(v view) (configs []string, _ error) {
+		manifests, err := v.manifestWithParts(repository, digest)
+		for _, manifest := range manifests {
+			if blobs := manifest.GetBlobs(); len(blobs) > 0 && artifact.KindOf(manifest) == artifact.Image {
+				configs = append(configs, blobs[0].GetDigest())
+			}
+		}
+		return configs, err
+	})
 }
 
 // Stock says how much of an image a repository has.

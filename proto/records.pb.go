@@ -1675,7 +1675,9 @@ type DeletedManifest struct {
 	// What an image index listed and lacked even before. A restore needs all its other parts.
 	Absent []string `protobuf:"bytes,4,rep,name=absent,proto3" json:"absent,omitempty"`
 	// Only this standby has it, and keeps it whatever the primary has. From level 4 on.
-	Stranded      bool `protobuf:"varint,320,opt,name=stranded,proto3" json:"stranded,omitempty"`
+	Stranded bool `protobuf:"varint,320,opt,name=stranded,proto3" json:"stranded,omitempty"`
+	// The tag that attached it to a running image when its repository was deleted. From level 6 on.
+	AttachedBy    string `protobuf:"bytes,5,opt,name=attached_by,json=attachedBy,proto3" json:"attached_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1743,6 +1745,13 @@ func (x *DeletedManifest) GetStranded() bool {
 		return x.Stranded
 	}
 	return false
+}
+
+func (x *DeletedManifest) GetAttachedBy() string {
+	if x != nil {
+		return x.AttachedBy
+	}
+	return ""
 }
 
 // Activity is how a tag or manifest has been used. From level 2 on.
@@ -4891,14 +4900,16 @@ const file_records_proto_rawDesc = "" +
 	"\tTagOrigin\x12$\n" +
 	"\x0epushed_unix_ms\x18\x01 \x01(\x03R\fpushedUnixMs\"*\n" +
 	"\x0eTagRestoration\x12\x18\n" +
-	"\aaccount\x18\x01 \x01(\tR\aaccount\"\xbb\x01\n" +
+	"\aaccount\x18\x01 \x01(\tR\aaccount\"\xdc\x01\n" +
 	"\x0fDeletedManifest\x12.\n" +
 	"\bmanifest\x18\x01 \x01(\v2\x12.atoll.v1.ManifestR\bmanifest\x12\"\n" +
 	"\rsince_unix_ms\x18\x02 \x01(\x03R\vsinceUnixMs\x12\x1f\n" +
 	"\vsingled_out\x18\x03 \x01(\bR\n" +
 	"singledOut\x12\x16\n" +
 	"\x06absent\x18\x04 \x03(\tR\x06absent\x12\x1b\n" +
-	"\bstranded\x18\xc0\x02 \x01(\bR\bstranded\"\xfe\x02\n" +
+	"\bstranded\x18\xc0\x02 \x01(\bR\bstranded\x12\x1f\n" +
+	"\vattached_by\x18\x05 \x01(\tR\n" +
+	"attachedBy\"\xfe\x02\n" +
 	"\bActivity\x12\x14\n" +
 	"\x05pulls\x18\x01 \x01(\x04R\x05pulls\x12$\n" +
 	"\x0epulled_unix_ms\x18\x02 \x01(\x03R\fpulledUnixMs\x126\n" +

@@ -10,6 +10,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/gateway/issuertest"
 	"github.com/atollregistry/atoll/gateway/registrytest"
+	"github.com/atollregistry/atoll/node"
 )
 
 const anyRule = "rules: [{repositories: [none], subjects: [anonymous], rights: [pull]}]\n"
@@ -170,6 +171,7 @@ func TestSiteRestartsWithoutItsUpstream(t *testing.T) {
 	s.has("the dump", s.dump(), "keep-running: true")
 	s.await("nothing is missing", func() bool { return !strings.Contains(s.atoll("running list --missing"), "web") })
 	hub.Close()
+	s.refused("upstream remove docker.io", "--yes")
 	for _, platform := range []registrytest.Image{r.amd64, r.arm64} {
 		s.http(200, "GET", "/v2/docker.io/library/app/manifests/"+platform.Digest.String(), "")
 		s.http(200, "GET", "/v2/docker.io/library/app/blobs/"+platform.Layers[0].Digest.String(), "")
@@ -213,4 +215,21 @@ func TestReportsSurviveARestoreAndAPromotion(t *testing.T) {
 		next.atoll("retention plan", "stopped", "!runs")
 		next.atoll(s.reportOf("shop/web:newest"), "1 new, 1 gone")
 	}
+}
+
+func TestReportWaitsForARestore(t *testing.T) {
+	s := startSite(t, 1)
+	s.push("shop/web", "v1")
+	s.atoll(s.reportOf("shop/web:v1"))
+	var restarted *node.Node
+	m := s.Members[0]
+	m.Stop()
+	m.Options = append(m.Options, func(n *node.Node) { restarted = n })
+	m.Start()
+	m.WaitReady()
+	if err := restarted.Metadata().NoteRestore(t.Context(), "other", 7, false); err != nil {
+		t.Fatal(err)
+	}
+	s.http(503, "PUT", "/api/v1/reporters/prod", `{"lines": "shop/web:v2"}`, "Content-Type", "application/json")
+	s.atoll("running list", "shop/web:v1", "!v2")
 }

@@ -2,6 +2,7 @@
 package upstreams
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -10,7 +11,9 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/reporter"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/running"
 	"github.com/atollregistry/atoll/gateway/api/upstreams"
 )
 
@@ -60,12 +63,17 @@ status is 1 if a step fails.`,
 }
 
 func newRemoveCommand() *cobra.Command {
-	return cli.ForCluster(&cobra.Command{
+	var yes bool
+	cmd := cli.ForCluster(&cobra.Command{
 		Use: "remove NAME", Short: "Remove an upstream, and delete what is cached of it",
 		Long: `Remove an upstream, and delete what is cached of it. History keeps whole images, as
 after 'atoll repository delete'. For a new URL or login, use 'atoll upstream change'.`,
 		Example: "  atoll upstream remove docker.io", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			images, err := reporter.BeforeDeleting(cmd, running.ListInput{Repository: args[0] + "/**"})
+			if err := cmp.Or(err, reporter.ConfirmDeleting(cmd, images, yes)); err != nil {
+				return err
+			}
 			removed, err := cli.Run(cmd, upstreams.RemoveUpstream, upstreams.Named{Name: args[0]})
 			if err != nil {
 				return err
@@ -73,4 +81,6 @@ after 'atoll repository delete'. For a new URL or login, use 'atoll upstream cha
 			return cli.Printf(cmd, removed, "upstream %s removed; cached repositories deleted: %d\n", args[0], removed.Repositories)
 		},
 	})
+	cmd.Flags().BoolVar(&yes, "yes", false, "delete what runs without a question")
+	return cmd
 }

@@ -65,6 +65,10 @@ func (k *Keeper) report(ctx context.Context, in *running.ReportInput) (*running.
 	if err := k.Store.CatchUp(ctx); err != nil {
 		return nil, err
 	}
+	if k.Store.IsPrimary() && k.Store.UnfinishedRestore() != nil { // The images that are not back yet would drop off the list.
+		return nil, &api.Error{Status: http.StatusServiceUnavailable, Code: "unavailable",
+			Message: "a restore is unfinished, so the report was not taken and the last one still counts: report again afterwards"}
+	}
 	old := k.Store.LocalReporter(in.Name)
 	if old != nil && !k.manages(ctx, old) {
 		return nil, api.Denied("the reporter %s belongs to another account: choose another name, or have an operator remove it", in.Name)

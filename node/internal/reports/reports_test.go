@@ -9,9 +9,12 @@ import (
 	"testing"
 	"time"
 
+	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+
 	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/gateway/api/running"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/attachment"
 	"github.com/atollregistry/atoll/node/internal/storetest"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -124,5 +127,50 @@ func TestHistoryKeepsWhatRuns(t *testing.T) {
 	put(t, r)
 	if renewed, _, err := r.Store.DeletedImages(t.Context(), "app", "", 10); err != nil || !renewed[0].Since.After(kept[0].Since) {
 		t.Errorf("its time in history has not begun anew: %v, %v", renewed, err)
+	}
+}
+
+func TestSignatureInAnotherRepositoryIsHeld(t *testing.T) {
+	r := storetest.Open(t)
+	image := r.Image("app", "v1")
+	r.Image("signatures", "v1")
+	tag := attachment.Tags(image.Digest.String())[1]
+	byTag, bySubject := r.Image("signatures", tag), r.Manifest("signatures", v1.Manifest{Subject: &image}, "bundle")
+	put(t, r, image.Digest.String())
+	plan, err := r.Store.Inventory(t.Context(), "signatures")
+	r.Must(err)
+	all := []string{"v1", "bundle", tag, image.Digest.String(), byTag.Digest.String(), bySubject.Digest.String()}
+	gone, err := r.Store.Retire(t.Context(), plan, all, metadata.RetireOptions{Now: true})
+	if err != nil || gone != (metadata.Retired{Tags: 2, Images: 1, Spared: 3}) {
+		t.Errorf("%+v, %v", gone, err)
+	}
+}
+
+func TestHistoryOfARepositoryKeepsSignatureTags(t *testing.T) {
+	r := storetest.Open(t)
+	r.Must(r.Store.ChangeSettings(t.Context(), func(s *proto.Settings) { s.HistoryMs = new(time.Hour.Milliseconds()) }))
+	runs := r.Image("app", "runs").Digest.String()
+	tag := attachment.Tags(runs)[1]
+	r.Image("app", tag)
+	r.Image("app", "idle")
+	put(t, r, runs)
+	r.Must(r.Store.DeleteRepository(t.Context(), "app"))
+	if released, err := r.Store.GiveWay(t.Context(), "**", math.MaxInt32); err != nil || released == 0 {
+		t.Fatalf("the eviction has released %d bytes: %v", released, err)
+	}
+	_, err := r.Store.RestoreTag(t.Context(), metadata.TagRestore{Repository: "app", Digest: runs})
+	r.Must(err)
+	_, err = r.Store.ManifestByTag(t.Context(), "app", tag)
+	r.Must(err)
+}
+
+func TestDigestOfATwinLeadsToTheImage(t *testing.T) {
+	r := storetest.Open(t)
+	pulled, told := r.Image("app", "gzip").Digest.String(), r.Image("other", "zstd").Digest.String()
+	for mayPull, want := range map[bool][]string{true: {pulled}, false: nil} {
+		names := resolver{Keeper: &Keeper{Store: r.Store}, pulls: func(string) bool { return mayPull }}
+		if got, err := names.twinsOf(t.Context(), "app", told); err != nil || !slices.Equal(got, want) {
+			t.Errorf("with the permission %t: %q, %v", mayPull, got, err)
+		}
 	}
 }

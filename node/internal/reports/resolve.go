@@ -156,6 +156,9 @@ func (r *resolver) addByName(ctx context.Context, l line, host string, image ref
 			id = r.Store.LocalRestorable(repository, named)
 		}
 		byID, idErr := r.Store.LocalManifestsOf(repository, id)
+		if idErr == nil && id != "" && len(byID) == 0 && len(byName) > 0 && image.Digest == "" {
+			byID, idErr = r.twinsOf(ctx, repository, id)
+		}
 		if err := cmp.Or(nameErr, idErr); err != nil {
 			return err
 		}
@@ -174,6 +177,22 @@ func (r *resolver) addByName(ctx context.Context, l line, host string, image ref
 		r.add(l, brief.Cut(home, maxNameBytes), named)
 	}
 	return nil
+}
+
+// twinsOf returns the manifests of a repository that have the config of one in another repository. An engine takes those for one
+// image, and may tell the digest of either.
+func (r *resolver) twinsOf(ctx context.Context, repository, digest string) (twins []string, _ error) {
+	matches, err := r.Store.FindDigest(ctx, digest, r.pulls, idLooks, 1)
+	if err != nil || len(matches) == 0 {
+		return nil, err
+	}
+	configs, err := r.Store.LocalConfigs(matches[0].Repository, matches[0].Manifest)
+	for i := 0; i < len(configs) && err == nil; i++ {
+		var more []string
+		more, err = r.Store.LocalManifestsOf(repository, configs[i])
+		twins = append(twins, more...)
+	}
+	return twins, err
 }
 
 // repositoriesOf returns where a pull of a name belongs, and what else it may have read. An unknown host may be an edge, a standby or a
