@@ -181,6 +181,13 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Settings.uncounted_accounts":        historyLevel,
 	"atoll.v1.Settings.usage_metrics":             historyLevel,
 
+	"atoll.v1.Upstream.min_age":              SightingsLevel,
+	"atoll.v1.Mirror.min_age":                SightingsLevel,
+	"atoll.v1.Ruling.derived":                SightingsLevel,
+	"atoll.v1.PullCount.accounts":            SightingsLevel,
+	"atoll.v1.Activity.pullers":              SightingsLevel,
+	"atoll.v1.CHANGE_ACTION_IMAGE_WITHDRAWN": SightingsLevel,
+
 	"atoll.v1.Extent.deflated_bytes": deflateLevel,
 
 	"atoll.v1.Command.client_request": webhooksLevel,

@@ -39,6 +39,13 @@ func (s *Store) Import(ctx context.Context, part *proto.Import) error {
 	part.Changes = slices.DeleteFunc(part.Changes, func(change *proto.Change) bool { // Lower levels lack what these are about.
 		return fieldLevels[actionName(change.GetAction())] > s.Level()
 	})
+	if s.Level() < SightingsLevel {
+		for _, record := range part.GetRecords() {
+			if activity := record.GetActivity(); activity != nil {
+				activity.Pullers = nil
+			}
+		}
+	}
 	if s.Level() < sharesLevel {
 		leaveOutShares(part)
 	}
@@ -231,6 +238,9 @@ func (c *commandTx) importActivity(repository, reference string, old *proto.Acti
 		a.PulledUnixMs = max(a.GetPulledUnixMs(), min(old.GetPulledUnixMs(), c.now))
 		a.PulledByDigestUnixMs = max(a.GetPulledByDigestUnixMs(), min(old.GetPulledByDigestUnixMs(), c.now))
 		a.SourcePushedUnixMs = max(a.GetSourcePushedUnixMs(), min(old.GetSourcePushedUnixMs(), c.now))
+		for _, puller := range old.GetPullers() {
+			notePuller(a, puller.GetAccount(), min(puller.GetPulledUnixMs(), c.now))
+		}
 	})
 }
 

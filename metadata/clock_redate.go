@@ -161,6 +161,9 @@ func (r redater) redateActivity(key string) error {
 	repository, reference := splitRepositoryKey(key)
 	return r.editActivity(repository, reference, func(a *proto.Activity) {
 		r.correct(&a.PulledUnixMs, &a.PulledByDigestUnixMs, &a.ConfirmedUnixMs, &a.SourcePushedUnixMs)
+		for _, puller := range a.GetPullers() {
+			r.correct(&puller.PulledUnixMs)
+		}
 	})
 }
 

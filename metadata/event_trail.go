@@ -19,7 +19,7 @@ func isEvent(change *proto.Change) bool {
 	return !change.GetImported() && (action < proto.ChangeAction_CHANGE_ACTION_HISTORY_DROPPED || action == proto.ChangeAction_CHANGE_ACTION_BLOB_MOUNTED ||
 		action == proto.ChangeAction_CHANGE_ACTION_MANIFEST_ADMITTED || action == proto.ChangeAction_CHANGE_ACTION_VULNERABILITIES_FOUND ||
 		action == proto.ChangeAction_CHANGE_ACTION_LAYER_NOT_EXAMINED || action == proto.ChangeAction_CHANGE_ACTION_IMAGE_BROKEN ||
-		TrustTopic(change) != "")
+		action == proto.ChangeAction_CHANGE_ACTION_IMAGE_WITHDRAWN || TrustTopic(change) != "")
 }
 
 // recordOperation puts a command that has succeeded on the trail, if it is one that changes no tag or manifest.

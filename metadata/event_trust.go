@@ -16,6 +16,9 @@ const (
 	TopicSigner    = "signer"
 )
 
+// TopicWithdrawal is the name by which webhooks ask for the images that upstreams and the sources of mirrors withdraw.
+const TopicWithdrawal = "withdrawal"
+
 // TrustTopic returns the topic of a change; empty if it has none of these.
 func TrustTopic(change *proto.Change) string {
 	switch change.GetAction() {

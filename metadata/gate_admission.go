@@ -136,7 +136,11 @@ func (s *Store) LocalCase(repository, digest string, enough func(*gate.Case) boo
 	}
 	return c, s.machine.view(func(v view) error {
 		c.Admission = &proto.Admission{}
-		if _, err := v.Record(bucketAdmissions, keyOf(repository, digest), c.Admission); err != nil || enough(c) {
+		if _, err := v.Record(bucketAdmissions, keyOf(repository, digest), c.Admission); err != nil {
+			return err
+		}
+		isEnough := enough(c) // It may replace the rulings.
+		if err := v.addPlatforms(c); err != nil || isEnough {
 			return err
 		}
 		return v.eachIndexAbove(c, func(index string) error {

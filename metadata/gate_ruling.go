@@ -99,6 +99,8 @@ func checkRuling(r *proto.Ruling) error {
 		return invalid("ruling %.80q about %.80q", r.GetId(), r.GetDigest())
 	case len(r.GetParts()) > MaxRulingParts:
 		return invalid("the index has more than %d parts: name the parts one by one", MaxRulingParts)
+	case len(r.GetDerived()) > maxLayerSets || slices.ContainsFunc(r.GetDerived(), isBadLayerSet) || len(r.GetDerived()) > 0 && !r.GetBan():
+		return invalid("only a ban can be about derived images, by at most %d sets of 1 to %d layers", maxLayerSets, maxOwnLayers)
 	case r.GetVulnerability() != "" && !isName(r.GetVulnerability()):
 		return invalid("%.80q is not the id of a vulnerability: write one like CVE-2024-3094", r.GetVulnerability())
 	case r.GetPackage() != "" && !isPackageName(r.GetPackage()):
@@ -141,6 +143,7 @@ func (c *commandTx) recordRuling(ruling *proto.Ruling, ofBan, ofException proto.
 	if c.level >= trustEventsLevel {
 		change.Ruling = pb.CloneOf(ruling)
 		change.Ruling.Parts = nil
+		change.Ruling.Derived = slices.Repeat([]*proto.LayerSet{{}}, min(len(ruling.GetDerived()), 1)) // This only says that it has some.
 		if !strings.Contains(ruling.GetRepositories(), "*") {
 			change.Repository = ruling.GetRepositories()
 		}

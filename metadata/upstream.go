@@ -135,6 +135,9 @@ func (v view) upstreamNames() ([]string, error) {
 // LocalUpstreams returns all upstreams by name, without asking other nodes. Callers must not change them.
 func (s *Store) LocalUpstreams() []*proto.Upstream { return upstreamTable.local(s.machine) }
 
+// UpstreamsChanged returns a channel that is closed when LocalUpstreams may have changed.
+func (s *Store) UpstreamsChanged() <-chan struct{} { return upstreamTable.changed(s.machine).Next() }
+
 // LocalUpstream returns one of them, or nil.
 func (s *Store) LocalUpstream(name string) *proto.Upstream {
 	return upstreamTable.localNamed(s.machine, name)

@@ -99,8 +99,8 @@ const (
 	wholeDepth    = 2
 )
 
-// EarlierWhole returns the last image of a tag that can be pulled without the upstream. It returns nil if the current one can, or
-// none. Error: ErrUnavailable.
+// EarlierWhole returns the last image of a tag that can be pulled without the upstream, and was not withdrawn. It returns nil if the
+// current one can, or none. Error: ErrUnavailable.
 func (s *Store) EarlierWhole(ctx context.Context, repository, tag, current string) (earlier *proto.Manifest, err error) {
 	err = s.readNamed(ctx, func(v view) error {
 		if whole, err := v.hasWholePlatform(repository, current, wholeDepth); err != nil || whole {
@@ -111,8 +111,9 @@ func (s *Store) EarlierWhole(ctx context.Context, repository, tag, current strin
 			if err != nil || earlier != nil || change.GetOldDigest() == "" {
 				break
 			}
-			var whole bool
-			if whole, err = v.hasWholePlatform(repository, change.GetOldDigest(), wholeDepth); whole {
+			whole, wholeErr := v.hasWholePlatform(repository, change.GetOldDigest(), wholeDepth)
+			withdrawn, withdrawnErr := v.isWithdrawn(repository, change.GetOldDigest())
+			if err = cmp.Or(wholeErr, withdrawnErr); err == nil && whole && !withdrawn {
 				earlier, err = v.manifest(repository, change.GetOldDigest())
 			}
 		}

@@ -12,6 +12,7 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
@@ -30,18 +31,32 @@ const (
 
 type pullKey struct{ repository, tag, digest string }
 
+type gatheredCount struct {
+	count    uint32
+	accounts []string
+}
+
+func (g *gatheredCount) add(count uint32, accounts []string) {
+	g.count += count
+	for _, account := range accounts {
+		if len(g.accounts) < maxPullers && !slices.Contains(g.accounts, account) {
+			g.accounts = append(g.accounts, account)
+		}
+	}
+}
+
 // gatheredPulls is safe for concurrent use.
 type gatheredPulls struct {
 	mu sync.Mutex
 	// counts are by the parts of a pullKey, joined by zeros: that takes half the memory of messages.
-	counts map[string]*uint32
+	counts map[string]*gatheredCount
 	// places has one for each of counts, and is replaced with them.
 	places *share.Pool
 }
 
 func init() { declareCommand((*commandTx).countPulls, commandKind{level: historyLevel}) }
 
-func (g *gatheredPulls) add(key pullKey, count uint32) {
+func (g *gatheredPulls) add(key pullKey, count uint32, accounts ...string) {
 	joined := make([]byte, 0, 256)
 	for _, part := range [...]string{key.repository, key.tag, key.digest} {
 		joined = append(append(joined, part...), 0)
@@ -49,19 +64,19 @@ func (g *gatheredPulls) add(key pullKey, count uint32) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if known := g.counts[string(joined)]; known != nil {
-		*known += count
+		known.add(count, accounts)
 		return
 	}
 	if !isName(key.repository) || !isName(key.digest) || key.tag != "" && !isName(key.tag) {
 		return
 	}
 	if g.counts == nil {
-		g.counts = map[string]*uint32{}
+		g.counts = map[string]*gatheredCount{}
 		g.places = share.NewPool("", maxGathered)
 	}
 	project := share.WithParty(context.Background(), share.Party{Name: policy.ProjectName(key.repository)})
 	if _, ok := g.places.TryAcquire(project, 1); ok {
-		g.counts[string(joined)] = new(count)
+		g.counts[string(joined)] = &gatheredCount{count, slices.Clone(accounts)}
 	}
 }
 
@@ -77,7 +92,8 @@ func (g *gatheredPulls) take() iter.Seq[[]*proto.PullCount] {
 		size := 0
 		for i, joined := range slices.Sorted(maps.Keys(counts)) {
 			parts := strings.Split(joined, "\x00")
-			batch = append(batch, &proto.PullCount{Repository: parts[0], Tag: parts[1], Digest: parts[2], Count: *counts[joined]})
+			gathered := counts[joined]
+			batch = append(batch, &proto.PullCount{Repository: parts[0], Tag: parts[1], Digest: parts[2], Count: gathered.count, Accounts: gathered.accounts})
 			if size += pb.Size(batch[len(batch)-1]); size < pullBatchBytes && i < len(counts)-1 {
 				continue
 			}
@@ -106,7 +122,7 @@ func (s *Store) Uncounted(account string) bool {
 
 func (s *Store) gather(account string, key pullKey, count uint32) {
 	if s.Level() >= historyLevel && !s.Uncounted(account) {
-		s.pulls.add(key, count)
+		s.pulls.add(key, count, brief.Cut(strings.ToValidUTF8(account, "?"), nameBytes))
 	}
 }
 
@@ -118,7 +134,7 @@ func (s *Store) FlushPulls(ctx context.Context) (err error) {
 			pulls, err = s.recordPulls(ctx, pulls)
 		}
 		for _, pull := range pulls {
-			s.pulls.add(pullKey{pull.GetRepository(), pull.GetTag(), pull.GetDigest()}, pull.GetCount())
+			s.pulls.add(pullKey{pull.GetRepository(), pull.GetTag(), pull.GetDigest()}, pull.GetCount(), pull.GetAccounts()...)
 		}
 	}
 	return err
@@ -128,7 +144,7 @@ func (s *Store) FlushPulls(ctx context.Context) (err error) {
 func (s *Store) recordPulls(ctx context.Context, pulls []*proto.PullCount) (left []*proto.PullCount, err error) {
 	if !s.forwardsUse() {
 		left, err = s.proposePulls(ctx, pulls)
-	} else if err = s.forwardUse(ctx, &proto.SiteUse{Pulls: pulls}); err != nil {
+	} else if err = s.forwardUse(ctx, &proto.SiteUse{Pulls: withoutAccounts(pulls), PullsWithAccounts: pulls}); err != nil {
 		left = pulls
 	}
 	if errors.Is(err, ErrOutcomeUnknown) {
@@ -140,6 +156,9 @@ func (s *Store) recordPulls(ctx context.Context, pulls []*proto.PullCount) (left
 }
 
 func (s *Store) proposePulls(ctx context.Context, pulls []*proto.PullCount) (left []*proto.PullCount, _ error) {
+	if s.Level() < SightingsLevel {
+		pulls = withoutAccounts(pulls)
+	}
 	for len(pulls) > 0 {
 		result, err := s.propose(ctx, &proto.Command{Body: &proto.Command_CountPulls{CountPulls: &proto.CountPulls{Pulls: pulls}}})
 		if err != nil {
@@ -168,7 +187,7 @@ func (c *commandTx) countPull(pull *proto.PullCount) error {
 	if live, err := c.Has(bucketManifestAges, keyOf(repository, pull.GetDigest())); err != nil || !live {
 		return err
 	}
-	pulls, err := c.countRequests(repository, pull.GetDigest(), count, 0, tag == "")
+	pulls, err := c.countRequests(repository, pull.GetDigest(), count, 0, tag == "", pull.GetAccounts()...)
 	var indexes []string
 	if err == nil && tag == "" {
 		indexes, err = c.indexesOf(repository, pull.GetDigest())
@@ -192,11 +211,14 @@ func (c *commandTx) countPull(pull *proto.PullCount) error {
 
 // countRequests counts requests for a manifest or for its parts, and returns how many pulls that adds. A client that fetches
 // an index and a part has pulled once, whichever nodes it asked and whichever of them tells first.
-func (c *commandTx) countRequests(repository, digest string, own, ofParts int64, byDigest bool) (added int64, err error) {
+func (c *commandTx) countRequests(repository, digest string, own, ofParts int64, byDigest bool, accounts ...string) (added int64, err error) {
 	err = c.editActivity(repository, digest, func(a *proto.Activity) {
 		ahead := a.GetAheadOfParts()
 		added = max(ahead+own, ofParts) - max(ahead, 0)
 		a.Pulls, a.AheadOfParts = a.GetPulls()+uint64(added), ahead+own-ofParts
+		for _, account := range accounts {
+			notePuller(a, account, c.now)
+		}
 		if c.notePull(a); byDigest {
 			a.PulledByDigestUnixMs = c.now
 		}

@@ -80,6 +80,8 @@ func (c *commandTx) putWebhook(command *proto.PutWebhook) error {
 // webhookLevel returns the level that a webhook's actions require: older releases would not send their events.
 func webhookLevel(command *proto.Command) uint32 {
 	switch actions := command.GetPutWebhook().GetWebhook().GetActions(); {
+	case slices.Contains(actions, TopicWithdrawal):
+		return SightingsLevel
 	case slices.Contains(actions, TopicBan), slices.Contains(actions, TopicException), slices.Contains(actions, TopicSigner):
 		return trustEventsLevel
 	case slices.Contains(actions, webhookActionVulnerability):

@@ -271,6 +271,8 @@ const (
 	ChangeAction_CHANGE_ACTION_CLUSTER_UNFROZEN ChangeAction = 441
 	// From level 6 on.
 	ChangeAction_CHANGE_ACTION_REPORTER_DELETED ChangeAction = 450
+	// The source in subject has withdrawn the image new_digest. From level 6 on.
+	ChangeAction_CHANGE_ACTION_IMAGE_WITHDRAWN ChangeAction = 460
 )
 
 // Enum value maps for ChangeAction.
@@ -323,6 +325,7 @@ var (
 		440: "CHANGE_ACTION_CLUSTER_FROZEN",
 		441: "CHANGE_ACTION_CLUSTER_UNFROZEN",
 		450: "CHANGE_ACTION_REPORTER_DELETED",
+		460: "CHANGE_ACTION_IMAGE_WITHDRAWN",
 	}
 	ChangeAction_value = map[string]int32{
 		"CHANGE_ACTION_UNSPECIFIED":           0,
@@ -372,6 +375,7 @@ var (
 		"CHANGE_ACTION_CLUSTER_FROZEN":        440,
 		"CHANGE_ACTION_CLUSTER_UNFROZEN":      441,
 		"CHANGE_ACTION_REPORTER_DELETED":      450,
+		"CHANGE_ACTION_IMAGE_WITHDRAWN":       460,
 	}
 )
 
@@ -594,6 +598,7 @@ type Command struct {
 	//	*Command_AddTraffic
 	//	*Command_ReportRunning
 	//	*Command_DeleteReporter
+	//	*Command_NoteSightings
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1625,6 +1630,15 @@ func (x *Command) GetDeleteReporter() *DeleteReporter {
 	return nil
 }
 
+func (x *Command) GetNoteSightings() *NoteSightings {
+	if x != nil {
+		if x, ok := x.Body.(*Command_NoteSightings); ok {
+			return x.NoteSightings
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -2025,6 +2039,10 @@ type Command_DeleteReporter struct {
 	DeleteReporter *DeleteReporter `protobuf:"bytes,451,opt,name=delete_reporter,json=deleteReporter,proto3,oneof"`
 }
 
+type Command_NoteSightings struct {
+	NoteSightings *NoteSightings `protobuf:"bytes,460,opt,name=note_sightings,json=noteSightings,proto3,oneof"`
+}
+
 func (*Command_InitCluster) isCommand_Body() {}
 
 func (*Command_PutNode) isCommand_Body() {}
@@ -2222,6 +2240,8 @@ func (*Command_AddTraffic) isCommand_Body() {}
 func (*Command_ReportRunning) isCommand_Body() {}
 
 func (*Command_DeleteReporter) isCommand_Body() {}
+
+func (*Command_NoteSightings) isCommand_Body() {}
 
 // InitCluster gives the cluster its id. It is refused if the cluster has another one.
 type InitCluster struct {
@@ -4342,9 +4362,11 @@ type PullCount struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Repository string                 `protobuf:"bytes,1,opt,name=repository,proto3" json:"repository,omitempty"`
 	// Empty for pulls by digest.
-	Tag           string `protobuf:"bytes,2,opt,name=tag,proto3" json:"tag,omitempty"`
-	Digest        string `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"`
-	Count         uint32 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`
+	Tag    string `protobuf:"bytes,2,opt,name=tag,proto3" json:"tag,omitempty"`
+	Digest string `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"`
+	Count  uint32 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`
+	// Who has asked. From level 6 on.
+	Accounts      []string `protobuf:"bytes,5,rep,name=accounts,proto3" json:"accounts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4405,6 +4427,13 @@ func (x *PullCount) GetCount() uint32 {
 		return x.Count
 	}
 	return 0
+}
+
+func (x *PullCount) GetAccounts() []string {
+	if x != nil {
+		return x.Accounts
+	}
+	return nil
 }
 
 // Import brings along from a backup what pushes can't. Repeating it changes nothing. From level 2 on.
@@ -7007,7 +7036,7 @@ const file_command_proto_rawDesc = "" +
 	"edge.proto\x1a\vflood.proto\x1a\ffreeze.proto\x1a\n" +
 	"gate.proto\x1a\rrunning.proto\x1a\rlisting.proto\x1a\n" +
 	"days.proto\x1a\x0finventory.proto\x1a\fissuer.proto\x1a\n" +
-	"loss.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\x10provenance.proto\x1a\rrecords.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0estranded.proto\x1a\x0etimeline.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\x945\n" +
+	"loss.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\x10provenance.proto\x1a\rrecords.proto\x1a\x0esighting.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0estranded.proto\x1a\x0etimeline.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xd75\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\fR\trequestId\x12 \n" +
@@ -7153,7 +7182,8 @@ const file_command_proto_rawDesc = "" +
 	"\vadd_traffic\x18\xb9\x03 \x01(\v2\x14.atoll.v1.AddTrafficH\x00R\n" +
 	"addTraffic\x12A\n" +
 	"\x0ereport_running\x18\xc2\x03 \x01(\v2\x17.atoll.v1.ReportRunningH\x00R\rreportRunning\x12D\n" +
-	"\x0fdelete_reporter\x18\xc3\x03 \x01(\v2\x18.atoll.v1.DeleteReporterH\x00R\x0edeleteReporterB\x06\n" +
+	"\x0fdelete_reporter\x18\xc3\x03 \x01(\v2\x18.atoll.v1.DeleteReporterH\x00R\x0edeleteReporter\x12A\n" +
+	"\x0enote_sightings\x18\xcc\x03 \x01(\v2\x17.atoll.v1.NoteSightingsH\x00R\rnoteSightingsB\x06\n" +
 	"\x04bodyJ\x04\b\x14\x10\x15\"\x8c\x01\n" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
@@ -7349,14 +7379,15 @@ const file_command_proto_rawDesc = "" +
 	"\x12spare_from_unix_ms\x18\x03 \x01(\x03R\x0fspareFromUnixMs\"7\n" +
 	"\n" +
 	"CountPulls\x12)\n" +
-	"\x05pulls\x18\x01 \x03(\v2\x13.atoll.v1.PullCountR\x05pulls\"k\n" +
+	"\x05pulls\x18\x01 \x03(\v2\x13.atoll.v1.PullCountR\x05pulls\"\x87\x01\n" +
 	"\tPullCount\x12\x1e\n" +
 	"\n" +
 	"repository\x18\x01 \x01(\tR\n" +
 	"repository\x12\x10\n" +
 	"\x03tag\x18\x02 \x01(\tR\x03tag\x12\x16\n" +
 	"\x06digest\x18\x03 \x01(\tR\x06digest\x12\x14\n" +
-	"\x05count\x18\x04 \x01(\rR\x05count\"\xc0\x03\n" +
+	"\x05count\x18\x04 \x01(\rR\x05count\x12\x1a\n" +
+	"\baccounts\x18\x05 \x03(\tR\baccounts\"\xc0\x03\n" +
 	"\x06Import\x12*\n" +
 	"\achanges\x18\x01 \x03(\v2\x10.atoll.v1.ChangeR\achanges\x122\n" +
 	"\arecords\x18\x02 \x03(\v2\x18.atoll.v1.ImportedRecordR\arecords\x12-\n" +
@@ -7605,7 +7636,7 @@ const file_command_proto_rawDesc = "" +
 	"\x0fREFUSAL_STANDBY\x10\xc0\x02\x12\x1a\n" +
 	"\x15REFUSAL_PROJECT_LIMIT\x10\xfc\x02\x12\x14\n" +
 	"\x0fREFUSAL_AWAITED\x10\xae\x03\x12\x13\n" +
-	"\x0eREFUSAL_FROZEN\x10\xb8\x03*\x86\r\n" +
+	"\x0eREFUSAL_FROZEN\x10\xb8\x03*\xaa\r\n" +
 	"\fChangeAction\x12\x1d\n" +
 	"\x19CHANGE_ACTION_UNSPECIFIED\x10\x00\x12$\n" +
 	" CHANGE_ACTION_REPOSITORY_CREATED\x10\x01\x12!\n" +
@@ -7654,7 +7685,8 @@ const file_command_proto_rawDesc = "" +
 	"#CHANGE_ACTION_STANDBY_TOKEN_DELETED\x10\xaf\x03\x12!\n" +
 	"\x1cCHANGE_ACTION_CLUSTER_FROZEN\x10\xb8\x03\x12#\n" +
 	"\x1eCHANGE_ACTION_CLUSTER_UNFROZEN\x10\xb9\x03\x12#\n" +
-	"\x1eCHANGE_ACTION_REPORTER_DELETED\x10\xc2\x03*~\n" +
+	"\x1eCHANGE_ACTION_REPORTER_DELETED\x10\xc2\x03\x12\"\n" +
+	"\x1dCHANGE_ACTION_IMAGE_WITHDRAWN\x10\xcc\x03*~\n" +
 	"\vChangeCause\x12\x1c\n" +
 	"\x18CHANGE_CAUSE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14CHANGE_CAUSE_RESTORE\x10\x01\x12\x1a\n" +
@@ -7796,40 +7828,41 @@ var file_command_proto_goTypes = []any{
 	(*AddTraffic)(nil),             // 117: atoll.v1.AddTraffic
 	(*ReportRunning)(nil),          // 118: atoll.v1.ReportRunning
 	(*DeleteReporter)(nil),         // 119: atoll.v1.DeleteReporter
-	(*Policy)(nil),                 // 120: atoll.v1.Policy
-	(*Recovery)(nil),               // 121: atoll.v1.Recovery
-	(*Node)(nil),                   // 122: atoll.v1.Node
-	(NodeState)(0),                 // 123: atoll.v1.NodeState
-	(*Extent)(nil),                 // 124: atoll.v1.Extent
-	(*HashState)(nil),              // 125: atoll.v1.HashState
-	(*Manifest)(nil),               // 126: atoll.v1.Manifest
-	(*TagOrigin)(nil),              // 127: atoll.v1.TagOrigin
-	(*NameCheck)(nil),              // 128: atoll.v1.NameCheck
-	(*Tag)(nil),                    // 129: atoll.v1.Tag
-	(*Settings)(nil),               // 130: atoll.v1.Settings
-	(*ImportedDescription)(nil),    // 131: atoll.v1.ImportedDescription
-	(*ImportedDay)(nil),            // 132: atoll.v1.ImportedDay
-	(*Outage)(nil),                 // 133: atoll.v1.Outage
-	(*Activity)(nil),               // 134: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 135: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 136: atoll.v1.Usage
-	(*SigningKey)(nil),             // 137: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 138: atoll.v1.ShardRef
-	(Liveness)(0),                  // 139: atoll.v1.Liveness
-	(*Account)(nil),                // 140: atoll.v1.Account
-	(*AccountUse)(nil),             // 141: atoll.v1.AccountUse
-	(*Session)(nil),                // 142: atoll.v1.Session
-	(*LoginRecord)(nil),            // 143: atoll.v1.LoginRecord
-	(*TokenKey)(nil),               // 144: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),       // 145: atoll.v1.ClusterAuthority
-	(*JoinToken)(nil),              // 146: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),           // 147: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),    // 148: atoll.v1.RegistryCertificate
-	(*NewFindings)(nil),            // 149: atoll.v1.NewFindings
-	(*Ruling)(nil),                 // 150: atoll.v1.Ruling
-	(*WebhookAnswer)(nil),          // 151: atoll.v1.WebhookAnswer
-	(*FollowedRecord)(nil),         // 152: atoll.v1.FollowedRecord
-	(*StandbyProgress)(nil),        // 153: atoll.v1.StandbyProgress
+	(*NoteSightings)(nil),          // 120: atoll.v1.NoteSightings
+	(*Policy)(nil),                 // 121: atoll.v1.Policy
+	(*Recovery)(nil),               // 122: atoll.v1.Recovery
+	(*Node)(nil),                   // 123: atoll.v1.Node
+	(NodeState)(0),                 // 124: atoll.v1.NodeState
+	(*Extent)(nil),                 // 125: atoll.v1.Extent
+	(*HashState)(nil),              // 126: atoll.v1.HashState
+	(*Manifest)(nil),               // 127: atoll.v1.Manifest
+	(*TagOrigin)(nil),              // 128: atoll.v1.TagOrigin
+	(*NameCheck)(nil),              // 129: atoll.v1.NameCheck
+	(*Tag)(nil),                    // 130: atoll.v1.Tag
+	(*Settings)(nil),               // 131: atoll.v1.Settings
+	(*ImportedDescription)(nil),    // 132: atoll.v1.ImportedDescription
+	(*ImportedDay)(nil),            // 133: atoll.v1.ImportedDay
+	(*Outage)(nil),                 // 134: atoll.v1.Outage
+	(*Activity)(nil),               // 135: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 136: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 137: atoll.v1.Usage
+	(*SigningKey)(nil),             // 138: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 139: atoll.v1.ShardRef
+	(Liveness)(0),                  // 140: atoll.v1.Liveness
+	(*Account)(nil),                // 141: atoll.v1.Account
+	(*AccountUse)(nil),             // 142: atoll.v1.AccountUse
+	(*Session)(nil),                // 143: atoll.v1.Session
+	(*LoginRecord)(nil),            // 144: atoll.v1.LoginRecord
+	(*TokenKey)(nil),               // 145: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),       // 146: atoll.v1.ClusterAuthority
+	(*JoinToken)(nil),              // 147: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),           // 148: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),    // 149: atoll.v1.RegistryCertificate
+	(*NewFindings)(nil),            // 150: atoll.v1.NewFindings
+	(*Ruling)(nil),                 // 151: atoll.v1.Ruling
+	(*WebhookAnswer)(nil),          // 152: atoll.v1.WebhookAnswer
+	(*FollowedRecord)(nil),         // 153: atoll.v1.FollowedRecord
+	(*StandbyProgress)(nil),        // 154: atoll.v1.StandbyProgress
 }
 var file_command_proto_depIdxs = []int32{
 	73,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
@@ -7933,84 +7966,85 @@ var file_command_proto_depIdxs = []int32{
 	117, // 98: atoll.v1.Command.add_traffic:type_name -> atoll.v1.AddTraffic
 	118, // 99: atoll.v1.Command.report_running:type_name -> atoll.v1.ReportRunning
 	119, // 100: atoll.v1.Command.delete_reporter:type_name -> atoll.v1.DeleteReporter
-	120, // 101: atoll.v1.InitCluster.policy:type_name -> atoll.v1.Policy
-	121, // 102: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
-	122, // 103: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
-	123, // 104: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
-	124, // 105: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
-	125, // 106: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
-	9,   // 107: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
-	124, // 108: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
-	9,   // 109: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
-	126, // 110: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
-	124, // 111: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
-	16,  // 112: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
-	20,  // 113: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
-	127, // 114: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
-	18,  // 115: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
-	128, // 116: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
-	16,  // 117: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
-	16,  // 118: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
-	16,  // 119: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
-	16,  // 120: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
-	129, // 121: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
-	129, // 122: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
-	27,  // 123: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
-	27,  // 124: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
-	30,  // 125: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
-	36,  // 126: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
-	69,  // 127: atoll.v1.Import.changes:type_name -> atoll.v1.Change
-	38,  // 128: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
-	41,  // 129: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
-	130, // 130: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
-	131, // 131: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
-	132, // 132: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
-	133, // 133: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
-	27,  // 134: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	134, // 135: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	135, // 136: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	39,  // 137: atoll.v1.AwaitNames.add:type_name -> atoll.v1.AwaitedName
-	39,  // 138: atoll.v1.AwaitNames.drop:type_name -> atoll.v1.AwaitedName
-	136, // 139: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	137, // 140: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	44,  // 141: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	124, // 142: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	138, // 143: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	139, // 144: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	130, // 145: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	130, // 146: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	140, // 147: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	140, // 148: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	140, // 149: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	141, // 150: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	120, // 151: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	142, // 152: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	143, // 153: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	144, // 154: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	145, // 155: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	146, // 156: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	147, // 157: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	148, // 158: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
-	133, // 159: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
-	0,   // 160: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	67,  // 161: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	1,   // 162: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
-	2,   // 163: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
-	129, // 164: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
-	149, // 165: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
-	73,  // 166: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
-	150, // 167: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
-	69,  // 168: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
-	151, // 169: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
-	70,  // 170: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
-	152, // 171: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
-	69,  // 172: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
-	153, // 173: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
-	174, // [174:174] is the sub-list for method output_type
-	174, // [174:174] is the sub-list for method input_type
-	174, // [174:174] is the sub-list for extension type_name
-	174, // [174:174] is the sub-list for extension extendee
-	0,   // [0:174] is the sub-list for field type_name
+	120, // 101: atoll.v1.Command.note_sightings:type_name -> atoll.v1.NoteSightings
+	121, // 102: atoll.v1.InitCluster.policy:type_name -> atoll.v1.Policy
+	122, // 103: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
+	123, // 104: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
+	124, // 105: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
+	125, // 106: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
+	126, // 107: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
+	9,   // 108: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
+	125, // 109: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
+	9,   // 110: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
+	127, // 111: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
+	125, // 112: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
+	16,  // 113: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
+	20,  // 114: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
+	128, // 115: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
+	18,  // 116: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
+	129, // 117: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
+	16,  // 118: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
+	16,  // 119: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
+	16,  // 120: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
+	16,  // 121: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
+	130, // 122: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
+	130, // 123: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
+	27,  // 124: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
+	27,  // 125: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
+	30,  // 126: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
+	36,  // 127: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
+	69,  // 128: atoll.v1.Import.changes:type_name -> atoll.v1.Change
+	38,  // 129: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
+	41,  // 130: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
+	131, // 131: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
+	132, // 132: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
+	133, // 133: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
+	134, // 134: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
+	27,  // 135: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	135, // 136: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	136, // 137: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	39,  // 138: atoll.v1.AwaitNames.add:type_name -> atoll.v1.AwaitedName
+	39,  // 139: atoll.v1.AwaitNames.drop:type_name -> atoll.v1.AwaitedName
+	137, // 140: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	138, // 141: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	44,  // 142: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	125, // 143: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	139, // 144: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	140, // 145: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	131, // 146: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	131, // 147: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	141, // 148: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	141, // 149: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	141, // 150: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	142, // 151: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	121, // 152: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	143, // 153: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	144, // 154: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	145, // 155: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	146, // 156: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	147, // 157: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	148, // 158: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	149, // 159: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	134, // 160: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
+	0,   // 161: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
+	67,  // 162: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	1,   // 163: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
+	2,   // 164: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
+	130, // 165: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
+	150, // 166: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
+	73,  // 167: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
+	151, // 168: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
+	69,  // 169: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
+	152, // 170: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
+	70,  // 171: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
+	153, // 172: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
+	69,  // 173: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
+	154, // 174: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
+	175, // [175:175] is the sub-list for method output_type
+	175, // [175:175] is the sub-list for method input_type
+	175, // [175:175] is the sub-list for extension type_name
+	175, // [175:175] is the sub-list for extension extendee
+	0,   // [0:175] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -8035,6 +8069,7 @@ func file_command_proto_init() {
 	file_project_proto_init()
 	file_provenance_proto_init()
 	file_records_proto_init()
+	file_sighting_proto_init()
 	file_signer_proto_init()
 	file_standby_proto_init()
 	file_stranded_proto_init()
@@ -8141,6 +8176,7 @@ func file_command_proto_init() {
 		(*Command_AddTraffic)(nil),
 		(*Command_ReportRunning)(nil),
 		(*Command_DeleteReporter)(nil),
+		(*Command_NoteSightings)(nil),
 	}
 	file_command_proto_msgTypes[23].OneofWrappers = []any{}
 	file_command_proto_msgTypes[44].OneofWrappers = []any{}

@@ -351,7 +351,9 @@ type Ruling struct {
 	// 0 for a ban without an end.
 	UntilUnixMs int64 `protobuf:"varint,11,opt,name=until_unix_ms,json=untilUnixMs,proto3" json:"until_unix_ms,omitempty"`
 	// Level 4: if set, the exception is only for the findings in this package or source package.
-	Package       string `protobuf:"bytes,12,opt,name=package,proto3" json:"package,omitempty"`
+	Package string `protobuf:"bytes,12,opt,name=package,proto3" json:"package,omitempty"`
+	// Level 6: a ban is also about each image that has all layers of one of these sets.
+	Derived       []*LayerSet `protobuf:"bytes,13,rep,name=derived,proto3" json:"derived,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -470,6 +472,58 @@ func (x *Ruling) GetPackage() string {
 	return ""
 }
 
+func (x *Ruling) GetDerived() []*LayerSet {
+	if x != nil {
+		return x.Derived
+	}
+	return nil
+}
+
+// LayerSet has the digests of one platform's own layers.
+type LayerSet struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Layers        []string               `protobuf:"bytes,1,rep,name=layers,proto3" json:"layers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LayerSet) Reset() {
+	*x = LayerSet{}
+	mi := &file_gate_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LayerSet) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LayerSet) ProtoMessage() {}
+
+func (x *LayerSet) ProtoReflect() protoreflect.Message {
+	mi := &file_gate_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LayerSet.ProtoReflect.Descriptor instead.
+func (*LayerSet) Descriptor() ([]byte, []int) {
+	return file_gate_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *LayerSet) GetLayers() []string {
+	if x != nil {
+		return x.Layers
+	}
+	return nil
+}
+
 // Admit adds facts to admissions. The first is that of the image, and the others are those of its parts.
 type Admit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -480,7 +534,7 @@ type Admit struct {
 
 func (x *Admit) Reset() {
 	*x = Admit{}
-	mi := &file_gate_proto_msgTypes[5]
+	mi := &file_gate_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -492,7 +546,7 @@ func (x *Admit) String() string {
 func (*Admit) ProtoMessage() {}
 
 func (x *Admit) ProtoReflect() protoreflect.Message {
-	mi := &file_gate_proto_msgTypes[5]
+	mi := &file_gate_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -505,7 +559,7 @@ func (x *Admit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admit.ProtoReflect.Descriptor instead.
 func (*Admit) Descriptor() ([]byte, []int) {
-	return file_gate_proto_rawDescGZIP(), []int{5}
+	return file_gate_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Admit) GetAdmissions() []*Admission {
@@ -527,7 +581,7 @@ type NoteExemptRead struct {
 
 func (x *NoteExemptRead) Reset() {
 	*x = NoteExemptRead{}
-	mi := &file_gate_proto_msgTypes[6]
+	mi := &file_gate_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -539,7 +593,7 @@ func (x *NoteExemptRead) String() string {
 func (*NoteExemptRead) ProtoMessage() {}
 
 func (x *NoteExemptRead) ProtoReflect() protoreflect.Message {
-	mi := &file_gate_proto_msgTypes[6]
+	mi := &file_gate_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -552,7 +606,7 @@ func (x *NoteExemptRead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteExemptRead.ProtoReflect.Descriptor instead.
 func (*NoteExemptRead) Descriptor() ([]byte, []int) {
-	return file_gate_proto_rawDescGZIP(), []int{6}
+	return file_gate_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *NoteExemptRead) GetRepository() string {
@@ -586,7 +640,7 @@ type PutRuling struct {
 
 func (x *PutRuling) Reset() {
 	*x = PutRuling{}
-	mi := &file_gate_proto_msgTypes[7]
+	mi := &file_gate_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -598,7 +652,7 @@ func (x *PutRuling) String() string {
 func (*PutRuling) ProtoMessage() {}
 
 func (x *PutRuling) ProtoReflect() protoreflect.Message {
-	mi := &file_gate_proto_msgTypes[7]
+	mi := &file_gate_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -611,7 +665,7 @@ func (x *PutRuling) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRuling.ProtoReflect.Descriptor instead.
 func (*PutRuling) Descriptor() ([]byte, []int) {
-	return file_gate_proto_rawDescGZIP(), []int{7}
+	return file_gate_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PutRuling) GetRuling() *Ruling {
@@ -631,7 +685,7 @@ type DeleteRuling struct {
 
 func (x *DeleteRuling) Reset() {
 	*x = DeleteRuling{}
-	mi := &file_gate_proto_msgTypes[8]
+	mi := &file_gate_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -643,7 +697,7 @@ func (x *DeleteRuling) String() string {
 func (*DeleteRuling) ProtoMessage() {}
 
 func (x *DeleteRuling) ProtoReflect() protoreflect.Message {
-	mi := &file_gate_proto_msgTypes[8]
+	mi := &file_gate_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -656,7 +710,7 @@ func (x *DeleteRuling) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRuling.ProtoReflect.Descriptor instead.
 func (*DeleteRuling) Descriptor() ([]byte, []int) {
-	return file_gate_proto_rawDescGZIP(), []int{8}
+	return file_gate_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DeleteRuling) GetId() string {
@@ -674,7 +728,7 @@ type FlushPullsRequest struct {
 
 func (x *FlushPullsRequest) Reset() {
 	*x = FlushPullsRequest{}
-	mi := &file_gate_proto_msgTypes[9]
+	mi := &file_gate_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -686,7 +740,7 @@ func (x *FlushPullsRequest) String() string {
 func (*FlushPullsRequest) ProtoMessage() {}
 
 func (x *FlushPullsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_gate_proto_msgTypes[9]
+	mi := &file_gate_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -699,7 +753,7 @@ func (x *FlushPullsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushPullsRequest.ProtoReflect.Descriptor instead.
 func (*FlushPullsRequest) Descriptor() ([]byte, []int) {
-	return file_gate_proto_rawDescGZIP(), []int{9}
+	return file_gate_proto_rawDescGZIP(), []int{10}
 }
 
 type FlushPullsResponse struct {
@@ -710,7 +764,7 @@ type FlushPullsResponse struct {
 
 func (x *FlushPullsResponse) Reset() {
 	*x = FlushPullsResponse{}
-	mi := &file_gate_proto_msgTypes[10]
+	mi := &file_gate_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -722,7 +776,7 @@ func (x *FlushPullsResponse) String() string {
 func (*FlushPullsResponse) ProtoMessage() {}
 
 func (x *FlushPullsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_gate_proto_msgTypes[10]
+	mi := &file_gate_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -735,7 +789,7 @@ func (x *FlushPullsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushPullsResponse.ProtoReflect.Descriptor instead.
 func (*FlushPullsResponse) Descriptor() ([]byte, []int) {
-	return file_gate_proto_rawDescGZIP(), []int{10}
+	return file_gate_proto_rawDescGZIP(), []int{11}
 }
 
 var File_gate_proto protoreflect.FileDescriptor
@@ -773,7 +827,7 @@ const file_gate_proto_rawDesc = "" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12 \n" +
 	"\ftime_unix_ms\x18\x02 \x01(\x03R\n" +
 	"timeUnixMs\x12\x19\n" +
-	"\bby_right\x18\x03 \x01(\bR\abyRight\"\xd2\x02\n" +
+	"\bby_right\x18\x03 \x01(\bR\abyRight\"\x80\x03\n" +
 	"\x06Ruling\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
 	"\x03ban\x18\x02 \x01(\bR\x03ban\x12\"\n" +
@@ -787,7 +841,10 @@ const file_gate_proto_rawDesc = "" +
 	"\x0fcreated_unix_ms\x18\n" +
 	" \x01(\x03R\rcreatedUnixMs\x12\"\n" +
 	"\runtil_unix_ms\x18\v \x01(\x03R\vuntilUnixMs\x12\x18\n" +
-	"\apackage\x18\f \x01(\tR\apackage\"<\n" +
+	"\apackage\x18\f \x01(\tR\apackage\x12,\n" +
+	"\aderived\x18\r \x03(\v2\x12.atoll.v1.LayerSetR\aderived\"\"\n" +
+	"\bLayerSet\x12\x16\n" +
+	"\x06layers\x18\x01 \x03(\tR\x06layers\"<\n" +
 	"\x05Admit\x123\n" +
 	"\n" +
 	"admissions\x18\x01 \x03(\v2\x13.atoll.v1.AdmissionR\n" +
@@ -819,34 +876,36 @@ func file_gate_proto_rawDescGZIP() []byte {
 	return file_gate_proto_rawDescData
 }
 
-var file_gate_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_gate_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_gate_proto_goTypes = []any{
 	(*Admission)(nil),          // 0: atoll.v1.Admission
 	(*Proof)(nil),              // 1: atoll.v1.Proof
 	(*Examination)(nil),        // 2: atoll.v1.Examination
 	(*ExemptRead)(nil),         // 3: atoll.v1.ExemptRead
 	(*Ruling)(nil),             // 4: atoll.v1.Ruling
-	(*Admit)(nil),              // 5: atoll.v1.Admit
-	(*NoteExemptRead)(nil),     // 6: atoll.v1.NoteExemptRead
-	(*PutRuling)(nil),          // 7: atoll.v1.PutRuling
-	(*DeleteRuling)(nil),       // 8: atoll.v1.DeleteRuling
-	(*FlushPullsRequest)(nil),  // 9: atoll.v1.FlushPullsRequest
-	(*FlushPullsResponse)(nil), // 10: atoll.v1.FlushPullsResponse
+	(*LayerSet)(nil),           // 5: atoll.v1.LayerSet
+	(*Admit)(nil),              // 6: atoll.v1.Admit
+	(*NoteExemptRead)(nil),     // 7: atoll.v1.NoteExemptRead
+	(*PutRuling)(nil),          // 8: atoll.v1.PutRuling
+	(*DeleteRuling)(nil),       // 9: atoll.v1.DeleteRuling
+	(*FlushPullsRequest)(nil),  // 10: atoll.v1.FlushPullsRequest
+	(*FlushPullsResponse)(nil), // 11: atoll.v1.FlushPullsResponse
 }
 var file_gate_proto_depIdxs = []int32{
 	1,  // 0: atoll.v1.Admission.proofs:type_name -> atoll.v1.Proof
 	2,  // 1: atoll.v1.Admission.examinations:type_name -> atoll.v1.Examination
 	3,  // 2: atoll.v1.Admission.exempt_reads:type_name -> atoll.v1.ExemptRead
 	1,  // 3: atoll.v1.Examination.statements:type_name -> atoll.v1.Proof
-	0,  // 4: atoll.v1.Admit.admissions:type_name -> atoll.v1.Admission
-	4,  // 5: atoll.v1.PutRuling.ruling:type_name -> atoll.v1.Ruling
-	9,  // 6: atoll.v1.Pulls.Flush:input_type -> atoll.v1.FlushPullsRequest
-	10, // 7: atoll.v1.Pulls.Flush:output_type -> atoll.v1.FlushPullsResponse
-	7,  // [7:8] is the sub-list for method output_type
-	6,  // [6:7] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	5,  // 4: atoll.v1.Ruling.derived:type_name -> atoll.v1.LayerSet
+	0,  // 5: atoll.v1.Admit.admissions:type_name -> atoll.v1.Admission
+	4,  // 6: atoll.v1.PutRuling.ruling:type_name -> atoll.v1.Ruling
+	10, // 7: atoll.v1.Pulls.Flush:input_type -> atoll.v1.FlushPullsRequest
+	11, // 8: atoll.v1.Pulls.Flush:output_type -> atoll.v1.FlushPullsResponse
+	8,  // [8:9] is the sub-list for method output_type
+	7,  // [7:8] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_gate_proto_init() }
@@ -860,7 +919,7 @@ func file_gate_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_gate_proto_rawDesc), len(file_gate_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -53,7 +53,9 @@ type Mirror struct {
 	// Names like linux/amd64: of an index, only these are copied. Empty for all.
 	Platforms []string `protobuf:"bytes,18,rep,name=platforms,proto3" json:"platforms,omitempty"`
 	// How many leading elements a name loses before it gets the prefix; -1 for all but the last. Level 4.
-	Strip         int32 `protobuf:"varint,19,opt,name=strip,proto3" json:"strip,omitempty"`
+	Strip int32 `protobuf:"varint,19,opt,name=strip,proto3" json:"strip,omitempty"`
+	// Level 6.
+	MinAge        *MinAge `protobuf:"bytes,20,opt,name=min_age,json=minAge,proto3" json:"min_age,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -219,6 +221,13 @@ func (x *Mirror) GetStrip() int32 {
 		return x.Strip
 	}
 	return 0
+}
+
+func (x *Mirror) GetMinAge() *MinAge {
+	if x != nil {
+		return x.MinAge
+	}
+	return nil
 }
 
 // MirrorProgress is all that a node needs to take a mirror over, and to tell how it is doing.
@@ -785,7 +794,7 @@ var File_mirror_proto protoreflect.FileDescriptor
 
 const file_mirror_proto_rawDesc = "" +
 	"\n" +
-	"\fmirror.proto\x12\batoll.v1\"\xe3\x03\n" +
+	"\fmirror.proto\x12\batoll.v1\x1a\x0esighting.proto\"\x8e\x04\n" +
 	"\x06Mirror\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1a\n" +
@@ -806,7 +815,8 @@ const file_mirror_proto_rawDesc = "" +
 	"\tconfirmed\x18\x10 \x01(\tR\tconfirmed\x12#\n" +
 	"\rpassword_file\x18\x11 \x01(\tR\fpasswordFile\x12\x1c\n" +
 	"\tplatforms\x18\x12 \x03(\tR\tplatforms\x12\x14\n" +
-	"\x05strip\x18\x13 \x01(\x05R\x05strip\"\xa7\x04\n" +
+	"\x05strip\x18\x13 \x01(\x05R\x05strip\x12)\n" +
+	"\amin_age\x18\x14 \x01(\v2\x10.atoll.v1.MinAgeR\x06minAge\"\xa7\x04\n" +
 	"\x0eMirrorProgress\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1f\n" +
@@ -880,18 +890,20 @@ var file_mirror_proto_goTypes = []any{
 	(*PutMirror)(nil),      // 4: atoll.v1.PutMirror
 	(*DeleteMirror)(nil),   // 5: atoll.v1.DeleteMirror
 	(*AdvanceMirror)(nil),  // 6: atoll.v1.AdvanceMirror
+	(*MinAge)(nil),         // 7: atoll.v1.MinAge
 }
 var file_mirror_proto_depIdxs = []int32{
-	2, // 0: atoll.v1.MirrorProgress.running:type_name -> atoll.v1.MirrorRun
-	2, // 1: atoll.v1.MirrorProgress.last:type_name -> atoll.v1.MirrorRun
-	3, // 2: atoll.v1.MirrorProgress.hold:type_name -> atoll.v1.MirrorHold
-	0, // 3: atoll.v1.PutMirror.mirror:type_name -> atoll.v1.Mirror
-	1, // 4: atoll.v1.AdvanceMirror.progress:type_name -> atoll.v1.MirrorProgress
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	7, // 0: atoll.v1.Mirror.min_age:type_name -> atoll.v1.MinAge
+	2, // 1: atoll.v1.MirrorProgress.running:type_name -> atoll.v1.MirrorRun
+	2, // 2: atoll.v1.MirrorProgress.last:type_name -> atoll.v1.MirrorRun
+	3, // 3: atoll.v1.MirrorProgress.hold:type_name -> atoll.v1.MirrorHold
+	0, // 4: atoll.v1.PutMirror.mirror:type_name -> atoll.v1.Mirror
+	1, // 5: atoll.v1.AdvanceMirror.progress:type_name -> atoll.v1.MirrorProgress
+	6, // [6:6] is the sub-list for method output_type
+	6, // [6:6] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_mirror_proto_init() }
@@ -899,6 +911,7 @@ func file_mirror_proto_init() {
 	if File_mirror_proto != nil {
 		return
 	}
+	file_sighting_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

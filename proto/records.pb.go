@@ -1773,8 +1773,10 @@ type Activity struct {
 	AheadOfParts int64 `protobuf:"zigzag64,8,opt,name=ahead_of_parts,json=aheadOfParts,proto3" json:"ahead_of_parts,omitempty"`
 	// SourceUse.pushed_unix_ms of a manifest that arrived with one. From level 3 on.
 	SourcePushedUnixMs int64 `protobuf:"varint,9,opt,name=source_pushed_unix_ms,json=sourcePushedUnixMs,proto3" json:"source_pushed_unix_ms,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The last accounts that have asked for a manifest, the latest at the end. From level 6 on.
+	Pullers       []*Puller `protobuf:"bytes,10,rep,name=pullers,proto3" json:"pullers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Activity) Reset() {
@@ -1870,6 +1872,66 @@ func (x *Activity) GetSourcePushedUnixMs() int64 {
 	return 0
 }
 
+func (x *Activity) GetPullers() []*Puller {
+	if x != nil {
+		return x.Pullers
+	}
+	return nil
+}
+
+// Puller is an account with its last request for a manifest.
+type Puller struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Account       string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	PulledUnixMs  int64                  `protobuf:"varint,2,opt,name=pulled_unix_ms,json=pulledUnixMs,proto3" json:"pulled_unix_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Puller) Reset() {
+	*x = Puller{}
+	mi := &file_records_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Puller) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Puller) ProtoMessage() {}
+
+func (x *Puller) ProtoReflect() protoreflect.Message {
+	mi := &file_records_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Puller.ProtoReflect.Descriptor instead.
+func (*Puller) Descriptor() ([]byte, []int) {
+	return file_records_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *Puller) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *Puller) GetPulledUnixMs() int64 {
+	if x != nil {
+		return x.PulledUnixMs
+	}
+	return 0
+}
+
 // Usage is what a repository has, or all with a prefix together. From level 2 on.
 type Usage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1893,7 +1955,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_records_proto_msgTypes[20]
+	mi := &file_records_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1905,7 +1967,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[20]
+	mi := &file_records_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1918,7 +1980,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{20}
+	return file_records_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Usage) GetImages() uint64 {
@@ -1999,7 +2061,7 @@ type ClientRequest struct {
 
 func (x *ClientRequest) Reset() {
 	*x = ClientRequest{}
-	mi := &file_records_proto_msgTypes[21]
+	mi := &file_records_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2011,7 +2073,7 @@ func (x *ClientRequest) String() string {
 func (*ClientRequest) ProtoMessage() {}
 
 func (x *ClientRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[21]
+	mi := &file_records_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2024,7 +2086,7 @@ func (x *ClientRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientRequest.ProtoReflect.Descriptor instead.
 func (*ClientRequest) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{21}
+	return file_records_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ClientRequest) GetId() string {
@@ -2128,7 +2190,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_records_proto_msgTypes[22]
+	mi := &file_records_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2140,7 +2202,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[22]
+	mi := &file_records_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2153,7 +2215,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{22}
+	return file_records_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Settings) GetRepairBytesPerSecond() uint64 {
@@ -2398,7 +2460,7 @@ type ProjectLimit struct {
 
 func (x *ProjectLimit) Reset() {
 	*x = ProjectLimit{}
-	mi := &file_records_proto_msgTypes[23]
+	mi := &file_records_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2410,7 +2472,7 @@ func (x *ProjectLimit) String() string {
 func (*ProjectLimit) ProtoMessage() {}
 
 func (x *ProjectLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[23]
+	mi := &file_records_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2423,7 +2485,7 @@ func (x *ProjectLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProjectLimit.ProtoReflect.Descriptor instead.
 func (*ProjectLimit) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{23}
+	return file_records_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ProjectLimit) GetEach() uint64 {
@@ -2459,7 +2521,7 @@ type Restore struct {
 
 func (x *Restore) Reset() {
 	*x = Restore{}
-	mi := &file_records_proto_msgTypes[24]
+	mi := &file_records_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2471,7 +2533,7 @@ func (x *Restore) String() string {
 func (*Restore) ProtoMessage() {}
 
 func (x *Restore) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[24]
+	mi := &file_records_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2484,7 +2546,7 @@ func (x *Restore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restore.ProtoReflect.Descriptor instead.
 func (*Restore) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{24}
+	return file_records_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Restore) GetClusterId() string {
@@ -2560,7 +2622,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_records_proto_msgTypes[25]
+	mi := &file_records_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2572,7 +2634,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[25]
+	mi := &file_records_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2585,7 +2647,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{25}
+	return file_records_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Node) GetId() string {
@@ -2712,7 +2774,7 @@ type Recovery struct {
 
 func (x *Recovery) Reset() {
 	*x = Recovery{}
-	mi := &file_records_proto_msgTypes[26]
+	mi := &file_records_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2724,7 +2786,7 @@ func (x *Recovery) String() string {
 func (*Recovery) ProtoMessage() {}
 
 func (x *Recovery) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[26]
+	mi := &file_records_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2737,7 +2799,7 @@ func (x *Recovery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recovery.ProtoReflect.Descriptor instead.
 func (*Recovery) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{26}
+	return file_records_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Recovery) GetFormerClusterId() string {
@@ -2785,7 +2847,7 @@ type Recoveries struct {
 
 func (x *Recoveries) Reset() {
 	*x = Recoveries{}
-	mi := &file_records_proto_msgTypes[27]
+	mi := &file_records_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2797,7 +2859,7 @@ func (x *Recoveries) String() string {
 func (*Recoveries) ProtoMessage() {}
 
 func (x *Recoveries) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[27]
+	mi := &file_records_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2810,7 +2872,7 @@ func (x *Recoveries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recoveries.ProtoReflect.Descriptor instead.
 func (*Recoveries) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{27}
+	return file_records_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Recoveries) GetRecoveries() []*Recovery {
@@ -2835,7 +2897,7 @@ type SigningKey struct {
 
 func (x *SigningKey) Reset() {
 	*x = SigningKey{}
-	mi := &file_records_proto_msgTypes[28]
+	mi := &file_records_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2847,7 +2909,7 @@ func (x *SigningKey) String() string {
 func (*SigningKey) ProtoMessage() {}
 
 func (x *SigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[28]
+	mi := &file_records_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2860,7 +2922,7 @@ func (x *SigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SigningKey.ProtoReflect.Descriptor instead.
 func (*SigningKey) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{28}
+	return file_records_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SigningKey) GetId() uint32 {
@@ -2920,7 +2982,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_records_proto_msgTypes[29]
+	mi := &file_records_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2932,7 +2994,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[29]
+	mi := &file_records_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2945,7 +3007,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{29}
+	return file_records_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Account) GetName() string {
@@ -3064,7 +3126,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_records_proto_msgTypes[30]
+	mi := &file_records_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3076,7 +3138,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[30]
+	mi := &file_records_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3089,7 +3151,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{30}
+	return file_records_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Invitation) GetSha256() []byte {
@@ -3117,7 +3179,7 @@ type AccountUse struct {
 
 func (x *AccountUse) Reset() {
 	*x = AccountUse{}
-	mi := &file_records_proto_msgTypes[31]
+	mi := &file_records_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3129,7 +3191,7 @@ func (x *AccountUse) String() string {
 func (*AccountUse) ProtoMessage() {}
 
 func (x *AccountUse) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[31]
+	mi := &file_records_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3142,7 +3204,7 @@ func (x *AccountUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountUse.ProtoReflect.Descriptor instead.
 func (*AccountUse) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{31}
+	return file_records_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *AccountUse) GetName() string {
@@ -3186,7 +3248,7 @@ type AccountSecret struct {
 
 func (x *AccountSecret) Reset() {
 	*x = AccountSecret{}
-	mi := &file_records_proto_msgTypes[32]
+	mi := &file_records_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3198,7 +3260,7 @@ func (x *AccountSecret) String() string {
 func (*AccountSecret) ProtoMessage() {}
 
 func (x *AccountSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[32]
+	mi := &file_records_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3211,7 +3273,7 @@ func (x *AccountSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountSecret.ProtoReflect.Descriptor instead.
 func (*AccountSecret) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{32}
+	return file_records_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AccountSecret) GetId() string {
@@ -3303,7 +3365,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_records_proto_msgTypes[33]
+	mi := &file_records_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3315,7 +3377,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[33]
+	mi := &file_records_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3328,7 +3390,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{33}
+	return file_records_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Session) GetSha256() []byte {
@@ -3423,7 +3485,7 @@ type LoginRecord struct {
 
 func (x *LoginRecord) Reset() {
 	*x = LoginRecord{}
-	mi := &file_records_proto_msgTypes[34]
+	mi := &file_records_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3435,7 +3497,7 @@ func (x *LoginRecord) String() string {
 func (*LoginRecord) ProtoMessage() {}
 
 func (x *LoginRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[34]
+	mi := &file_records_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3448,7 +3510,7 @@ func (x *LoginRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginRecord.ProtoReflect.Descriptor instead.
 func (*LoginRecord) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{34}
+	return file_records_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *LoginRecord) GetSubject() string {
@@ -3523,7 +3585,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_records_proto_msgTypes[35]
+	mi := &file_records_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3535,7 +3597,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[35]
+	mi := &file_records_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3548,7 +3610,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{35}
+	return file_records_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Policy) GetRevision() uint64 {
@@ -3631,7 +3693,7 @@ type PolicyRule struct {
 
 func (x *PolicyRule) Reset() {
 	*x = PolicyRule{}
-	mi := &file_records_proto_msgTypes[36]
+	mi := &file_records_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3643,7 +3705,7 @@ func (x *PolicyRule) String() string {
 func (*PolicyRule) ProtoMessage() {}
 
 func (x *PolicyRule) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[36]
+	mi := &file_records_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3656,7 +3718,7 @@ func (x *PolicyRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRule.ProtoReflect.Descriptor instead.
 func (*PolicyRule) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{36}
+	return file_records_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *PolicyRule) GetRepositories() []string {
@@ -3704,7 +3766,7 @@ type Gate struct {
 
 func (x *Gate) Reset() {
 	*x = Gate{}
-	mi := &file_records_proto_msgTypes[37]
+	mi := &file_records_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3716,7 +3778,7 @@ func (x *Gate) String() string {
 func (*Gate) ProtoMessage() {}
 
 func (x *Gate) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[37]
+	mi := &file_records_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3729,7 +3791,7 @@ func (x *Gate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gate.ProtoReflect.Descriptor instead.
 func (*Gate) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{37}
+	return file_records_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Gate) GetRepositories() []string {
@@ -3786,7 +3848,7 @@ type VulnerabilityLimit struct {
 
 func (x *VulnerabilityLimit) Reset() {
 	*x = VulnerabilityLimit{}
-	mi := &file_records_proto_msgTypes[38]
+	mi := &file_records_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3798,7 +3860,7 @@ func (x *VulnerabilityLimit) String() string {
 func (*VulnerabilityLimit) ProtoMessage() {}
 
 func (x *VulnerabilityLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[38]
+	mi := &file_records_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3811,7 +3873,7 @@ func (x *VulnerabilityLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VulnerabilityLimit.ProtoReflect.Descriptor instead.
 func (*VulnerabilityLimit) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{38}
+	return file_records_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *VulnerabilityLimit) GetSeverity() string {
@@ -3860,7 +3922,7 @@ type ImmutableTags struct {
 
 func (x *ImmutableTags) Reset() {
 	*x = ImmutableTags{}
-	mi := &file_records_proto_msgTypes[39]
+	mi := &file_records_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3872,7 +3934,7 @@ func (x *ImmutableTags) String() string {
 func (*ImmutableTags) ProtoMessage() {}
 
 func (x *ImmutableTags) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[39]
+	mi := &file_records_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3885,7 +3947,7 @@ func (x *ImmutableTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImmutableTags.ProtoReflect.Descriptor instead.
 func (*ImmutableTags) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{39}
+	return file_records_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ImmutableTags) GetRepositories() []string {
@@ -3920,7 +3982,7 @@ type RetentionRule struct {
 
 func (x *RetentionRule) Reset() {
 	*x = RetentionRule{}
-	mi := &file_records_proto_msgTypes[40]
+	mi := &file_records_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3932,7 +3994,7 @@ func (x *RetentionRule) String() string {
 func (*RetentionRule) ProtoMessage() {}
 
 func (x *RetentionRule) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[40]
+	mi := &file_records_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3945,7 +4007,7 @@ func (x *RetentionRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionRule.ProtoReflect.Descriptor instead.
 func (*RetentionRule) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{40}
+	return file_records_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RetentionRule) GetRepositories() []string {
@@ -4002,7 +4064,7 @@ type KeepTags struct {
 
 func (x *KeepTags) Reset() {
 	*x = KeepTags{}
-	mi := &file_records_proto_msgTypes[41]
+	mi := &file_records_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4014,7 +4076,7 @@ func (x *KeepTags) String() string {
 func (*KeepTags) ProtoMessage() {}
 
 func (x *KeepTags) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[41]
+	mi := &file_records_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4027,7 +4089,7 @@ func (x *KeepTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepTags.ProtoReflect.Descriptor instead.
 func (*KeepTags) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{41}
+	return file_records_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *KeepTags) GetNewest() uint32 {
@@ -4090,7 +4152,7 @@ type NewestOf struct {
 
 func (x *NewestOf) Reset() {
 	*x = NewestOf{}
-	mi := &file_records_proto_msgTypes[42]
+	mi := &file_records_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4102,7 +4164,7 @@ func (x *NewestOf) String() string {
 func (*NewestOf) ProtoMessage() {}
 
 func (x *NewestOf) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[42]
+	mi := &file_records_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4115,7 +4177,7 @@ func (x *NewestOf) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewestOf.ProtoReflect.Descriptor instead.
 func (*NewestOf) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{42}
+	return file_records_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *NewestOf) GetTags() []string {
@@ -4145,7 +4207,7 @@ type Quota struct {
 
 func (x *Quota) Reset() {
 	*x = Quota{}
-	mi := &file_records_proto_msgTypes[43]
+	mi := &file_records_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4157,7 +4219,7 @@ func (x *Quota) String() string {
 func (*Quota) ProtoMessage() {}
 
 func (x *Quota) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[43]
+	mi := &file_records_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4170,7 +4232,7 @@ func (x *Quota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quota.ProtoReflect.Descriptor instead.
 func (*Quota) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{43}
+	return file_records_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Quota) GetRepositories() []string {
@@ -4215,7 +4277,7 @@ type TokenKey struct {
 
 func (x *TokenKey) Reset() {
 	*x = TokenKey{}
-	mi := &file_records_proto_msgTypes[44]
+	mi := &file_records_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4227,7 +4289,7 @@ func (x *TokenKey) String() string {
 func (*TokenKey) ProtoMessage() {}
 
 func (x *TokenKey) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[44]
+	mi := &file_records_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4240,7 +4302,7 @@ func (x *TokenKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenKey.ProtoReflect.Descriptor instead.
 func (*TokenKey) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{44}
+	return file_records_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *TokenKey) GetId() uint32 {
@@ -4277,7 +4339,7 @@ type ClusterAuthority struct {
 
 func (x *ClusterAuthority) Reset() {
 	*x = ClusterAuthority{}
-	mi := &file_records_proto_msgTypes[45]
+	mi := &file_records_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4289,7 +4351,7 @@ func (x *ClusterAuthority) String() string {
 func (*ClusterAuthority) ProtoMessage() {}
 
 func (x *ClusterAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[45]
+	mi := &file_records_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4302,7 +4364,7 @@ func (x *ClusterAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterAuthority.ProtoReflect.Descriptor instead.
 func (*ClusterAuthority) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{45}
+	return file_records_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ClusterAuthority) GetRevision() uint64 {
@@ -4332,7 +4394,7 @@ type AuthorityCertificate struct {
 
 func (x *AuthorityCertificate) Reset() {
 	*x = AuthorityCertificate{}
-	mi := &file_records_proto_msgTypes[46]
+	mi := &file_records_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4344,7 +4406,7 @@ func (x *AuthorityCertificate) String() string {
 func (*AuthorityCertificate) ProtoMessage() {}
 
 func (x *AuthorityCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[46]
+	mi := &file_records_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4357,7 +4419,7 @@ func (x *AuthorityCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityCertificate.ProtoReflect.Descriptor instead.
 func (*AuthorityCertificate) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{46}
+	return file_records_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *AuthorityCertificate) GetDer() []byte {
@@ -4405,7 +4467,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_records_proto_msgTypes[47]
+	mi := &file_records_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4417,7 +4479,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[47]
+	mi := &file_records_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4430,7 +4492,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{47}
+	return file_records_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *JoinToken) GetId() string {
@@ -4509,7 +4571,7 @@ type JoinTokenUse struct {
 
 func (x *JoinTokenUse) Reset() {
 	*x = JoinTokenUse{}
-	mi := &file_records_proto_msgTypes[48]
+	mi := &file_records_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4521,7 +4583,7 @@ func (x *JoinTokenUse) String() string {
 func (*JoinTokenUse) ProtoMessage() {}
 
 func (x *JoinTokenUse) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[48]
+	mi := &file_records_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4534,7 +4596,7 @@ func (x *JoinTokenUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinTokenUse.ProtoReflect.Descriptor instead.
 func (*JoinTokenUse) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{48}
+	return file_records_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *JoinTokenUse) GetNodeId() string {
@@ -4596,7 +4658,7 @@ type RegistryCertificate struct {
 
 func (x *RegistryCertificate) Reset() {
 	*x = RegistryCertificate{}
-	mi := &file_records_proto_msgTypes[49]
+	mi := &file_records_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4608,7 +4670,7 @@ func (x *RegistryCertificate) String() string {
 func (*RegistryCertificate) ProtoMessage() {}
 
 func (x *RegistryCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[49]
+	mi := &file_records_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4621,7 +4683,7 @@ func (x *RegistryCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryCertificate.ProtoReflect.Descriptor instead.
 func (*RegistryCertificate) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{49}
+	return file_records_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RegistryCertificate) GetRevision() uint64 {
@@ -4726,7 +4788,7 @@ type ACMEChallenge struct {
 
 func (x *ACMEChallenge) Reset() {
 	*x = ACMEChallenge{}
-	mi := &file_records_proto_msgTypes[50]
+	mi := &file_records_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4738,7 +4800,7 @@ func (x *ACMEChallenge) String() string {
 func (*ACMEChallenge) ProtoMessage() {}
 
 func (x *ACMEChallenge) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[50]
+	mi := &file_records_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4751,7 +4813,7 @@ func (x *ACMEChallenge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ACMEChallenge.ProtoReflect.Descriptor instead.
 func (*ACMEChallenge) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{50}
+	return file_records_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ACMEChallenge) GetDomain() string {
@@ -4909,7 +4971,7 @@ const file_records_proto_rawDesc = "" +
 	"\x06absent\x18\x04 \x03(\tR\x06absent\x12\x1b\n" +
 	"\bstranded\x18\xc0\x02 \x01(\bR\bstranded\x12\x1f\n" +
 	"\vattached_by\x18\x05 \x01(\tR\n" +
-	"attachedBy\"\xfe\x02\n" +
+	"attachedBy\"\xaa\x03\n" +
 	"\bActivity\x12\x14\n" +
 	"\x05pulls\x18\x01 \x01(\x04R\x05pulls\x12$\n" +
 	"\x0epulled_unix_ms\x18\x02 \x01(\x03R\fpulledUnixMs\x126\n" +
@@ -4919,7 +4981,12 @@ const file_records_proto_rawDesc = "" +
 	"\x0fput_off_unix_ms\x18\x06 \x01(\x03R\fputOffUnixMs\x12(\n" +
 	"\x10untagged_unix_ms\x18\a \x01(\x03R\x0euntaggedUnixMs\x12$\n" +
 	"\x0eahead_of_parts\x18\b \x01(\x12R\faheadOfParts\x121\n" +
-	"\x15source_pushed_unix_ms\x18\t \x01(\x03R\x12sourcePushedUnixMs\"\x85\x02\n" +
+	"\x15source_pushed_unix_ms\x18\t \x01(\x03R\x12sourcePushedUnixMs\x12*\n" +
+	"\apullers\x18\n" +
+	" \x03(\v2\x10.atoll.v1.PullerR\apullers\"H\n" +
+	"\x06Puller\x12\x18\n" +
+	"\aaccount\x18\x01 \x01(\tR\aaccount\x12$\n" +
+	"\x0epulled_unix_ms\x18\x02 \x01(\x03R\fpulledUnixMs\"\x85\x02\n" +
 	"\x05Usage\x12\x16\n" +
 	"\x06images\x18\x01 \x01(\x04R\x06images\x12\x12\n" +
 	"\x04tags\x18\x02 \x01(\x04R\x04tags\x12\x14\n" +
@@ -5233,7 +5300,7 @@ func file_records_proto_rawDescGZIP() []byte {
 }
 
 var file_records_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_records_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
+var file_records_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_records_proto_goTypes = []any{
 	(NodeState)(0),               // 0: atoll.v1.NodeState
 	(Liveness)(0),                // 1: atoll.v1.Liveness
@@ -5259,39 +5326,40 @@ var file_records_proto_goTypes = []any{
 	(*TagRestoration)(nil),       // 21: atoll.v1.TagRestoration
 	(*DeletedManifest)(nil),      // 22: atoll.v1.DeletedManifest
 	(*Activity)(nil),             // 23: atoll.v1.Activity
-	(*Usage)(nil),                // 24: atoll.v1.Usage
-	(*ClientRequest)(nil),        // 25: atoll.v1.ClientRequest
-	(*Settings)(nil),             // 26: atoll.v1.Settings
-	(*ProjectLimit)(nil),         // 27: atoll.v1.ProjectLimit
-	(*Restore)(nil),              // 28: atoll.v1.Restore
-	(*Node)(nil),                 // 29: atoll.v1.Node
-	(*Recovery)(nil),             // 30: atoll.v1.Recovery
-	(*Recoveries)(nil),           // 31: atoll.v1.Recoveries
-	(*SigningKey)(nil),           // 32: atoll.v1.SigningKey
-	(*Account)(nil),              // 33: atoll.v1.Account
-	(*Invitation)(nil),           // 34: atoll.v1.Invitation
-	(*AccountUse)(nil),           // 35: atoll.v1.AccountUse
-	(*AccountSecret)(nil),        // 36: atoll.v1.AccountSecret
-	(*Session)(nil),              // 37: atoll.v1.Session
-	(*LoginRecord)(nil),          // 38: atoll.v1.LoginRecord
-	(*Policy)(nil),               // 39: atoll.v1.Policy
-	(*PolicyRule)(nil),           // 40: atoll.v1.PolicyRule
-	(*Gate)(nil),                 // 41: atoll.v1.Gate
-	(*VulnerabilityLimit)(nil),   // 42: atoll.v1.VulnerabilityLimit
-	(*ImmutableTags)(nil),        // 43: atoll.v1.ImmutableTags
-	(*RetentionRule)(nil),        // 44: atoll.v1.RetentionRule
-	(*KeepTags)(nil),             // 45: atoll.v1.KeepTags
-	(*NewestOf)(nil),             // 46: atoll.v1.NewestOf
-	(*Quota)(nil),                // 47: atoll.v1.Quota
-	(*TokenKey)(nil),             // 48: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),     // 49: atoll.v1.ClusterAuthority
-	(*AuthorityCertificate)(nil), // 50: atoll.v1.AuthorityCertificate
-	(*JoinToken)(nil),            // 51: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),         // 52: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),  // 53: atoll.v1.RegistryCertificate
-	(*ACMEChallenge)(nil),        // 54: atoll.v1.ACMEChallenge
-	nil,                          // 55: atoll.v1.Manifest.AnnotationsEntry
-	nil,                          // 56: atoll.v1.ProjectLimit.ProjectsEntry
+	(*Puller)(nil),               // 24: atoll.v1.Puller
+	(*Usage)(nil),                // 25: atoll.v1.Usage
+	(*ClientRequest)(nil),        // 26: atoll.v1.ClientRequest
+	(*Settings)(nil),             // 27: atoll.v1.Settings
+	(*ProjectLimit)(nil),         // 28: atoll.v1.ProjectLimit
+	(*Restore)(nil),              // 29: atoll.v1.Restore
+	(*Node)(nil),                 // 30: atoll.v1.Node
+	(*Recovery)(nil),             // 31: atoll.v1.Recovery
+	(*Recoveries)(nil),           // 32: atoll.v1.Recoveries
+	(*SigningKey)(nil),           // 33: atoll.v1.SigningKey
+	(*Account)(nil),              // 34: atoll.v1.Account
+	(*Invitation)(nil),           // 35: atoll.v1.Invitation
+	(*AccountUse)(nil),           // 36: atoll.v1.AccountUse
+	(*AccountSecret)(nil),        // 37: atoll.v1.AccountSecret
+	(*Session)(nil),              // 38: atoll.v1.Session
+	(*LoginRecord)(nil),          // 39: atoll.v1.LoginRecord
+	(*Policy)(nil),               // 40: atoll.v1.Policy
+	(*PolicyRule)(nil),           // 41: atoll.v1.PolicyRule
+	(*Gate)(nil),                 // 42: atoll.v1.Gate
+	(*VulnerabilityLimit)(nil),   // 43: atoll.v1.VulnerabilityLimit
+	(*ImmutableTags)(nil),        // 44: atoll.v1.ImmutableTags
+	(*RetentionRule)(nil),        // 45: atoll.v1.RetentionRule
+	(*KeepTags)(nil),             // 46: atoll.v1.KeepTags
+	(*NewestOf)(nil),             // 47: atoll.v1.NewestOf
+	(*Quota)(nil),                // 48: atoll.v1.Quota
+	(*TokenKey)(nil),             // 49: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),     // 50: atoll.v1.ClusterAuthority
+	(*AuthorityCertificate)(nil), // 51: atoll.v1.AuthorityCertificate
+	(*JoinToken)(nil),            // 52: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),         // 53: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),  // 54: atoll.v1.RegistryCertificate
+	(*ACMEChallenge)(nil),        // 55: atoll.v1.ACMEChallenge
+	nil,                          // 56: atoll.v1.Manifest.AnnotationsEntry
+	nil,                          // 57: atoll.v1.ProjectLimit.ProjectsEntry
 }
 var file_records_proto_depIdxs = []int32{
 	4,  // 0: atoll.v1.Extent.layout:type_name -> atoll.v1.Layout
@@ -5303,40 +5371,41 @@ var file_records_proto_depIdxs = []int32{
 	14, // 6: atoll.v1.UploadRecord.hash_states:type_name -> atoll.v1.HashState
 	17, // 7: atoll.v1.Manifest.blobs:type_name -> atoll.v1.Descriptor
 	17, // 8: atoll.v1.Manifest.manifests:type_name -> atoll.v1.Descriptor
-	55, // 9: atoll.v1.Manifest.annotations:type_name -> atoll.v1.Manifest.AnnotationsEntry
+	56, // 9: atoll.v1.Manifest.annotations:type_name -> atoll.v1.Manifest.AnnotationsEntry
 	17, // 10: atoll.v1.Manifest.optional_blobs:type_name -> atoll.v1.Descriptor
 	20, // 11: atoll.v1.Tag.origin:type_name -> atoll.v1.TagOrigin
 	21, // 12: atoll.v1.Tag.restoration:type_name -> atoll.v1.TagRestoration
 	18, // 13: atoll.v1.DeletedManifest.manifest:type_name -> atoll.v1.Manifest
-	28, // 14: atoll.v1.Settings.restore:type_name -> atoll.v1.Restore
-	2,  // 15: atoll.v1.Settings.redundancy:type_name -> atoll.v1.Redundancy
-	27, // 16: atoll.v1.Settings.max_repositories:type_name -> atoll.v1.ProjectLimit
-	27, // 17: atoll.v1.Settings.max_tags:type_name -> atoll.v1.ProjectLimit
-	27, // 18: atoll.v1.Settings.max_changes:type_name -> atoll.v1.ProjectLimit
-	56, // 19: atoll.v1.ProjectLimit.projects:type_name -> atoll.v1.ProjectLimit.ProjectsEntry
-	0,  // 20: atoll.v1.Node.state:type_name -> atoll.v1.NodeState
-	1,  // 21: atoll.v1.Node.liveness:type_name -> atoll.v1.Liveness
-	30, // 22: atoll.v1.Recoveries.recoveries:type_name -> atoll.v1.Recovery
-	3,  // 23: atoll.v1.Account.kind:type_name -> atoll.v1.AccountKind
-	36, // 24: atoll.v1.Account.secrets:type_name -> atoll.v1.AccountSecret
-	40, // 25: atoll.v1.Account.rules:type_name -> atoll.v1.PolicyRule
-	34, // 26: atoll.v1.Account.invitation:type_name -> atoll.v1.Invitation
-	40, // 27: atoll.v1.Policy.rules:type_name -> atoll.v1.PolicyRule
-	43, // 28: atoll.v1.Policy.immutable:type_name -> atoll.v1.ImmutableTags
-	44, // 29: atoll.v1.Policy.retention:type_name -> atoll.v1.RetentionRule
-	47, // 30: atoll.v1.Policy.quotas:type_name -> atoll.v1.Quota
-	41, // 31: atoll.v1.Policy.gates:type_name -> atoll.v1.Gate
-	42, // 32: atoll.v1.Gate.vulnerabilities:type_name -> atoll.v1.VulnerabilityLimit
-	45, // 33: atoll.v1.RetentionRule.keep:type_name -> atoll.v1.KeepTags
-	46, // 34: atoll.v1.KeepTags.newest_of:type_name -> atoll.v1.NewestOf
-	50, // 35: atoll.v1.ClusterAuthority.certificates:type_name -> atoll.v1.AuthorityCertificate
-	52, // 36: atoll.v1.JoinToken.used:type_name -> atoll.v1.JoinTokenUse
-	54, // 37: atoll.v1.RegistryCertificate.challenges:type_name -> atoll.v1.ACMEChallenge
-	38, // [38:38] is the sub-list for method output_type
-	38, // [38:38] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	24, // 14: atoll.v1.Activity.pullers:type_name -> atoll.v1.Puller
+	29, // 15: atoll.v1.Settings.restore:type_name -> atoll.v1.Restore
+	2,  // 16: atoll.v1.Settings.redundancy:type_name -> atoll.v1.Redundancy
+	28, // 17: atoll.v1.Settings.max_repositories:type_name -> atoll.v1.ProjectLimit
+	28, // 18: atoll.v1.Settings.max_tags:type_name -> atoll.v1.ProjectLimit
+	28, // 19: atoll.v1.Settings.max_changes:type_name -> atoll.v1.ProjectLimit
+	57, // 20: atoll.v1.ProjectLimit.projects:type_name -> atoll.v1.ProjectLimit.ProjectsEntry
+	0,  // 21: atoll.v1.Node.state:type_name -> atoll.v1.NodeState
+	1,  // 22: atoll.v1.Node.liveness:type_name -> atoll.v1.Liveness
+	31, // 23: atoll.v1.Recoveries.recoveries:type_name -> atoll.v1.Recovery
+	3,  // 24: atoll.v1.Account.kind:type_name -> atoll.v1.AccountKind
+	37, // 25: atoll.v1.Account.secrets:type_name -> atoll.v1.AccountSecret
+	41, // 26: atoll.v1.Account.rules:type_name -> atoll.v1.PolicyRule
+	35, // 27: atoll.v1.Account.invitation:type_name -> atoll.v1.Invitation
+	41, // 28: atoll.v1.Policy.rules:type_name -> atoll.v1.PolicyRule
+	44, // 29: atoll.v1.Policy.immutable:type_name -> atoll.v1.ImmutableTags
+	45, // 30: atoll.v1.Policy.retention:type_name -> atoll.v1.RetentionRule
+	48, // 31: atoll.v1.Policy.quotas:type_name -> atoll.v1.Quota
+	42, // 32: atoll.v1.Policy.gates:type_name -> atoll.v1.Gate
+	43, // 33: atoll.v1.Gate.vulnerabilities:type_name -> atoll.v1.VulnerabilityLimit
+	46, // 34: atoll.v1.RetentionRule.keep:type_name -> atoll.v1.KeepTags
+	47, // 35: atoll.v1.KeepTags.newest_of:type_name -> atoll.v1.NewestOf
+	51, // 36: atoll.v1.ClusterAuthority.certificates:type_name -> atoll.v1.AuthorityCertificate
+	53, // 37: atoll.v1.JoinToken.used:type_name -> atoll.v1.JoinTokenUse
+	55, // 38: atoll.v1.RegistryCertificate.challenges:type_name -> atoll.v1.ACMEChallenge
+	39, // [39:39] is the sub-list for method output_type
+	39, // [39:39] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_records_proto_init() }
@@ -5349,14 +5418,14 @@ func file_records_proto_init() {
 		(*ExtentRecord_UploadId)(nil),
 		(*ExtentRecord_LayerDigest)(nil),
 	}
-	file_records_proto_msgTypes[22].OneofWrappers = []any{}
+	file_records_proto_msgTypes[23].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_records_proto_rawDesc), len(file_records_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   53,
+			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

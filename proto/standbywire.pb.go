@@ -499,11 +499,13 @@ func (x *RescueOffer) GetKeepsBans() bool {
 
 // SiteUse is what clients have done at a standby.
 type SiteUse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Pulls         []*PullCount           `protobuf:"bytes,1,rep,name=pulls,proto3" json:"pulls,omitempty"`
-	Accounts      *RecordAccountUse      `protobuf:"bytes,2,opt,name=accounts,proto3" json:"accounts,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Pulls    []*PullCount           `protobuf:"bytes,1,rep,name=pulls,proto3" json:"pulls,omitempty"`
+	Accounts *RecordAccountUse      `protobuf:"bytes,2,opt,name=accounts,proto3" json:"accounts,omitempty"`
+	// The same pulls with their accounts, which a primary of 0.5.0 must not find in them.
+	PullsWithAccounts []*PullCount `protobuf:"bytes,3,rep,name=pulls_with_accounts,json=pullsWithAccounts,proto3" json:"pulls_with_accounts,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *SiteUse) Reset() {
@@ -546,6 +548,13 @@ func (x *SiteUse) GetPulls() []*PullCount {
 func (x *SiteUse) GetAccounts() *RecordAccountUse {
 	if x != nil {
 		return x.Accounts
+	}
+	return nil
+}
+
+func (x *SiteUse) GetPullsWithAccounts() []*PullCount {
+	if x != nil {
+		return x.PullsWithAccounts
 	}
 	return nil
 }
@@ -1093,10 +1102,11 @@ const file_standbywire_proto_rawDesc = "" +
 	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12\x1a\n" +
 	"\breplaces\x18\x05 \x01(\tR\breplaces\x12\x1d\n" +
 	"\n" +
-	"keeps_bans\x18\x06 \x01(\bR\tkeepsBans\"l\n" +
+	"keeps_bans\x18\x06 \x01(\bR\tkeepsBans\"\xb1\x01\n" +
 	"\aSiteUse\x12)\n" +
 	"\x05pulls\x18\x01 \x03(\v2\x13.atoll.v1.PullCountR\x05pulls\x126\n" +
-	"\baccounts\x18\x02 \x01(\v2\x1a.atoll.v1.RecordAccountUseR\baccounts\"\xd1\x02\n" +
+	"\baccounts\x18\x02 \x01(\v2\x1a.atoll.v1.RecordAccountUseR\baccounts\x12C\n" +
+	"\x13pulls_with_accounts\x18\x03 \x03(\v2\x13.atoll.v1.PullCountR\x11pullsWithAccounts\"\xd1\x02\n" +
 	"\n" +
 	"SiteAnswer\x12*\n" +
 	"\x04from\x18\x01 \x01(\v2\x16.atoll.v1.SiteGreetingR\x04from\x121\n" +
@@ -1198,22 +1208,23 @@ var file_standbywire_proto_depIdxs = []int32{
 	16, // 10: atoll.v1.RescueOffer.manifest:type_name -> atoll.v1.Manifest
 	17, // 11: atoll.v1.SiteUse.pulls:type_name -> atoll.v1.PullCount
 	18, // 12: atoll.v1.SiteUse.accounts:type_name -> atoll.v1.RecordAccountUse
-	0,  // 13: atoll.v1.SiteAnswer.from:type_name -> atoll.v1.SiteGreeting
-	10, // 14: atoll.v1.SiteAnswer.records:type_name -> atoll.v1.RecordsAnswer
-	19, // 15: atoll.v1.SiteAnswer.registry_ca:type_name -> atoll.v1.RegistryCertificate
-	2,  // 16: atoll.v1.SiteAnswer.fates:type_name -> atoll.v1.RecordFate
-	20, // 17: atoll.v1.RecordsQuery.wanted:type_name -> atoll.v1.FollowedKey
-	7,  // 18: atoll.v1.RecordsQuery.compare:type_name -> atoll.v1.RangeHashes
-	8,  // 19: atoll.v1.RangeHashes.ranges:type_name -> atoll.v1.KeyHash
-	8,  // 20: atoll.v1.RangeListing.records:type_name -> atoll.v1.KeyHash
-	21, // 21: atoll.v1.RecordsAnswer.records:type_name -> atoll.v1.FollowedRecord
-	22, // 22: atoll.v1.RecordsAnswer.trail:type_name -> atoll.v1.Change
-	9,  // 23: atoll.v1.RecordsAnswer.listings:type_name -> atoll.v1.RangeListing
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	17, // 13: atoll.v1.SiteUse.pulls_with_accounts:type_name -> atoll.v1.PullCount
+	0,  // 14: atoll.v1.SiteAnswer.from:type_name -> atoll.v1.SiteGreeting
+	10, // 15: atoll.v1.SiteAnswer.records:type_name -> atoll.v1.RecordsAnswer
+	19, // 16: atoll.v1.SiteAnswer.registry_ca:type_name -> atoll.v1.RegistryCertificate
+	2,  // 17: atoll.v1.SiteAnswer.fates:type_name -> atoll.v1.RecordFate
+	20, // 18: atoll.v1.RecordsQuery.wanted:type_name -> atoll.v1.FollowedKey
+	7,  // 19: atoll.v1.RecordsQuery.compare:type_name -> atoll.v1.RangeHashes
+	8,  // 20: atoll.v1.RangeHashes.ranges:type_name -> atoll.v1.KeyHash
+	8,  // 21: atoll.v1.RangeListing.records:type_name -> atoll.v1.KeyHash
+	21, // 22: atoll.v1.RecordsAnswer.records:type_name -> atoll.v1.FollowedRecord
+	22, // 23: atoll.v1.RecordsAnswer.trail:type_name -> atoll.v1.Change
+	9,  // 24: atoll.v1.RecordsAnswer.listings:type_name -> atoll.v1.RangeListing
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_standbywire_proto_init() }

@@ -98,7 +98,9 @@ type Upstream struct {
 	// The name of a file in each node's password folder, in place of password.
 	PasswordFile string `protobuf:"bytes,11,opt,name=password_file,json=passwordFile,proto3" json:"password_file,omitempty"`
 	// Its images that sites report as running are fetched whole. From level 6 on.
-	KeepRunning   bool `protobuf:"varint,12,opt,name=keep_running,json=keepRunning,proto3" json:"keep_running,omitempty"`
+	KeepRunning bool `protobuf:"varint,12,opt,name=keep_running,json=keepRunning,proto3" json:"keep_running,omitempty"`
+	// From level 6 on.
+	MinAge        *MinAge `protobuf:"bytes,13,opt,name=min_age,json=minAge,proto3" json:"min_age,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -215,6 +217,13 @@ func (x *Upstream) GetKeepRunning() bool {
 		return x.KeepRunning
 	}
 	return false
+}
+
+func (x *Upstream) GetMinAge() *MinAge {
+	if x != nil {
+		return x.MinAge
+	}
+	return nil
 }
 
 // PutUpstream changes the revision that it names, or with revision 0 adds an upstream.
@@ -522,8 +531,10 @@ type UpstreamFailure struct {
 	Status            uint32 `protobuf:"varint,1,opt,name=status,proto3" json:"status,omitempty"`
 	Message           string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	RetryAfterSeconds uint32 `protobuf:"varint,3,opt,name=retry_after_seconds,json=retryAfterSeconds,proto3" json:"retry_after_seconds,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The upstream has answered, and the minimum age holds the image back.
+	Held          bool `protobuf:"varint,4,opt,name=held,proto3" json:"held,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UpstreamFailure) Reset() {
@@ -575,6 +586,13 @@ func (x *UpstreamFailure) GetRetryAfterSeconds() uint32 {
 		return x.RetryAfterSeconds
 	}
 	return 0
+}
+
+func (x *UpstreamFailure) GetHeld() bool {
+	if x != nil {
+		return x.Held
+	}
+	return false
 }
 
 type UpstreamReportRequest struct {
@@ -765,7 +783,7 @@ var File_upstream_proto protoreflect.FileDescriptor
 
 const file_upstream_proto_rawDesc = "" +
 	"\n" +
-	"\x0eupstream.proto\x12\batoll.v1\"\xc5\x02\n" +
+	"\x0eupstream.proto\x12\batoll.v1\x1a\x0esighting.proto\"\xf0\x02\n" +
 	"\bUpstream\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x12\n" +
@@ -779,7 +797,8 @@ const file_upstream_proto_rawDesc = "" +
 	"\brevision\x18\n" +
 	" \x01(\x04R\brevision\x12#\n" +
 	"\rpassword_file\x18\v \x01(\tR\fpasswordFile\x12!\n" +
-	"\fkeep_running\x18\f \x01(\bR\vkeepRunning\"=\n" +
+	"\fkeep_running\x18\f \x01(\bR\vkeepRunning\x12)\n" +
+	"\amin_age\x18\r \x01(\v2\x10.atoll.v1.MinAgeR\x06minAge\"=\n" +
 	"\vPutUpstream\x12.\n" +
 	"\bupstream\x18\x01 \x01(\v2\x12.atoll.v1.UpstreamR\bupstream\"$\n" +
 	"\x0eDeleteUpstream\x12\x12\n" +
@@ -808,11 +827,12 @@ const file_upstream_proto_rawDesc = "" +
 	"media_type\x18\x03 \x01(\tR\tmediaType\x12\x12\n" +
 	"\x04size\x18\x04 \x01(\x04R\x04size\x12\x18\n" +
 	"\acontent\x18\x05 \x01(\fR\acontent\x12\x19\n" +
-	"\bvalid_ms\x18\x06 \x01(\x03R\avalidMs\"s\n" +
+	"\bvalid_ms\x18\x06 \x01(\x03R\avalidMs\"\x87\x01\n" +
 	"\x0fUpstreamFailure\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\rR\x06status\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12.\n" +
-	"\x13retry_after_seconds\x18\x03 \x01(\rR\x11retryAfterSeconds\"\x17\n" +
+	"\x13retry_after_seconds\x18\x03 \x01(\rR\x11retryAfterSeconds\x12\x12\n" +
+	"\x04held\x18\x04 \x01(\bR\x04held\"\x17\n" +
 	"\x15UpstreamReportRequest\"\xa3\x01\n" +
 	"\x0eUpstreamReport\x12<\n" +
 	"\x06health\x18\x01 \x03(\v2$.atoll.v1.UpstreamReport.HealthEntryR\x06health\x1aS\n" +
@@ -860,24 +880,26 @@ var file_upstream_proto_goTypes = []any{
 	(*UpstreamReport)(nil),        // 9: atoll.v1.UpstreamReport
 	(*UpstreamHealth)(nil),        // 10: atoll.v1.UpstreamHealth
 	nil,                           // 11: atoll.v1.UpstreamReport.HealthEntry
+	(*MinAge)(nil),                // 12: atoll.v1.MinAge
 }
 var file_upstream_proto_depIdxs = []int32{
-	1,  // 0: atoll.v1.PutUpstream.upstream:type_name -> atoll.v1.Upstream
-	0,  // 1: atoll.v1.UpstreamQuestion.kind:type_name -> atoll.v1.UpstreamQuestion.Kind
-	7,  // 2: atoll.v1.UpstreamAnswer.failure:type_name -> atoll.v1.UpstreamFailure
-	11, // 3: atoll.v1.UpstreamReport.health:type_name -> atoll.v1.UpstreamReport.HealthEntry
-	10, // 4: atoll.v1.UpstreamReport.HealthEntry.value:type_name -> atoll.v1.UpstreamHealth
-	4,  // 5: atoll.v1.Upstreams.Ask:input_type -> atoll.v1.UpstreamQuestion
-	5,  // 6: atoll.v1.Upstreams.Fetch:input_type -> atoll.v1.UpstreamFetch
-	8,  // 7: atoll.v1.Upstreams.Report:input_type -> atoll.v1.UpstreamReportRequest
-	6,  // 8: atoll.v1.Upstreams.Ask:output_type -> atoll.v1.UpstreamAnswer
-	6,  // 9: atoll.v1.Upstreams.Fetch:output_type -> atoll.v1.UpstreamAnswer
-	9,  // 10: atoll.v1.Upstreams.Report:output_type -> atoll.v1.UpstreamReport
-	8,  // [8:11] is the sub-list for method output_type
-	5,  // [5:8] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	12, // 0: atoll.v1.Upstream.min_age:type_name -> atoll.v1.MinAge
+	1,  // 1: atoll.v1.PutUpstream.upstream:type_name -> atoll.v1.Upstream
+	0,  // 2: atoll.v1.UpstreamQuestion.kind:type_name -> atoll.v1.UpstreamQuestion.Kind
+	7,  // 3: atoll.v1.UpstreamAnswer.failure:type_name -> atoll.v1.UpstreamFailure
+	11, // 4: atoll.v1.UpstreamReport.health:type_name -> atoll.v1.UpstreamReport.HealthEntry
+	10, // 5: atoll.v1.UpstreamReport.HealthEntry.value:type_name -> atoll.v1.UpstreamHealth
+	4,  // 6: atoll.v1.Upstreams.Ask:input_type -> atoll.v1.UpstreamQuestion
+	5,  // 7: atoll.v1.Upstreams.Fetch:input_type -> atoll.v1.UpstreamFetch
+	8,  // 8: atoll.v1.Upstreams.Report:input_type -> atoll.v1.UpstreamReportRequest
+	6,  // 9: atoll.v1.Upstreams.Ask:output_type -> atoll.v1.UpstreamAnswer
+	6,  // 10: atoll.v1.Upstreams.Fetch:output_type -> atoll.v1.UpstreamAnswer
+	9,  // 11: atoll.v1.Upstreams.Report:output_type -> atoll.v1.UpstreamReport
+	9,  // [9:12] is the sub-list for method output_type
+	6,  // [6:9] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_upstream_proto_init() }
@@ -885,6 +907,7 @@ func file_upstream_proto_init() {
 	if File_upstream_proto != nil {
 		return
 	}
+	file_sighting_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -2,6 +2,7 @@
 package gate
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -20,10 +21,18 @@ type Case struct {
 	Signer  func(name string) *proto.Signer
 	Rulings *Rulings
 	Now     time.Time
+	// Platforms has the manifest and those that it lists, if any ban is about derived images.
+	Platforms []*proto.Manifest
 }
 
 // Ban returns a ban of the manifest, or nil.
-func (c *Case) Ban() *proto.Ruling { return c.Rulings.Ban(c.Repository, c.Digest, c.Now) }
+func (c *Case) Ban() *proto.Ruling {
+	ban := c.Rulings.Ban(c.Repository, c.Digest, c.Now)
+	for _, platform := range c.Platforms {
+		ban = cmp.Or(ban, c.Rulings.BanOfLayers(c.Repository, platform, c.Now))
+	}
+	return ban
+}
 
 // Exception returns an exception that lets the manifest pass a gate whatever it lacks, or nil.
 func (c *Case) Exception(g *policy.Gate) *proto.Ruling {

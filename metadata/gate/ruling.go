@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -24,6 +25,10 @@ type Rulings struct {
 	byID map[string]*proto.Ruling
 	// byDigest has those for all manifests under the empty digest.
 	byDigest map[string][]scoped
+	// byLayer has the bans of derived images, under the first layer of each of their sets.
+	byLayer map[string][]scoped
+	// lastException is the one that was made last.
+	lastException *proto.Ruling
 }
 
 type scoped struct {
@@ -33,7 +38,7 @@ type scoped struct {
 
 // NewRulings prepares rulings. The caller must not change them afterwards.
 func NewRulings(all []*proto.Ruling) *Rulings {
-	r := &Rulings{all: all, byID: map[string]*proto.Ruling{}, byDigest: map[string][]scoped{}}
+	r := &Rulings{all: all, byID: map[string]*proto.Ruling{}, byDigest: map[string][]scoped{}, byLayer: map[string][]scoped{}}
 	for _, ruling := range all {
 		scope, err := policy.ParseRepositories(ruling.GetRepositories())
 		if err != nil { // The state machine lets no such ruling in.
@@ -42,6 +47,13 @@ func NewRulings(all []*proto.Ruling) *Rulings {
 		r.byID[ruling.GetId()] = ruling
 		for _, digest := range append([]string{ruling.GetDigest()}, ruling.GetParts()...) {
 			r.byDigest[digest] = append(r.byDigest[digest], scoped{ruling, scope})
+		}
+		for _, own := range ruling.GetDerived() {
+			first := cmp.Or(own.GetLayers()...)
+			r.byLayer[first] = append(r.byLayer[first], scoped{ruling, scope})
+		}
+		if !ruling.GetBan() && ruling.GetCreatedUnixMs() >= r.lastException.GetCreatedUnixMs() {
+			r.lastException = ruling
 		}
 	}
 	return r
@@ -69,6 +81,15 @@ func (r *Rulings) Ban(repository, digest string, now time.Time) *proto.Ruling {
 		}
 	}
 	return nil
+}
+
+// LastException returns the id of the newest exception, so that callers notice another one.
+func (r *Rulings) LastException() string { return r.lastException.GetId() }
+
+// Releases reports whether an operator has excepted a manifest from all gates.
+func (r *Rulings) Releases(repository, digest string, now time.Time) bool {
+	c := Case{Repository: repository, Digest: digest, Rulings: r, Now: now}
+	return c.Exception(&policy.Gate{}) != nil
 }
 
 // lifts reports whether a ruling is an exception that counts at a gate.
@@ -113,6 +134,9 @@ func Describe(ruling *proto.Ruling) string {
 	if ruling.GetDigest() != "" {
 		text += "@" + ruling.GetDigest()
 	}
+	if len(ruling.GetDerived()) > 0 {
+		text += " and what is built on it"
+	}
 	if ruling.GetPackage() != "" {
 		text = "package " + ruling.GetPackage() + " in " + text
 	}
@@ -131,6 +155,9 @@ func until(ruling *proto.Ruling) string {
 
 // ExplainBan returns the sentence with which a banned manifest is refused.
 func ExplainBan(repository, digest string, ban *proto.Ruling) string {
+	if len(ban.GetDerived()) > 0 && digest != ban.GetDigest() && !slices.Contains(ban.GetParts(), digest) {
+		digest += ", which is built on " + ban.GetDigest() + ","
+	}
 	return fmt.Sprintf("%s@%s is banned%s (%s): use another image, or ask %s, who made the ban %s", repository, digest, until(ban), ban.GetReason(), authorOf(ban), ban.GetId())
 }
 
