@@ -72,7 +72,11 @@ func (g *gateway) checkGates(ctx context.Context, x *exchange, manifest *proto.M
 	case !banned && g.auth != nil && !isInside(x.r) && g.mayPush(x):
 		sentence += "; a job that has to read it first, as to sign it, needs the permission " + policy.RightBypass
 	}
-	return true, refusal.New(refusal.ErrDenied, sentence, map[string]string{refusal.DetailBy: refusal.ByGate})
+	detail := map[string]string{refusal.DetailBy: refusal.ByGate}
+	if banned {
+		detail[refusal.DetailBan] = c.Ban().GetId()
+	}
+	return true, refusal.New(refusal.ErrDenied, sentence, detail)
 }
 
 // mayPush goes by the account and not by its token, since clients ask for no more than a pull to look at a manifest.

@@ -64,6 +64,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		patternCapability(c, a),
 		signerCapability(c, verifier, gatekeeper),
 		upstreamCapability,
+		sightingCapability(c, upstreams),
 		webhookCapability,
 		mirrorCapability(c, refiller),
 		edgeCapability(c, refiller, gatekeeper),

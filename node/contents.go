@@ -15,7 +15,7 @@ func contentCapability(
 	c *core, cache *upstream.Upstreams, verifier *trust.Verifier, layers *inventory.Inventory, keeper *gatekeeper.Keeper, finder contents.Findings,
 ) capability {
 	return capability{routes: func(a *api.API) {
-		copies.Config{Registry: &c.handler, Admit: keeper.CheckCopy}.Register(a)
+		copies.Config{Registry: &c.handler, Admit: keeper.CheckCopy, Store: c.store}.Register(a)
 		contents.RoutesConfig{
 			Store: c.store, Blobs: c.blobs, Log: c.trail.Audit, Admit: cache.Admit,
 			Verifier: verifications{verifier}, Inventory: layers, Gates: keeper, Refuser: keeper, Findings: finder,

@@ -14,6 +14,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/refill"
+	"github.com/atollregistry/atoll/node/internal/scrape"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -49,4 +50,27 @@ func restoreUpstream(ctx context.Context, store *metadata.Store, restored *atoll
 	restored.Revision = 0
 	restored.Default = restored.GetDefault() && !slices.ContainsFunc(store.LocalUpstreams(), (*atoll.Upstream).GetDefault)
 	return store.PutUpstream(ctx, restored)
+}
+
+// sightingCapability notices what upstreams and the sources of mirrors withdraw.
+func sightingCapability(c *core, cache *upstream.Upstreams) capability {
+	count := func(out scrape.Output) {
+		_, images, _ := cache.Withdrawals() // A damaged state ends the node.
+		out.Gauge("atoll_images_withdrawn_soon", "Served images that their source withdrew soon after they appeared, and that nobody has ruled on.").
+			Set(float64(images))
+	}
+	return capability{
+		lead:    []func(context.Context){c.whilePrimary(cache.Watch)},
+		metrics: []prometheus.Collector{scrape.Func(count)},
+		manual:  "docs/hijacks.md#withdrawn-images",
+		problems: func(context.Context) (problems, notes []string, err error) {
+			problems, _, err = cache.Withdrawals()
+			return problems, nil, err
+		},
+		restorers: map[string]restorer{metadata.DefinesSightings: restoreWith(c.store, restoreSightings)},
+	}
+}
+
+func restoreSightings(ctx context.Context, store *metadata.Store, batch *atoll.NoteSightings) error {
+	return store.AsRestore().NoteSightings(ctx, batch)
 }

@@ -85,9 +85,11 @@ func (s *shortNames) into(group *cobra.Command, constructors ...func() *cobra.Co
 }
 
 func imageSection(short *shortNames) cli.Section {
+	image := contents.NewImageCommand()
+	image.AddCommand(gates.NewTraceCommand(), moving.NewLayersCommand())
 	return cli.Section{Title: "Work with images", Commands: []*cobra.Command{
 		short.into(contents.NewRepositoryCommand(), contents.NewUsageCommand, uploads.NewCommand, access.NewAccessCommand, events.NewCommand),
-		short.into(contents.NewImageCommand(), contents.NewCopyCommand, moving.NewImportCommand, moving.NewExportCommand, pull.NewCommand),
+		short.into(image, contents.NewCopyCommand, moving.NewImportCommand, moving.NewExportCommand, pull.NewCommand),
 		contents.NewTagCommand(), contents.NewSearchCommand(), contents.NewDeleteCommand(), reporter.NewCommand(), events.NewLogCommand(),
 	}}
 }

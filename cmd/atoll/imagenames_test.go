@@ -26,6 +26,7 @@ type namedUse struct{ what, with, says string }
 // namingCommands has all commands with an argument that names something in this registry, in an order in which they work.
 var namingCommands = []namedUse{
 	{"running list", "NAME:v1", "REPO:v1"},
+	{"image trace", "NAME:v1", "DIGEST"}, {"upstream waiting", "NAME --json", `\[\]`}, {"upstream withdrawn", "NAME --json", `\[\]`},
 	{"image show", "NAME:v1", "DIGEST"}, {"image list", "NAME", "DIGEST"}, {"tag list", "NAME", "DIGEST"}, {"tag history", "NAME:v1", "DIGEST"},
 	{"image compare", "NAME:v1 NAME:v1 --json", "DIGEST"}, {"image packages", "NAME:v1 --json", "DIGEST"},
 	{"image vulnerabilities", "NAME:v1 --json", "DIGEST"}, {"repository show", "NAME", "REPO"}, {"repository describe", "NAME words", "REPO"},

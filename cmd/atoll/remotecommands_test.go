@@ -57,6 +57,7 @@ func remoteCommands() []remoteCommand {
 		{command: "repository describe", args: "app text"},
 		{command: "repository list"}, {command: "repository show", args: "app"}, {command: "search", args: "app"}, {command: "events"},
 		{command: "tag list", args: "app --order version"}, {command: "image show", args: "{host}/app:one"}, {command: "image compare", args: "app:one app:one"},
+		{command: "image trace", args: "{host}/app:one"},
 		{command: "export", args: "{host}/app:one --to {policy}.tar"}, {command: "import", args: "{policy}.tar --prefix carried/"},
 		{command: "copy", args: "{host}/app:one prod/app"},
 		{command: "tag delete", args: "{host}/app:one"}, {command: "image delete", args: "app:two"}, {command: "repository delete", args: "app"},

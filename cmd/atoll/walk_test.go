@@ -69,6 +69,7 @@ var takesUnknown = []string{
 	// These rules also apply to later repositories.
 	"edge group set --open", "robot rights --admin", "robot rights --delete", "robot rights --pull", "robot rights --push",
 	"signer change --repositories", "upstream change --repositories", "webhook change --repositories",
+	"upstream change --min-age-exempt", "mirror change --min-age-exempt",
 }
 
 // kindsOfNames are the words in the help that stand for something that exists.

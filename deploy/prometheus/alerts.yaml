@@ -251,6 +251,15 @@ groups:
           description: Run 'atoll cluster scrub --now'.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollscruboverdue
 
+      - alert: AtollImageWithdrawn
+        expr: min by (namespace, job) (atoll_images_withdrawn_soon) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: An image that was served here may be hijacked, since its source has withdrawn it soon.
+          description: Run 'atoll upstream withdrawn'.
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollimagewithdrawn
+
       - alert: AtollReporterSilent
         expr: min by (namespace, job) (atoll_reporters_silent) > 0
         for: 10m

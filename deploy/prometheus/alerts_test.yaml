@@ -288,6 +288,17 @@ tests:
         eval_time: 70m
         exp_samples: [{labels: 'ALERTS{alertname="AtollScrubOverdue",alertstate="firing",severity="warning",job="atoll",instance="n1"}', value: 1}]
 
+  - name: AtollImageWithdrawn
+    interval: 1m
+    input_series:
+      - {series: 'atoll_images_withdrawn_soon{job="atoll",instance="n1"}', values: 0x9 1x11}
+    alert_rule_test:
+      - {alertname: AtollImageWithdrawn, eval_time: 10m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS{alertname="AtollImageWithdrawn"}
+        eval_time: 11m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollImageWithdrawn",alertstate="firing",severity="warning",job="atoll"}', value: 1}]
+
   - name: AtollReporterSilent
     interval: 1m
     input_series:

@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/atollregistry/atoll/gateway/inprocess"
+	"github.com/atollregistry/atoll/gateway/internal/sighting"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/gateway/transfer"
@@ -40,7 +41,7 @@ func (m *Mirrors) open(mirror *proto.Mirror) (*ends, error) {
 	if err != nil {
 		return nil, err
 	}
-	who := login.Identity{Method: login.MethodOperator, Presented: true, Duty: "mirror:" + mirror.GetName()}
+	who := login.Identity{Method: login.MethodOperator, Presented: true, Duty: sighting.OfMirror(mirror)}
 	own := &http.Client{Transport: inprocess.Transport{Handler: m.Registry, Who: who}}
 	here, hereErr := live.Cluster(inprocess.URL, own)
 	there, thereErr := live.New(other.URL(), other)

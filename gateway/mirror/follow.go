@@ -116,7 +116,7 @@ func (r *runner) copyChanges(ctx context.Context, e *ends, repository string, ba
 	if len(images) > 0 {
 		selections = append(selections, transfer.Selection{From: repository, To: r.scope.atTarget(repository), Images: images})
 	}
-	report, err := transfer.Copy(ctx, e.source, e.target, selections, transfer.Options{KeepAge: true, AskSource: r.mirror.GetPushes(), Platforms: r.mirror.GetPlatforms()})
+	report, err := transfer.Copy(ctx, r.sourceOf(e), e.target, selections, transfer.Options{KeepAge: true, AskSource: r.mirror.GetPushes(), Platforms: r.mirror.GetPlatforms()})
 	if ctx.Err() != nil {
 		return
 	}

@@ -13,7 +13,7 @@ import (
 // failingTooLong is when a failing mirror becomes a problem. Restarts of a registry take less.
 const failingTooLong = time.Minute
 
-const noMatch = "no tag at the source matches: check the patterns and platforms, and what the login may pull"
+const noMatch = "no tag at the source matches: check the patterns, platforms and minimum age, and what the login may pull"
 
 // IsEmpty reports whether the last run went well, but found nothing. So it is before the first release, and without rights.
 func IsEmpty(p *proto.MirrorProgress) bool {

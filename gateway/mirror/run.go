@@ -158,11 +158,14 @@ func (r *runner) copyAll(ctx context.Context, e *ends) error {
 	}
 	var target transfer.Target = e.target
 	if r.reached().GetCursor() != "" {
-		target = patientTarget{e.target, e.source, sourceNames}
+		target = patientTarget{e.target, r.sourceOf(e), sourceNames}
 	}
-	report, err := transfer.Copy(ctx, e.source, target, selections, transfer.Options{
+	report, err := transfer.Copy(ctx, r.sourceOf(e), target, selections, transfer.Options{
 		KeepAge: true, AskSource: r.mirror.GetPushes(), Platforms: r.mirror.GetPlatforms(), Progress: r.count,
 	})
+	if err == nil {
+		r.noticeWithdrawals(ctx, e)
+	}
 	report.Faults += len(nameFaults)
 	r.count(report.Counts)
 	r.update(func(p *proto.MirrorProgress) {

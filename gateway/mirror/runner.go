@@ -61,8 +61,10 @@ func (m *Mirrors) keep(ctx, leading context.Context, mirror *proto.Mirror) {
 	if mirror.GetOnChange() {
 		defer loop.Start(ctx, r.follow)()
 	}
-	for ; ctx.Err() == nil; _ = loop.Sleep(ctx, tick) {
-		if !time.Now().Before(NextRun(mirror, r.reached())) {
+	for known := m.Store.LocalRulings().LastException(); ctx.Err() == nil; _ = loop.Sleep(ctx, tick) {
+		exception := m.Store.LocalRulings().LastException()
+		mayRelease := exception != known && mirror.GetMinAge().GetMs() > 0
+		if known = exception; mayRelease || !time.Now().Before(NextRun(mirror, r.reached())) {
 			r.run(ctx)
 		}
 	}

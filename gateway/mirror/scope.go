@@ -38,6 +38,8 @@ func (m *Mirrors) Check(mirror *proto.Mirror) error {
 		return fmt.Errorf("a mirror has at most %d names and patterns: add a second one", maxPatterns)
 	case every < minEvery || every > maxEvery:
 		return fmt.Errorf("a mirror can't run every %s: give a time from %s to %s", every, minEvery, policy.FormatAge(maxEvery))
+	case mirror.GetPushes() && mirror.GetMinAge() != nil:
+		return errors.New("a minimum age is for a mirror that copies from another registry: leave it out")
 	case !reference.ValidRepository(mirror.GetPrefix() + "a"):
 		return fmt.Errorf("no repository can begin with the prefix %q: give one like west/", mirror.GetPrefix())
 	}

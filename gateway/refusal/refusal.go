@@ -5,6 +5,8 @@ package refusal
 const (
 	DetailBy = "by"
 	ByGate   = "gate"
+	// DetailBan has the id of the ban.
+	DetailBan = "ban"
 )
 
 // Refusal is an error with a message for the client.

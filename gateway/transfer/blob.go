@@ -58,7 +58,8 @@ func (r *repository) addBlob(ctx context.Context, blob Blob, optional bool) erro
 	// To name the digest of somebody else's layer must not be enough to have it mounted. Only files may lack a layer that
 	// they need, as those do that were exported since an earlier one.
 	confirm := optional || r.files == nil && !r.SameRegistry && (blob.From != "" || blob.Anywhere)
-	if confirm || blob.Size == 0 || r.DryRun && blob.From == "" { // Old tools leave sizes out.
+	mounts := blob.From != "" || r.DryRun && r.Mounts != nil && r.Mounts(ctx, blob.Digest)
+	if confirm || blob.Size == 0 || r.DryRun && !mounts { // Old tools leave sizes out.
 		size, err := ask(ctx, &r.reads, r.source.BlobSize, r.From, blob.Digest)
 		blob.Size = cmp.Or(blob.Size, size)
 		if err := cmp.Or(err, checkSize(size, blob.Size)); err != nil {
@@ -68,7 +69,7 @@ func (r *repository) addBlob(ctx context.Context, blob Blob, optional bool) erro
 	switch {
 	case !r.DryRun:
 		return r.writes.do(ctx, func() error { return r.send(ctx, blob) })
-	case blob.From != "":
+	case mounts:
 		r.count(func(n *Counts) { n.BlobsMounted++ })
 	default:
 		r.count(func(n *Counts) { n.Blobs, n.Bytes = n.Blobs+1, n.Bytes+blob.Size })

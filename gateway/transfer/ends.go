@@ -24,6 +24,10 @@ var (
 	ErrRejected = errors.New("rejected")
 	// ErrNotAdmitted says that a gate or a ban of this cluster refuses a manifest.
 	ErrNotAdmitted = errors.New("not admitted")
+	// ErrBanned is the ErrNotAdmitted of a ban.
+	ErrBanned = Errorf(ErrNotAdmitted, "banned")
+	// ErrExcluded says that a source leaves a tag or a manifest out on purpose, which is no fault.
+	ErrExcluded = errors.New("excluded")
 	// ErrBroken says that an end will do nothing more, which ends the copy.
 	ErrBroken = errors.New("broken")
 )

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"path"
 	"regexp"
@@ -24,7 +23,7 @@ const (
 )
 
 var (
-	errExcluded = errors.New("the index has none of the chosen platforms, and is left out")
+	errExcluded = Errorf(ErrExcluded, "the index has none of the chosen platforms, and is left out")
 
 	platformForm = regexp.MustCompile(`^[a-z0-9]{1,32}/[a-z0-9_]{1,32}(/[a-z0-9.]{1,32})?$`)
 	// kernelNames are what uname calls the architectures.

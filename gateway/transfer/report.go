@@ -38,7 +38,8 @@ const (
 	Unsupported Kind = "unsupported"
 	// Partial: the source has only some of an index's manifests, and so has the target now.
 	Partial Kind = "partial"
-	// Excluded: the index has none of Options.Platforms, or a gate refuses what is attached to an image. It is left out.
+	// Excluded: the index has none of Options.Platforms, a gate refuses what is attached to an image, or the source holds it back.
+	// It is left out.
 	Excluded Kind = "excluded"
 	// Kept: somebody has pushed the tag to the target, and it stays.
 	Kept Kind = "kept"
@@ -53,7 +54,7 @@ func kindOf(err error) Kind {
 	switch {
 	case errors.Is(err, errSchema1):
 		return Unsupported
-	case errors.Is(err, errExcluded):
+	case errors.Is(err, ErrExcluded):
 		return Excluded
 	case errors.Is(err, ErrDamaged):
 		return Damaged

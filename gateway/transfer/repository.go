@@ -76,7 +76,11 @@ func (r *repository) run(ctx context.Context, jobs []job) {
 	}
 	r.imagePlaces.each(ctx, len(jobs), func(i int) {
 		defer close(done[i])
-		r.fail(ctx, jobs[i].Reference, r.copyImage(ctx, jobs[i], r.attachToRoot))
+		err := r.copyImage(ctx, jobs[i], r.attachToRoot)
+		if r.SkipBanned && errors.Is(err, ErrBanned) && !slices.Contains(r.Images, jobs[i].Image) {
+			err = Errorf(ErrExcluded, "is left out: %v", err)
+		}
+		r.fail(ctx, jobs[i].Reference, err)
 		jobs[i].wait()
 	})
 }

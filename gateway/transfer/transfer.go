@@ -58,6 +58,10 @@ type Options struct {
 	SameRegistry bool
 	// AskSource reads manifests from the source even if the target has them, so that the source's gates decide about each tag.
 	AskSource bool
+	// SkipBanned leaves out the banned images of tags that were not named one by one.
+	SkipBanned bool
+	// Mounts, if set, tells a dry run whether the target would find a blob in another repository.
+	Mounts func(ctx context.Context, digest string) bool
 	// Platforms, if set, limits which manifests of an index are copied. The index itself stays as it is.
 	Platforms Platforms
 	// Parallel is how many repositories, images and blobs are worked on at a time, each.

@@ -27,6 +27,8 @@ type question struct {
 	*source
 	kind                  proto.UpstreamQuestion_Kind
 	repository, reference string
+	// exception is the newest one, where a minimum age holds.
+	exception string
 }
 
 // route says whom a node asks. What another node has asked goes direct, so nothing goes in circles.
@@ -49,6 +51,7 @@ func (u *Upstreams) ask(ctx context.Context, q question, here fallback) (answer 
 	if q.source, err = u.sourceOf(q.repository); err != nil {
 		return nil, err
 	}
+	q = u.underException(q)
 	switch answer = u.memory.recall(q, here.digest); {
 	case answer != nil:
 	case here.exists && (q.kind != proto.UpstreamQuestion_TAGS || q.isSlow()): // Many pages of tags take a while.

@@ -64,3 +64,8 @@ func (u *Upstreams) warn(repository string, err error) string {
 	u.metrics.stale.WithLabelValues(nameOf(repository), reason).Inc()
 	return "this is from the cache and may be out of date: upstream " + nameOf(repository) + ": " + why
 }
+
+// refuseByGate refuses a manifest as a gate would.
+func refuseByGate(sentence string) error {
+	return refusal.New(refusal.ErrDenied, sentence, map[string]string{refusal.DetailBy: refusal.ByGate})
+}

@@ -20,7 +20,7 @@ import (
 const (
 	// reportTimeout bounds asking the other nodes what they have seen.
 	reportTimeout = 2 * time.Second
-	// problemLife is how long a failure is a problem. Nobody asks an upstream unless clients do.
+	// problemLife is how long a failure is a problem. Only clients' requests count.
 	problemLife = 15 * time.Minute
 )
 

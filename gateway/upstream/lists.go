@@ -19,9 +19,12 @@ import (
 // maxListBytes bounds a list in JSON.
 const maxListBytes = manifests.MaxBytes - 4096
 
-// Tags returns the upstream's tags in byte order.
+// Tags returns the tags that can be pulled, in byte order.
 func (u *Upstreams) Tags(ctx context.Context, repository string) (tags []string, warning string, err error) {
 	warning, err = u.list(ctx, question{kind: proto.UpstreamQuestion_TAGS, repository: repository}, &tags)
+	if err == nil && warning == "" {
+		tags, err = u.pullable(metadata.WithBarrier(ctx), repository, tags)
+	}
 	slices.Sort(tags)
 	return slices.Compact(tags), warning, err
 }

@@ -4,19 +4,21 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
+	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/gateway/manifests"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/gateway/smallblob"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -36,6 +38,10 @@ func (u *Upstreams) Manifest(ctx context.Context, repository, name string) (_ *p
 	answer, err := u.ask(ctx, question{repository: repository, reference: name}, fallback{here != nil, here.GetDigest()})
 	switch content := answer.GetContent(); {
 	case err != nil && here == nil:
+		if failureIn(err).GetHeld() {
+			u.metrics.held.WithLabelValues(nameOf(repository)).Inc()
+			return nil, "", refuseByGate(err.Error())
+		}
 		return nil, "", told(err, repository, metadata.ErrManifestUnknown)
 	case err != nil:
 		earlier, lookErr := u.Store.EarlierWhole(ctx, repository, name, here.GetDigest())
@@ -48,6 +54,9 @@ func (u *Upstreams) Manifest(ctx context.Context, repository, name string) (_ *p
 			return nil, "", err
 		}
 		passed.Digest, passed.Content = answer.GetDigest(), content
+		if ban := u.Store.LocalRulings().BanOfLayers(repository, passed, time.Now()); ban != nil { // Gates read the layers from the state.
+			return nil, "", refuseByGate(gate.ExplainBan(repository, passed.GetDigest(), ban))
+		}
 		return passed, "", nil
 	}
 	// It was stored after the request's barrier.
@@ -113,19 +122,22 @@ func (u *Upstreams) doubtHollow(ctx context.Context, q question, answer *proto.U
 // followTag points a tag where the upstream's points. HEAD costs nothing of a rate limit; the manifest comes by its digest, so
 // once for all its tags, and whatever the tag does meanwhile.
 func (u *Upstreams) followTag(ctx context.Context, q question, here *proto.Manifest) (*proto.UpstreamAnswer, error) {
-	if err := q.checkLimit(); err != nil {
+	choice, err := u.chooseImage(ctx, q, here != nil)
+	if err != nil {
 		return nil, err
 	}
-	found, err := q.remote(q.repository).Resolve(ctx, q.reference)
-	if here != nil && q.isLoginRefused(err) {
-		err = errors.Join(err, errLoginEnded)
+	answer, err := u.moveTag(ctx, q, here, choice.Digest)
+	if err == nil && choice.Wait > 0 {
+		answer = pb.CloneOf(answer)
+		answer.ValidMs = min(answer.GetValidMs(), choice.Wait.Milliseconds())
 	}
-	if err := u.observe(q.source, "check", err); err != nil {
-		return nil, err
-	}
+	return answer, err
+}
+
+func (u *Upstreams) moveTag(ctx context.Context, q question, here *proto.Manifest, digest string) (*proto.UpstreamAnswer, error) {
 	byDigest := q
-	if byDigest.reference = found.Digest.String(); byDigest.reference == here.GetDigest() {
-		return &proto.UpstreamAnswer{Digest: here.GetDigest(), ValidMs: q.GetTtlMs()}, nil
+	if byDigest.reference = digest; digest == here.GetDigest() {
+		return &proto.UpstreamAnswer{Digest: digest, ValidMs: q.GetTtlMs()}, nil
 	}
 	answer, err := u.await(ctx, byDigest, direct)
 	switch {
@@ -146,39 +158,37 @@ func (u *Upstreams) followTag(ctx context.Context, q question, here *proto.Manif
 }
 
 func (u *Upstreams) fetchManifest(ctx context.Context, q question) (*proto.UpstreamAnswer, error) {
-	if err := q.checkLimit(); err != nil {
+	manifest, err := u.readRipe(ctx, q)
+	if err != nil {
 		return nil, err
 	}
-	manifest, content, err := getManifest(ctx, q)
-	if err := u.observe(q.source, "manifest", err); err != nil {
-		return nil, err
-	}
-	u.metrics.bytes.WithLabelValues(q.GetName()).Add(float64(len(content)))
-	return u.keepManifest(ctx, q, manifest, content), nil
+	u.metrics.bytes.WithLabelValues(q.GetName()).Add(float64(len(manifest.GetContent())))
+	return u.keepManifest(ctx, q, manifest, manifest.GetContent()), nil
 }
 
 // getManifest returns only what has its digest, and could be pushed.
-func getManifest(ctx context.Context, q question) (*proto.Manifest, []byte, error) {
+func getManifest(ctx context.Context, q question) (*proto.Manifest, error) {
 	found, body, err := q.remote(q.repository).FetchReference(ctx, q.reference)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	defer body.Close()
 	content, err := io.ReadAll(io.LimitReader(body, manifests.MaxBytes+1))
 	switch {
 	case err != nil:
-		return nil, nil, err
+		return nil, err
 	case len(content) > manifests.MaxBytes:
-		return nil, nil, fmt.Errorf("%w: a manifest has more than %d bytes", errTooLarge, manifests.MaxBytes)
+		return nil, fmt.Errorf("%w: a manifest has more than %d bytes", errTooLarge, manifests.MaxBytes)
 	}
 	manifest, err := manifests.Parse(content, found.MediaType)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if manifest.Digest = found.Digest.String(); !reference.HasDigest(content, manifest.GetDigest()) {
-		return nil, nil, errDigest
+		return nil, errDigest
 	}
-	return manifest, content, nil
+	manifest.Content = content
+	return manifest, nil
 }
 
 // keepManifest stores a manifest, under the question's tag if it has one. If that fails, the answer carries it.
@@ -197,6 +207,9 @@ func (u *Upstreams) keepManifest(ctx context.Context, q question, manifest *prot
 	}
 	if err != nil {
 		u.notKept(q.repository, manifest.GetDigest(), err)
+		for _, part := range manifest.GetManifests() {
+			u.memory.parts.Add(blobName{strings.Clone(q.repository), part.GetDigest()}, true)
+		}
 		answer.MediaType, answer.Content, answer.ValidMs = manifest.GetMediaType(), content, min(q.ttl(), contentLife).Milliseconds()
 	}
 	return answer

@@ -19,6 +19,8 @@ const (
 // memory has answers for as long as they hold. None is in the state: a restart costs one HEAD for each tag that is pulled.
 type memory struct {
 	checks, contents *lru.Cache[question, remembered]
+	// parts has the manifests that an index lists which was served, but not kept.
+	parts *lru.Cache[blobName, bool]
 }
 
 type remembered struct {
@@ -29,7 +31,8 @@ type remembered struct {
 func newMemory() *memory {
 	checks, _ := lru.New[question, remembered](maxChecks) // fails only without a size
 	contents, _ := lru.New[question, remembered](maxContents)
-	return &memory{checks, contents}
+	parts, _ := lru.New[blobName, bool](maxChecks)
+	return &memory{checks, contents, parts}
 }
 
 func (m *memory) note(q question, answer *proto.UpstreamAnswer) {

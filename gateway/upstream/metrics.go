@@ -7,9 +7,9 @@ import (
 
 // metrics are this node's.
 type metrics struct {
-	lookups, requests, bytes, stale, notKept *prometheus.CounterVec
-	storing                                  prometheus.Gauge
-	refused                                  prometheus.Counter
+	lookups, requests, bytes, stale, notKept, held *prometheus.CounterVec
+	storing                                        prometheus.Gauge
+	refused                                        prometheus.Counter
 }
 
 func newMetrics(registerer prometheus.Registerer) *metrics {
@@ -23,6 +23,7 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 		bytes:    counter("received_bytes_total", "Bytes of manifests and blobs from the upstream."),
 		stale:    counter("stale_total", "Answers from the cache that the upstream did not confirm.", "reason"),
 		notKept:  counter("not_kept_total", "Manifests and blobs that were passed on and not stored.", "reason"),
+		held:     counter("held_total", "Requests for manifests that the minimum age has refused."),
 		storing:  with.NewGauge(prometheus.GaugeOpts{Name: "atoll_upstream_storing_blobs", Help: "Blobs from upstreams that this node is storing."}),
 		refused:  with.NewCounter(prometheus.CounterOpts{Name: "atoll_upstream_refused_total", Help: "Fetches that were refused since too many were under way."}),
 	}

@@ -66,7 +66,8 @@ func (s service) Ask(ctx context.Context, q *proto.UpstreamQuestion) (*proto.Ups
 	if err != nil {
 		return nil, err
 	}
-	return s.u.await(ctx, question{from, q.GetKind(), q.GetRepository(), q.GetReference()}, direct)
+	asked := question{source: from, kind: q.GetKind(), repository: q.GetRepository(), reference: q.GetReference()}
+	return s.u.await(ctx, s.u.underException(asked), direct)
 }
 
 func (s service) Fetch(wanted *proto.UpstreamFetch, stream proto.Upstreams_FetchServer) error {

@@ -49,7 +49,7 @@ func (p *Pages) showGatesAfter(w http.ResponseWriter, r *http.Request, result ou
 func (p *Pages) changeRulings(w http.ResponseWriter, r *http.Request) error {
 	do := r.PostFormValue("do")
 	days, err := number(r, "days", 16)
-	ruling := gates.NewRuling{Image: formText(r, "image")}
+	ruling := gates.NewRuling{Image: formText(r, "image"), WithDerived: formText(r, "derived") != ""}
 	if do == "except" {
 		ruling = gates.ExceptionFor(formText(r, "image"))
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/copies"
+	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/gateway/reference"
 )
 
@@ -69,6 +70,9 @@ func (p *Pages) copyImage(w http.ResponseWriter, r *http.Request) {
 // othersOffered is how many tags are offered for a comparison.
 const othersOffered = 20
 
+// derivedShown is how many of the images that are built on an image its page names.
+const derivedShown = 10
+
 func (p *Pages) showImage(w http.ResponseWriter, r *http.Request, fault error) {
 	asked := r.URL.Query()
 	repository := asked.Get("repository")
@@ -96,6 +100,8 @@ func (p *Pages) showImage(w http.ResponseWriter, r *http.Request, fault error) {
 	}
 	shown.Others = slices.DeleteFunc(others.Items, func(tag contents.Tag) bool { return tag.Digest == shown.Image.Digest || tag.Kind != shown.Image.Kind })
 	shown.Running = p.runningOf(r, repository, shown.Image.Digest)
+	traced := gates.TraceImageInput{Image: repository + "@" + shown.Image.Digest, Limit: derivedShown}
+	_ = call(p, r, gates.TraceImage, traced, &shown.Trace) // The page does without it.
 	shown.Verdict = p.gateVerdict(r, repository, shown.Image.Digest)
 	shown.MayDelete = slices.Contains(about.Rights, "delete") && !shown.Image.Immutable && shown.Image.Index == ""
 	p.showAfter(w, r, "image", view{Title: shortName(repository, shown.Reference), Section: "home", Page: shown}, fault)

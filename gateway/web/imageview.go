@@ -24,6 +24,7 @@ type imageView struct {
 	MayDelete bool
 	// Verdict is nil where no gate or ban applies.
 	Verdict *gates.GateVerdict
+	Trace   gates.ImageTrace
 	// platform is the digest of the one whose layers were asked for.
 	platform string
 	endpoint endpoint

@@ -39,6 +39,7 @@ func (p *Pages) addPages() {
 	}
 	for name, show := range map[string]http.HandlerFunc{
 		"{$}": p.showHome, "static/": serveStatic, "repositories": p.showRepositories, "compare": p.showComparison, "usage": p.showUsage,
+		"waiting":  p.showSighted,
 		"packages": p.showPackages, "vulnerabilities": p.showVulnerabilities, "find": p.showFind,
 		"history": leadToActivity, "log": leadToActivity,
 		"activity.csv": p.sendActivity, "history.csv": p.sendActivity, // Scripts may not follow a redirect.
@@ -78,7 +79,10 @@ var menuSections = []menuSection{
 		{"accounts", "Users", toOperators}, {"robots", "Robots", toAdmins}, {"groups", "Groups", toOperators}, {"policy", "Policy", toOperators},
 		{"issuers", "Issuers", toOperators}, {"check", "Check access", toOperators},
 	}},
-	{"registries", "Registries", []tab{{"upstreams", "Upstreams", toOperators}, {"mirrors", "Mirrors", toOperators}, {"import", "Import", toOperators}}},
+	{"registries", "Registries", []tab{
+		{"upstreams", "Upstreams", toOperators}, {"mirrors", "Mirrors", toOperators}, {"waiting", "Waiting and withdrawn", toOperators},
+		{"import", "Import", toOperators},
+	}},
 }
 
 // helpTopics has the section of the manual for each template, and for some of their tabs.
@@ -137,6 +141,7 @@ var helpTopics = map[string]string{
 	"running":            "running",
 	"uploads":            "limits#unfinished-uploads",
 	"upstreams":          "upstreams",
+	"waiting":            "hijacks",
 	"usage":              "space#usage",
 	"vulnerabilities":    "vulnerabilities#show-an-images-vulnerabilities",
 	"webhook":            "webhooks",

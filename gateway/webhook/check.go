@@ -40,6 +40,7 @@ var (
 	// actions are those that a webhook can ask for.
 	actions = []string{
 		actionPush, actionTag, actionDelete, actionMount, actionPull, actionVulnerability, metadata.TopicBan, metadata.TopicException, metadata.TopicSigner,
+		metadata.TopicWithdrawal,
 	}
 	// ownHeaders can't be set by a webhook.
 	ownHeaders = []string{"Host", "Connection", "Content-Length", "Transfer-Encoding", "Upgrade", headerEvent, headerSignature, headerFluxSignature}

@@ -12,6 +12,7 @@ var cloudTypes = map[string]string{
 	actionPush: "atoll.image.pushed", actionDelete: "atoll.image.deleted", actionPull: "atoll.image.pulled", actionTest: "atoll.image.test",
 	actionMount: "atoll.blob.mounted", actionDropped: "atoll.events.dropped", actionVulnerability: "atoll.vulnerabilities.found",
 	metadata.TopicBan: "atoll.ban.changed", metadata.TopicException: "atoll.exception.changed", metadata.TopicSigner: "atoll.signer.changed",
+	metadata.TopicWithdrawal: "atoll.withdrawal.noticed",
 }
 
 // cloudEvent is the envelope of CloudEvents 1.0 in JSON.

@@ -46,6 +46,8 @@ func actionOf(change *proto.Change) string {
 		return actionMount
 	case proto.ChangeAction_CHANGE_ACTION_VULNERABILITIES_FOUND:
 		return actionVulnerability
+	case proto.ChangeAction_CHANGE_ACTION_IMAGE_WITHDRAWN:
+		return metadata.TopicWithdrawal
 	default:
 		return metadata.TrustTopic(change)
 	}

@@ -21,6 +21,9 @@ func printImage(w io.Writer, name string, image *contents.Image) error {
 	fact := cli.Facts(table)
 	fact("image", name)
 	fact("digest", image.Digest)
+	if image.Withdrawn {
+		fact("withdrawn", "by the registry that it came from: 'atoll image trace' says who has pulled it")
+	}
 	if image.Broken {
 		fact("broken", "a layer is lost, so pulls fail: push the image again")
 	}

@@ -17,9 +17,10 @@ const maxRefusedNamed = 5
 
 // printTags prints a list of tags, and says which can't be pulled. Scripts get their columns unchanged, and only the warning.
 func printTags(cmd *cobra.Command, in contents.ListTagsInput, columns []string, row func(contents.Tag) []string) error {
-	var refused, broken []string
+	var refused, broken, withdrawn []string
 	marksRows := isForPeople(cmd)
 	err := cli.PrintList(cmd, contents.ListTags, in, columns, func(tag contents.Tag) []string {
+		name := tag.Name
 		if tag.Refusal != nil {
 			marked := fmt.Sprintf("%s (%s)", tag.Name, tag.Refusal.Words())
 			refused = append(refused, marked)
@@ -33,8 +34,17 @@ func printTags(cmd *cobra.Command, in contents.ListTagsInput, columns []string, 
 				tag.Name += " (broken)"
 			}
 		}
+		if tag.Withdrawn {
+			withdrawn = append(withdrawn, name)
+			if marksRows {
+				tag.Name += " (withdrawn)"
+			}
+		}
 		return row(tag)
 	})
+	if len(withdrawn) > 0 {
+		cli.PrintWarnings(cmd.ErrOrStderr(), []string{"the source has withdrawn " + brief.Join(withdrawn, maxRefusedNamed, ", ") + ": see 'atoll upstream withdrawn'"})
+	}
 	if len(broken) > 0 {
 		cli.PrintWarnings(cmd.ErrOrStderr(), []string{"a layer is lost in " + brief.Join(broken, maxRefusedNamed, ", ") + ": push that again"})
 	}

@@ -67,7 +67,7 @@ func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	flags := cmd.Flags()
 	flags.StringSliceVar(&f.Repositories, "repositories", nil, "only these repositories, or `PATTERNS` like team/**")
 	flags.StringSliceVar(&f.Actions, "actions", nil,
-		"`ACTIONS` to send, of push, tag (pushes with a tag), delete, mount, pull, vulnerability, ban, exception, signer")
+		"`ACTIONS` to send, of push, tag (pushes with a tag), delete, mount, pull, vulnerability, withdrawal, ban, exception, signer")
 	flags.StringVar(&f.Format, "format", "", "`FORMAT` of events: docker or cloudevents")
 	flags.StringArrayVar(&f.headers, "header", nil, "send the header `NAME=VALUE`; can be repeated")
 	flags.StringVar(&f.secretFile, "secret-file", "", "sign requests with the secret in `FILE`")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/direct"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/minage"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/mirrors"
 )
@@ -82,6 +83,7 @@ func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	flags.StringVar(&f.Every, "every", "", "`TIME` between runs, like 30m or 1d")
 	f.Delete = flags.Bool("delete", false, "delete tags that match and that the source lacks")
 	f.OnChange = flags.Bool("on-change", false, "also copy each push at once; the source must be atoll")
+	minage.AddFlags(flags, &f.AgeSettings)
 	return cli.ForCluster(cmd)
 }
 
@@ -98,7 +100,7 @@ func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
 	f.User, f.Prefix = given(cmd, "user", f.User), given(cmd, "prefix", f.Prefix)
 	f.Strip = given(cmd, "strip", f.Strip)
 	f.Delete, f.OnChange = given(cmd, "delete", f.Delete), given(cmd, "on-change", f.OnChange)
-	cli.TrimEntries(f.Repositories, f.Tags)
+	cli.TrimEntries(f.Repositories, f.Tags, f.MinAgeExempt)
 	f.Password, f.CA, err = direct.ReadLoginFiles(cmd, f.passwordFile, f.caFile)
 	return err
 }

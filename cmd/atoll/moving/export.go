@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,14 +20,18 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/direct"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
 	"github.com/atollregistry/atoll/consensus/durable"
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/copies"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/gateway/transfer/layout"
+	"github.com/atollregistry/atoll/node/operator/socket"
 )
 
 type exportFlags struct {
 	data, to string
-	since    []string
+	// earlier has those of since that are exports.
+	since, earlier []string
 }
 
 // NewExportCommand returns the command 'atoll image export'.
@@ -44,7 +49,10 @@ IMAGE is REPOSITORY:TAG, REPOSITORY@DIGEST, a repository for all its tags, or a 
 was cut off continues when you run it again.
 
 With --since, the layers of an earlier export's images are left out. Such a file is for
-'atoll image import', into a cluster that has the earlier one.`,
+'atoll image import', into a cluster that has the earlier one. --since also takes the list that
+'atoll image layers' prints there.
+
+The file carries its time and the bans that concern it. A pattern leaves out banned tags.`,
 		Example: `  atoll image export team/app:1.0 team/db:16 --to release-1.tar
   atoll image export team/app:1.1 team/db:16 --to release-2.tar --since release-1.tar`,
 		Args: cobra.MinimumNArgs(1),
@@ -70,7 +78,7 @@ With --since, the layers of an earlier export's images are left out. Such a file
 	}
 	cli.AddDataFlag(cmd.Flags(), &f.data)
 	cmd.Flags().StringVar(&f.to, "to", "", "a `FILE` that ends with .tar, or a new folder")
-	cmd.Flags().StringArrayVar(&f.since, "since", nil, "leave out the layers of the images in this earlier `FILE`; may be repeated")
+	cmd.Flags().StringArrayVar(&f.since, "since", nil, "leave out the layers of the images in this earlier `FILE`, or those of this list; may be repeated")
 	return cli.WithJSON(cmd)
 }
 
@@ -88,26 +96,37 @@ func (f *exportFlags) run(cmd *cobra.Command, patterns []string) error {
 	if err != nil {
 		return err
 	}
+	notice, err := exportNotice(cmd, selections)
+	if err != nil {
+		return err
+	}
 	report := &transfer.Report{}
 	err = writeLayout(f.to, func(target *layout.Writer) (err error) {
-		target.Without = without
-		switch report, err = copyWithProgress(cmd, source, target, selections, transfer.Options{}); {
+		target.Without, target.Notice = without, notice
+		switch report, err = copyWithProgress(cmd, source, target, selections, transfer.Options{SkipBanned: true}); {
 		case err != nil:
 			return err
 		case report.Faults > 0:
 			return fmt.Errorf("%s, such as %w", cli.Count(report.Faults, "fault"), report.Err())
-		case report.Manifests == 0:
+		case report.Manifests == 0 && (report.Notes == 0 || len(notice.Bans) == 0):
 			return errors.New("no image matches: 'atoll repository list' shows what there is")
 		}
-		return target.Finish()
+		err = target.Finish()
+		warnOfWithdrawn(cmd, target.Notice)
+		return err
 	})
 	return cli.Print(cmd, report, func(w io.Writer) error {
 		if printFindings(w, report); err != nil {
 			return fmt.Errorf("%s is not written: %w", f.to, err)
 		}
 		fmt.Fprintf(w, "exported %s to %s: %s\n", images(report), f.to, blobs(report))
-		if report.BlobsMounted > 0 {
-			fmt.Fprintf(w, "left out %s: import %s first\n", cli.Count(report.BlobsMounted, "blob"), strings.Join(f.since, " and "))
+		if len(notice.Bans) > 0 {
+			fmt.Fprintf(w, "it carries %s\n", cli.Count(len(notice.Bans), "ban"))
+		}
+		if report.BlobsMounted > 0 && len(f.earlier) == 0 {
+			fmt.Fprintf(w, "left out %s that the other site has\n", cli.Count(report.BlobsMounted, "blob"))
+		} else if report.BlobsMounted > 0 {
+			fmt.Fprintf(w, "left out %s: import %s first\n", cli.Count(report.BlobsMounted, "blob"), strings.Join(f.earlier, " and "))
 		}
 		return nil
 	})
@@ -117,9 +136,15 @@ func (f *exportFlags) run(cmd *cobra.Command, patterns []string) error {
 func (f *exportFlags) carried(ctx context.Context) (map[string]bool, error) {
 	blobs := map[string]bool{}
 	for _, name := range f.since {
+		if isList, err := readLayers(name, blobs); err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		} else if isList {
+			continue
+		}
+		f.earlier = append(f.earlier, name)
 		earlier, err := layout.Open(name)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("%w (it takes an export, or a list from 'atoll image layers')", err)
 		}
 		if err := cmp.Or(earlier.NamedBlobs(ctx, blobs), earlier.Close()); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
@@ -153,4 +178,30 @@ func writeLayout(name string, fill func(*layout.Writer) error) error {
 		return err
 	}
 	return cmp.Or(os.Rename(file.Name(), name), durable.SyncFolder(filepath.Dir(name)))
+}
+
+// exportNotice returns the time and the bans for an export. A cluster of an earlier release has none.
+func exportNotice(cmd *cobra.Command, selections []transfer.Selection) (notice layout.ExportNotice, _ error) {
+	for _, selection := range selections {
+		part, err := cli.Run(cmd, copies.GetExportNotice, copies.OfRepository{Repository: selection.From})
+		if isEarlierRelease(err) {
+			cli.PrintWarnings(cmd.ErrOrStderr(), []string{"the file carries no time and no bans until this cluster is upgraded"})
+			return layout.ExportNotice{}, nil
+		} else if err != nil {
+			return notice, fmt.Errorf("%s: %w", selection.From, err)
+		}
+		notice.Add(part)
+	}
+	return notice, nil
+}
+
+func isEarlierRelease(err error) bool {
+	refused := api.ErrorOf(err)
+	return errors.Is(err, socket.ErrOlderRelease) || refused != nil && (refused.Status == http.StatusNotFound || refused.Code == "not_upgraded")
+}
+
+func warnOfWithdrawn(cmd *cobra.Command, notice layout.ExportNotice) {
+	for _, image := range notice.Withdrawn {
+		cli.PrintWarnings(cmd.ErrOrStderr(), []string{"the file has " + image + ", which the registry that it came from has withdrawn"})
+	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/harbor"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/gateway/transfer"
+	"github.com/atollregistry/atoll/gateway/transfer/layout"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
@@ -27,7 +28,7 @@ type importFlags struct {
 	settings         string
 	repositories     []string
 	platforms        []string
-	wait             bool
+	wait, allowOlder bool
 	login            loginFlags
 	harbor           harborFlags
 	backup           cli.BackupFlags
@@ -77,6 +78,7 @@ cluster can take Harbor's place. --secrets takes the output of this query of Har
 	flags.StringVar(&f.as, "as", "", "`NAME` that the repository gets here, if there is only one")
 	flags.BoolVar(&f.options.DryRun, "dry-run", false, "tell what would be copied and what is missing, and change nothing")
 	flags.BoolVar(&f.options.Overwrite, "overwrite", false, "also move tags that were pushed here, and send layers that were lost here")
+	flags.BoolVar(&f.allowOlder, "allow-older", false, "let a file that is older than an imported one move tags back, and bring back what was deleted")
 	flags.IntVar(&f.options.Parallel, "parallel", transfer.DefaultParallel, "how many blobs to copy at a time")
 	flags.StringVar(&f.login.user, "user", "", "`NAME` to log in with at the other registry")
 	flags.StringVar(&f.login.passwordFile, "password-file", "", "`FILE` with that user's password or token")
@@ -191,6 +193,10 @@ func (f *importFlags) run(cmd *cobra.Command, from string) error {
 	}
 	if _, dated := source.(transfer.UseSource); dated {
 		target = target.KeepingUse()
+	}
+	f.options.Mounts = f.mounts
+	if file, isLayout := source.(*layout.Reader); isLayout && !file.Notice().Time.IsZero() {
+		return f.importDated(cmd, file, target, selections)
 	}
 	return f.copy(cmd, source, target, selections)
 }

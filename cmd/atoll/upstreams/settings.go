@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/minage"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/upstreams"
 	"github.com/atollregistry/atoll/gateway/textfile"
@@ -68,6 +69,9 @@ func save[In any](cmd *cobra.Command, op api.Op[In, upstreams.Upstream], in In) 
 	if u.KeepRunning {
 		also += "; those that run are fetched whole"
 	}
+	if u.AgeRule() != "" {
+		also += "; it " + u.AgeRule()
+	}
 	return cli.Printf(cmd, u, "upstream %s saved: images of %s are pulled as HOST/%[1]s/REPOSITORY%[3]s\n", u.Name, u.URL, also)
 }
 
@@ -83,12 +87,13 @@ func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	flags.StringSliceVar(&f.Repositories, "repositories", nil, "fetch only these names of the upstream, or `PATTERNS` like library/*")
 	flags.BoolVar(&f.keepRunning, "keep-running", false, "fetch its images that sites report as running, with all their platforms")
 	flags.BoolVar(&f.isDefault, "default", false, "make this the default upstream, used for names that no repository here has, as docker's registry-mirrors requires")
+	minage.AddFlags(flags, &f.AgeSettings)
 	return cli.ForCluster(cmd)
 }
 
 // complete reads the files.
 func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
-	cli.TrimEntries(f.Repositories)
+	cli.TrimEntries(f.Repositories, f.MinAgeExempt)
 	if cmd.Flags().Changed("keep-running") {
 		f.KeepRunning = &f.keepRunning
 	}

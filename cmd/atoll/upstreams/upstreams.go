@@ -11,6 +11,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/minage"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/reporter"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/running"
@@ -22,7 +23,7 @@ func NewCommand() *cobra.Command {
 	return cli.NewGroup("upstream", "Cache other registries, such as Docker Hub", `An upstream is another registry whose images are pulled through this one, as
 HOST/NAME/REPOSITORY. What clients download is fetched once, and stays when the
 upstream is down.`,
-		newAddCommand(), newChangeCommand(), newListCommand(), newCheckCommand(), newRemoveCommand())
+		newAddCommand(), newChangeCommand(), newListCommand(), minage.NewWaitingCommand(), minage.NewWithdrawnCommand(), newCheckCommand(), newRemoveCommand())
 }
 
 func newListCommand() *cobra.Command {

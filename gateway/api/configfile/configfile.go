@@ -114,7 +114,7 @@ type Webhook struct {
 	Project      string           `yaml:"project,omitempty" doc:"The project that it belongs to. Its name must say the same."`
 	URL          Value            `yaml:"url,omitempty" doc:"Where events are sent."`
 	Repositories []string         `yaml:"repositories,omitempty,flow" doc:"Names, or patterns like team/**. By default all, or all of its project."`
-	Actions      []string         `yaml:"actions,omitempty,flow" enum:"push,tag,delete,mount,pull,vulnerability,ban,exception,signer" doc:"What it is told of. By default push and delete."`
+	Actions      []string         `yaml:"actions,omitempty,flow" enum:"push,tag,delete,mount,pull,vulnerability,ban,exception,signer,withdrawal" doc:"What it is told of. By default push and delete."`
 	Format       string           `yaml:"format,omitempty" enum:"docker,cloudevents" doc:"The form of the events. By default docker."`
 	Headers      map[string]Value `yaml:"headers,omitempty" doc:"Headers to send with each request."`
 	Secret       Secret           `yaml:"secret,omitempty" doc:"The key of X-Atoll-Signature."`
@@ -138,6 +138,14 @@ type Upstream struct {
 	TTL          string   `yaml:"ttl,omitempty" doc:"How long a tag is served without a check, like 10m or 1d. By default 1h."`
 	Default      *bool    `yaml:"default,omitempty" doc:"Use it for names that no repository here has. By default docker.io is used, unless another says true."`
 	KeepRunning  bool     `yaml:"keep-running,omitempty" doc:"Fetch its images that sites report as running, with all their platforms."`
+	Age          `yaml:",inline"`
+}
+
+// Age holds back the young images of an upstream or a mirror.
+type Age struct {
+	MinAge       string   `yaml:"min-age,omitempty" doc:"How long ago the cluster must first have seen an image there, like 3d. By default 0."`
+	MinAgeMode   string   `yaml:"min-age-mode,omitempty" enum:"enforce,report" doc:"With report, young images are only listed. By default enforce."`
+	MinAgeExempt []string `yaml:"min-age-exempt,omitempty,flow" doc:"Names there that have no minimum age, or patterns like library/*."`
 }
 
 // Mirror copies images from another registry, or to one.
@@ -155,6 +163,7 @@ type Mirror struct {
 	Delete       bool     `yaml:"delete,omitempty" doc:"Delete the tags that match and that the source lacks."`
 	OnChange     bool     `yaml:"on-change,omitempty" doc:"Also copy each push at once. The source must be atoll."`
 	Paused       bool     `yaml:"paused,omitempty" doc:"A new mirror waits for 'atoll mirror resume'. One that exists stays as it is."`
+	Age          `yaml:",inline"`
 }
 
 // Rules is the YAML text of a policy, or of a project's rules. In a file it is nested YAML, with its comments.

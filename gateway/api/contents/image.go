@@ -43,6 +43,7 @@ type Image struct {
 	// Verification is nil in a comparison.
 	Verification *Verification `json:"verification,omitempty" doc:"What the cluster has verified of its signatures and attestations."`
 	Broken       bool          `json:"broken,omitempty" doc:"A layer is lost, so pulls fail. Pushing the image again heals it."`
+	Withdrawn    bool          `json:"withdrawn,omitempty" doc:"Its upstream, or the source of its mirror, has withdrawn it."`
 	Refusal      *Refusal      `json:"refusal,omitempty" doc:"Why pulls of it are refused. Absent if it is served."`
 
 	Vulnerabilities *vulnerabilities.Overview `json:"vulnerabilities,omitempty" doc:"As in the list of tags. Absent without advisories, and for what is no image."`
@@ -136,6 +137,7 @@ func (c *Contents) getImage(ctx context.Context, in *GetImageInput) (*Image, err
 		return nil, err
 	}
 	image.Broken = c.isBroken(in.Repository, manifest)
+	image.Withdrawn = c.isWithdrawn(in.Repository, manifest.GetDigest())
 	image.Refusal = c.refusals(ctx, in.Repository, manifest)[image.Digest]
 	if c.findings != nil && image.Kind == string(artifact.Image) {
 		image.Vulnerabilities = c.findings.Overviews(ctx, in.Repository, []*proto.Manifest{manifest})[image.Digest]

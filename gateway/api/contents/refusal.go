@@ -37,3 +37,8 @@ func (c *Contents) isBroken(repository string, manifest *proto.Manifest) bool {
 	broken, _ := c.store.IsBroken(repository, manifest) // A damaged state ends the node.
 	return broken
 }
+
+func (c *Contents) isWithdrawn(repository, digest string) bool {
+	withdrawn, _ := c.store.LocalIsWithdrawn(repository, digest) // A damaged state ends the node.
+	return withdrawn
+}

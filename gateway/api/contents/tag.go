@@ -47,6 +47,7 @@ type Tag struct {
 	Use
 
 	Broken          bool                      `json:"broken,omitempty" doc:"A layer is lost, so pulls fail. Pushing the image again heals it."`
+	Withdrawn       bool                      `json:"withdrawn,omitempty" doc:"Its upstream, or the source of its mirror, has withdrawn it."`
 	Refusal         *Refusal                  `json:"refusal,omitempty" doc:"Why pulls of it are refused. Absent if it is served."`
 	Vulnerabilities *vulnerabilities.Overview `json:"vulnerabilities,omitempty" doc:"Only on request, for images, and if there are advisories."`
 }
@@ -139,7 +140,7 @@ func (c *Contents) describeTags(ctx context.Context, repository string, tags []m
 			Bytes: bytesOf(tag.Image), Platforms: platforms[tag.Image], Use: useOf(pulls[manifest.GetDigest()]),
 			Pushed: api.OptionalTime(tag.Tag.GetUpdatedUnixMs()), By: tag.Tag.GetAccount(), Immutable: rules.Immutable(repository, tag.Name),
 			Origin: originOf(tag.Tag), Verification: verified[manifest.GetDigest()], Refusal: refusals[manifest.GetDigest()],
-			Broken: c.isBroken(repository, manifest),
+			Broken: c.isBroken(repository, manifest), Withdrawn: c.isWithdrawn(repository, manifest.GetDigest()),
 		}
 		item.Kind, item.Titled = kindAndTitled(artifact.FromRecord(manifest))
 		item.Attached = attached[item.Digest]

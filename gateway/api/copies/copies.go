@@ -16,6 +16,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/gateway/transfer/live"
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
 
@@ -24,11 +25,14 @@ type Config struct {
 	// Registry is the node's handler.
 	Registry http.Handler
 	Admit    Check
+	// Store is for the routes about air gaps, which are left out without it.
+	Store *metadata.Store
 }
 
 type routes struct {
 	Config
 	parsing *bodies.Budget
+	api     *api.API
 }
 
 // Check returns the sentence with which the gates of the repository to would refuse a manifest of the repository from, or an empty string.
@@ -50,11 +54,16 @@ var (
 
 // Register adds the routes to the API.
 func (cfg Config) Register(a *api.API) {
-	r := routes{cfg, newManifestBudget()}
-	g := api.Group{API: a}
+	r := routes{cfg, newManifestBudget(), a}
+	g := api.Group{API: a, Store: cfg.Store}
 	CopyImage.HandlePointer(g, r.copy)
 	api.HandleResponse(g, ExportImage, r.export)
 	api.HandleResponse(g, DownloadFile, r.download)
+	if cfg.Store != nil {
+		GetExportNotice.Handle(g, r.notice)
+		ListLayers.Handle(g, api.Searching(g, r.listLayers))
+		DateImport.Handle(g, r.dateImport)
+	}
 }
 
 // AsCaller returns this cluster as an end of transfers, with the rights of who asks the API.

@@ -17,7 +17,9 @@ import (
 var fileName = strings.NewReplacer("/", "-", ":", "-")
 
 func (r *routes) export(ctx context.Context, in *OfImage) (*huma.StreamResponse, error) {
+	notice, noticeErr := r.notice(ctx, &OfRepository{in.Repository})
 	cluster, digest, err := r.find(ctx, *in)
+	err = cmp.Or(err, noticeErr)
 	if err != nil {
 		return nil, err
 	}
@@ -35,6 +37,7 @@ func (r *routes) export(ctx context.Context, in *OfImage) (*huma.StreamResponse,
 			return
 		}
 		tar := layout.NewTar(c.BodyWriter())
+		tar.Notice = notice
 		report, err := transfer.Copy(ctx, cluster, tar, image, transfer.Options{Parallel: 1})
 		if err = cmp.Or(err, report.Err()); err == nil {
 			err = tar.Finish()

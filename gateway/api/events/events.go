@@ -18,7 +18,7 @@ import (
 type Event struct {
 	Cursor     string         `json:"cursor" doc:"The event's place in the feed. Pass it as after to get the events that follow."`
 	Time       time.Time      `json:"time"`
-	Action     string         `json:"action" doc:"repository_created, repository_deleted, manifest_pushed, manifest_deleted, manifest_expired, manifest_admitted, blob_mounted, layer_not_examined, tag_moved, tag_deleted, vulnerabilities_found, image_broken, ban_added, ban_removed, exception_added, exception_removed, signer_changed or signer_deleted." example:"tag_moved"`
+	Action     string         `json:"action" doc:"repository_created, repository_deleted, manifest_pushed, manifest_deleted, manifest_expired, manifest_admitted, blob_mounted, layer_not_examined, tag_moved, tag_deleted, vulnerabilities_found, image_broken, image_withdrawn, ban_added, ban_removed, exception_added, exception_removed, signer_changed or signer_deleted." example:"tag_moved"`
 	Repository string         `json:"repository"`
 	Tag        string         `json:"tag,omitempty"`
 	OldDigest  string         `json:"old_digest,omitempty" doc:"What the tag pointed at, or the manifest that went. A new tag has none."`
@@ -51,13 +51,14 @@ func findingsOf(f *proto.NewFindings) *NewFindings {
 
 // WithActions has a request say what must have happened.
 type WithActions struct {
-	Action []string `query:"action,explode" enum:"repository_created,repository_deleted,manifest_pushed,manifest_deleted,manifest_expired,manifest_admitted,blob_mounted,layer_not_examined,tag_moved,tag_deleted,vulnerabilities_found,image_broken,ban_added,ban_removed,exception_added,exception_removed,signer_changed,signer_deleted" doc:"Only events with this action. There can be several. vulnerabilities_found, layer_not_examined, image_broken and those of bans, exceptions and signers are sent only if they are named here."`
+	Action []string `query:"action,explode" enum:"repository_created,repository_deleted,manifest_pushed,manifest_deleted,manifest_expired,manifest_admitted,blob_mounted,layer_not_examined,tag_moved,tag_deleted,vulnerabilities_found,image_broken,image_withdrawn,ban_added,ban_removed,exception_added,exception_removed,signer_changed,signer_deleted" doc:"Only events with this action. There can be several. vulnerabilities_found, layer_not_examined, image_broken, image_withdrawn and those of bans, exceptions and signers are sent only if they are named here."`
 }
 
 func (w WithActions) wants(change metadata.RecordedChange) bool {
 	if len(w.Action) == 0 { // Readers of earlier releases expect only changes of content.
 		return metadata.TrustTopic(change.Change) == "" && change.GetAction() != proto.ChangeAction_CHANGE_ACTION_VULNERABILITIES_FOUND &&
-			change.GetAction() != proto.ChangeAction_CHANGE_ACTION_LAYER_NOT_EXAMINED && change.GetAction() != proto.ChangeAction_CHANGE_ACTION_IMAGE_BROKEN
+			change.GetAction() != proto.ChangeAction_CHANGE_ACTION_LAYER_NOT_EXAMINED && change.GetAction() != proto.ChangeAction_CHANGE_ACTION_IMAGE_BROKEN &&
+			change.GetAction() != proto.ChangeAction_CHANGE_ACTION_IMAGE_WITHDRAWN
 	}
 	return slices.Contains(w.Action, actionName(change.GetAction()))
 }

@@ -76,7 +76,7 @@ func kindOf(c *proto.Change) string {
 	case proto.ChangeAction_CHANGE_ACTION_HISTORY_DROPPED, proto.ChangeAction_CHANGE_ACTION_BLOB_DELETED, proto.ChangeAction_CHANGE_ACTION_COLLECTED:
 		return KindDropped
 	case proto.ChangeAction_CHANGE_ACTION_MANIFEST_ADMITTED, proto.ChangeAction_CHANGE_ACTION_VULNERABILITIES_FOUND, proto.ChangeAction_CHANGE_ACTION_LAYER_NOT_EXAMINED,
-		proto.ChangeAction_CHANGE_ACTION_IMAGE_BROKEN:
+		proto.ChangeAction_CHANGE_ACTION_IMAGE_BROKEN, proto.ChangeAction_CHANGE_ACTION_IMAGE_WITHDRAWN:
 		return KindChecked
 	}
 	return KindConfigured

@@ -69,6 +69,7 @@ func Register(a *api.API, store *metadata.Store, keeper Keeper, trail Trail) {
 	ListGates.HandlePointer(g, r.list)
 	ReportGates.HandlePointer(g, r.report)
 	CheckImageGates.HandlePointer(g, r.check)
+	TraceImage.HandlePointer(g, r.trace)
 	AddBan.HandlePointer(g, r.adder(true))
 	AddException.HandlePointer(g, r.adder(false))
 	RevokeRuling.HandlePointer(g, r.revoker(false))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/transfer/layout"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -43,6 +44,7 @@ type Ruling struct {
 	Author        string     `json:"author,omitempty"`
 	Created       time.Time  `json:"created"`
 	Until         *time.Time `json:"until,omitempty" doc:"Absent for a ban without an end."`
+	WithDerived   bool       `json:"with_derived,omitempty" doc:"The ban is also about the images that are built on this one."`
 
 	Revocation *Revocation `json:"revocation,omitempty" doc:"Only in the answer to a revocation that stops or opens images."`
 }
@@ -68,19 +70,21 @@ func rulingOf(r *proto.Ruling) *Ruling {
 	return &Ruling{
 		ID: r.GetId(), Ban: r.GetBan(), Repositories: r.GetRepositories(), Digest: r.GetDigest(), Parts: len(r.GetParts()), Vulnerability: r.GetVulnerability(),
 		Project: r.GetProject(), Reason: r.GetReason(), Author: r.GetAuthor(), Created: time.UnixMilli(r.GetCreatedUnixMs()).UTC(),
-		Until: api.OptionalTime(r.GetUntilUnixMs()), Package: r.GetPackage(),
+		Until: api.OptionalTime(r.GetUntilUnixMs()), Package: r.GetPackage(), WithDerived: len(r.GetDerived()) > 0,
 	}
 }
 
 // NewRuling asks for a ban or an exception.
 type NewRuling struct {
-	Image         string `json:"image,omitempty" maxLength:"1024" doc:"REPOSITORY:TAG, REPOSITORY@DIGEST or a digest. An exception without one is for all images in its repositories."`
-	Repositories  string `json:"repositories,omitempty" doc:"A repository or a pattern. By default an exception is for the image's repository, and a ban for all that you manage."`
-	Vulnerability string `json:"vulnerability,omitempty" doc:"Makes it an exception only for the vulnerability with this id or alias."`
-	Package       string `json:"package,omitempty" doc:"Makes it an exception only for the findings in this package or source package."`
-	Reason        string `json:"reason"`
-	TTLSeconds    int64  `json:"ttl_seconds,omitempty" minimum:"0" doc:"How long it lasts. An exception needs this."`
-	DryRun        bool   `json:"dry_run,omitempty" doc:"Say which images this would stop or open, and change nothing."`
+	Image         string           `json:"image,omitempty" maxLength:"1024" doc:"REPOSITORY:TAG, REPOSITORY@DIGEST or a digest. An exception without one is for all images in its repositories."`
+	Repositories  string           `json:"repositories,omitempty" doc:"A repository or a pattern. By default an exception is for the image's repository, and a ban for all that you manage."`
+	Vulnerability string           `json:"vulnerability,omitempty" doc:"Makes it an exception only for the vulnerability with this id or alias."`
+	Package       string           `json:"package,omitempty" doc:"Makes it an exception only for the findings in this package or source package."`
+	Reason        string           `json:"reason"`
+	TTLSeconds    int64            `json:"ttl_seconds,omitempty" minimum:"0" doc:"How long it lasts. An exception needs this."`
+	DryRun        bool             `json:"dry_run,omitempty" doc:"Say which images this would stop or open, and change nothing."`
+	WithDerived   bool             `json:"with_derived,omitempty" doc:"Also ban the images that have its own layers, and those that are pushed later."`
+	Reach         *layout.BanReach `json:"reach,omitempty" doc:"What the ban is about at the site that has exported it. The image need not be here."`
 }
 
 // ExceptionFor begins an exception for what people write as its scope: an image, or else a repository or a pattern.
@@ -152,7 +156,9 @@ func (r *routes) draft(ctx context.Context, ban bool, in NewRuling) (ruling *pro
 	if err != nil {
 		return nil, nil, err
 	}
-	if !found {
+	if in.Reach != nil {
+		addReach(ruling, in.Reach)
+	} else if rules := r.store.LocalPolicy(); !found && (ban || len(rules.Gates(repository)) > 0 || !r.isSighted(repository, ruling.GetDigest())) {
 		warnings = append(warnings, "no repository that you may pull from has this digest: if it is that of an index, its platforms are not included")
 	}
 	if len(ruling.GetParts()) > metadata.MaxRulingParts { // Otherwise a pusher could make an index that nobody can ban.
@@ -170,7 +176,11 @@ func (r *routes) draft(ctx context.Context, ban bool, in NewRuling) (ruling *pro
 	if !ban && ruling.GetProject() != "" && (repository == "" || slices.ContainsFunc(r.store.LocalPolicy().Gates(repository), func(g *policy.Gate) bool { return g.Project == "" })) {
 		warnings = append(warnings, "this lifts only the gates of project "+ruling.GetProject()+": for those of the policy, ask an operator")
 	}
-	return ruling, warnings, nil
+	if !in.WithDerived {
+		return ruling, warnings, nil
+	}
+	derived, err := r.addDerived(ctx, repository, ruling)
+	return ruling, append(warnings, derived...), err
 }
 
 // place sets the scope of a ruling, and the project in whose name the caller makes it. repository is that of its image, if any.
@@ -222,6 +232,12 @@ func (r *routes) resolve(ctx context.Context, name api.ResolvedName, ruling *pro
 	}
 	if err := r.api.CheckRepository(ctx, at, policy.Pull); err != nil {
 		return "", false, err
+	}
+	if named.Digest == "" {
+		if named.Digest, err = r.waitingImage(ctx, named, ruling); err != nil {
+			return "", false, err
+		}
+		ruling.Digest = named.Digest
 	}
 	manifest, err := r.find(ctx, at, cmp.Or(named.Digest, named.Tag))
 	if refused := api.ErrorOf(err); refused != nil && refused.Status == http.StatusNotFound && named.Digest != "" {

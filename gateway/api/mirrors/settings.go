@@ -11,6 +11,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/internal/merge"
+	"github.com/atollregistry/atoll/gateway/api/upstreams"
 	"github.com/atollregistry/atoll/gateway/mirror"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/proto"
@@ -41,6 +42,7 @@ type MirrorSettings struct {
 	Every            string   `json:"every,omitempty" doc:"The pause between runs, like 10m, the default, or 1d."`
 	Delete           *bool    `json:"delete,omitempty" doc:"Delete the tags that match and that the source lacks."`
 	OnChange         *bool    `json:"on_change,omitempty" doc:"Also copy each push at once. The source must be atoll."`
+	upstreams.AgeSettings
 }
 
 // Merge sets what is given in a record, and the defaults of what it still lacks. The API and apply both call it. The error has a line
@@ -72,6 +74,7 @@ func (s MirrorSettings) Merge(m *proto.Mirror) (err error) {
 		err = errors.Join(err, fmt.Errorf("platforms: %w", platformsErr))
 	}
 	m.Platforms = platforms
+	err = errors.Join(err, s.MergeAge(&m.MinAge))
 	user := *cmp.Or(s.User, &m.User)
 	registry := merge.Registry{
 		URL: cmp.Or(s.From, s.To), User: user, Password: s.Password, PasswordFile: s.NodePasswordFile, NoLogin: user == "", CA: s.CA, NoCA: s.NoCA,

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/upstreams"
 	"github.com/atollregistry/atoll/gateway/mirror"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
@@ -30,6 +31,7 @@ type Mirror struct {
 
 	NodePasswordFile string   `json:"node_password_file,omitempty" doc:"The file in each node's password-folder that has the password."`
 	Platforms        []string `json:"platforms,omitempty" doc:"Empty for all."`
+	upstreams.AgeSettings
 
 	State       string      `json:"state" doc:"active, running, empty (no tag matches), failing, held (until somebody confirms) or paused."`
 	Node        string      `json:"node,omitempty" doc:"The node that runs it."`
@@ -103,6 +105,9 @@ func (m Mirror) Rule() string {
 	if m.Delete {
 		rule += ", and deletes those that the source lacks"
 	}
+	if m.AgeRule() != "" {
+		rule += "; it " + m.AgeRule()
+	}
 	return rule
 }
 
@@ -126,7 +131,7 @@ func runOf(r *proto.MirrorRun) *MirrorRun {
 func mirrorOf(m *proto.Mirror, p *proto.MirrorProgress) *Mirror {
 	shown := &Mirror{
 		Name: m.Name, Revision: m.Revision, From: m.Url, User: m.User, OwnCA: m.Ca != "", Repositories: m.Repositories, Tags: m.Tags, Prefix: m.Prefix,
-		Strip: mirror.FormatStrip(m.Strip),
+		Strip: mirror.FormatStrip(m.Strip), AgeSettings: upstreams.AgeOf(m.MinAge),
 		Every: policy.FormatAge(mirror.Every(m)), Delete: m.Deletes, OnChange: m.OnChange, NodePasswordFile: m.PasswordFile, Platforms: m.Platforms,
 		State: "paused", Last: runOf(p.GetLast()), Complete: api.Time(p.GetCompleteUnixMs()),
 		CopiedTags: p.GetTags(), CopiedBytes: p.GetBytes(), DeletedTags: p.GetDeleted(),

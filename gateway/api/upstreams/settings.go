@@ -39,6 +39,7 @@ type UpstreamSettings struct {
 	Repositories     []string `json:"repositories,omitempty" doc:"The names at the upstream that may be fetched, or patterns like library/*. By default all."`
 	Default          *bool    `json:"default,omitempty" doc:"Use this upstream for names that no repository here has, as docker's registry-mirrors requires. By default, docker.io is used."`
 	KeepRunning      *bool    `json:"keep_running,omitempty" doc:"Fetch its images that sites report as running, with all their platforms."`
+	AgeSettings
 }
 
 // Merge sets what is given in a record, and the defaults of what it still lacks. The API and apply both call it. The error has a line
@@ -50,7 +51,7 @@ func (s UpstreamSettings) Merge(u *proto.Upstream) error {
 	registry := merge.Registry{
 		URL: s.URL, User: s.User, Password: s.Password, PasswordFile: s.NodePasswordFile, NoLogin: s.NoLogin, CA: s.CA, NoCA: s.NoCA,
 	}
-	return errors.Join(registry.Into(&u.Url, &u.User, &u.Password, &u.PasswordFile, &u.Ca), merge.Age("ttl", s.TTL, &u.TtlMs))
+	return errors.Join(registry.Into(&u.Url, &u.User, &u.Password, &u.PasswordFile, &u.Ca), merge.Age("ttl", s.TTL, &u.TtlMs), s.MergeAge(&u.MinAge))
 }
 
 func (r *routes) add(ctx context.Context, in *struct{ Body NewUpstream }) (*Upstream, error) {

@@ -21,6 +21,7 @@ type Trail api.Trail
 
 type routes struct {
 	*upstream.Upstreams
+	api *api.API
 }
 
 // Named has a request name an upstream.
@@ -45,6 +46,7 @@ type Upstream struct {
 	LastErrorAt  time.Time      `json:"last_error_at,omitzero"`
 
 	NodePasswordFile string `json:"node_password_file,omitempty" doc:"The file in each node's password-folder that has the password."`
+	AgeSettings
 
 	Warnings []string `json:"warnings,omitempty" doc:"After a change, consequences that you may have overlooked."`
 }
@@ -86,13 +88,15 @@ type ChangeUpstreamInput struct {
 
 // Register adds the routes to the API.
 func Register(a *api.API, upstreams *upstream.Upstreams, trail Trail) {
-	r := &routes{upstreams}
+	r := &routes{upstreams, a}
 	g := api.Group{API: a, Trail: trail}
 	ListUpstreams.Handle(g, r.list)
 	AddUpstream.HandlePointer(g, r.add)
 	ChangeUpstream.HandlePointer(g, r.change)
 	CheckUpstream.HandlePointer(g, r.check)
 	RemoveUpstream.Handle(g, r.remove)
+	ListWaiting.Handle(g, r.listWaiting)
+	ListWithdrawn.Handle(g, r.listWithdrawn)
 }
 
 func (r *routes) list(ctx context.Context, page *api.Page) (api.List[Upstream], error) {
@@ -109,7 +113,7 @@ func (r *routes) describe(u upstream.Report) Upstream {
 	shown := Upstream{
 		Name: u.GetName(), URL: u.GetUrl(), User: u.GetUser(), OwnCA: u.GetCa() != "", TTL: policy.FormatAge(time.Duration(u.GetTtlMs()) * time.Millisecond),
 		Repositories: u.GetRepositories(), Default: u.GetDefault(), State: u.State(), Bytes: used.GetBytes() - used.GetHistoryBytes(),
-		NodePasswordFile: u.GetPasswordFile(), KeepRunning: u.GetKeepRunning(),
+		NodePasswordFile: u.GetPasswordFile(), KeepRunning: u.GetKeepRunning(), AgeSettings: AgeOf(u.GetMinAge()),
 	}
 	if h.GetError() != "" {
 		shown.LastError, shown.LastErrorAt = h.GetError(), time.UnixMilli(h.GetErrorUnixMs()).UTC()

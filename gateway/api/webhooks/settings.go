@@ -30,7 +30,7 @@ type NewWebhook struct {
 type WebhookSettings struct {
 	URL          string            `json:"url,omitempty" doc:"Only its scheme and host are ever shown again."`
 	Repositories []string          `json:"repositories,omitempty" doc:"Names, or patterns like team/**. By default all, or all of its project."`
-	Actions      []string          `json:"actions,omitempty" doc:"Any of push, tag (pushes with a tag), delete, mount, pull, vulnerability, ban, exception and signer. By default push and delete."`
+	Actions      []string          `json:"actions,omitempty" doc:"Any of push, tag (pushes with a tag), delete, mount, pull, vulnerability, withdrawal, ban, exception and signer. By default push and delete."`
 	Format       string            `json:"format,omitempty" doc:"docker, the default, or cloudevents."`
 	Headers      map[string]string `json:"headers,omitempty" doc:"Headers to send with each request. Their values are never shown again."`
 	Secret       string            `json:"secret,omitempty" doc:"The key of X-Atoll-Signature. It is never shown again."`

@@ -42,6 +42,7 @@ type Reader struct {
 	// dirs are the folders of the tree that are layouts.
 	dirs      []string
 	referrers transfer.ReferrerIndex
+	notice    ExportNotice
 }
 
 // repository is what the files index.json say of one.
@@ -97,7 +98,11 @@ func (r *Reader) add(name, dir string) *repository {
 
 func (r *Reader) readIndex(dir, own string) error {
 	var index v1.Index
-	if err := r.readJSON(path.Join(dir, v1.ImageIndexFile), &index); err != nil {
+	err := r.readJSON(path.Join(dir, v1.ImageIndexFile), &index)
+	if err == nil {
+		err = r.readNotice(dir, index)
+	}
+	if err != nil {
 		return transfer.Errorf(transfer.ErrDamaged, "%s: %v: write or copy the layout again", path.Join(dir, v1.ImageIndexFile), err)
 	}
 	named := map[string]bool{}
@@ -220,7 +225,8 @@ func (r *Reader) Blob(_ context.Context, repository, digest string) (io.ReadClos
 			return content, size, err
 		}
 	}
-	return nil, 0, transfer.Errorf(transfer.ErrMissing, "the source lacks it; if that was exported with --since, import the earlier files first")
+	return nil, 0, transfer.Errorf(transfer.ErrMissing, "the source lacks it; if that was exported with --since, import the earlier files first, "+
+		"or export it again since the list of 'atoll image layers'")
 }
 
 func blobPath(digest string) string {

@@ -21,6 +21,8 @@ import (
 type Writer struct {
 	// Without has the digests of blobs to leave out, since whoever gets the layout has them.
 	Without map[string]bool
+	// Notice is written if it has a time.
+	Notice ExportNotice
 
 	sink sink
 
@@ -112,6 +114,9 @@ func (w *Writer) Finish() error {
 		return cmp.Or(cmp.Compare(a.repository, b.repository), cmp.Compare(a.reference, b.reference))
 	})
 	index := w.index(names)
+	if err := w.annotate(&index); err != nil {
+		return err
+	}
 	if err := cmp.Or(w.addJSON(v1.ImageLayoutFile, v1.ImageLayout{Version: v1.ImageLayoutVersion}), w.addJSON(dockerFile, w.dockerImages(index))); err != nil {
 		return err
 	}

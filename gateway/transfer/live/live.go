@@ -97,7 +97,9 @@ func (r *Registry) explain(err error) error {
 		}
 	case http.StatusForbidden:
 		if answer, ok := errors.AsType[*errcode.ErrorResponse](err); ok && r.cluster && len(answer.Errors) > 0 { // It says what to do.
-			if detail, _ := answer.Errors[0].Detail.(map[string]any); detail[refusal.DetailBy] == refusal.ByGate {
+			if detail, _ := answer.Errors[0].Detail.(map[string]any); detail[refusal.DetailBan] != nil {
+				kind = transfer.ErrBanned
+			} else if detail[refusal.DetailBy] == refusal.ByGate {
 				kind = transfer.ErrNotAdmitted
 			}
 			return transfer.Errorf(errors.Join(kind, err), "%s", answer.Errors[0].Message)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/api/mirrors"
+	"github.com/atollregistry/atoll/gateway/api/upstreams"
 	"github.com/atollregistry/atoll/gateway/mirror"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -15,7 +16,7 @@ import (
 func mirrorOf(record *proto.Mirror) configfile.Mirror {
 	m := configfile.Mirror{
 		From: record.GetUrl(), Login: loginOf(record), Repositories: record.GetRepositories(), Tags: record.GetTags(), Platforms: record.GetPlatforms(),
-		Prefix: record.GetPrefix(), Strip: mirror.FormatStrip(record.GetStrip()),
+		Prefix: record.GetPrefix(), Strip: mirror.FormatStrip(record.GetStrip()), Age: configfile.Age(upstreams.AgeOf(record.GetMinAge())),
 		Every: ageOf(record != nil, record.GetEveryMs()), Delete: record.GetDeletes(), OnChange: record.GetOnChange(),
 	}
 	if record.GetPushes() {
@@ -38,7 +39,7 @@ func (p *plan) planMirror(e edit[*proto.Mirror, configfile.Mirror]) {
 		From: written.From, To: written.To, CA: e.given.CA.Text,
 		User: &e.given.User, Password: p.passwordFor(e.at, e.old, e.given.User, written.Login), NodePasswordFile: written.NodePasswordFile,
 		Repositories: e.given.Repositories, Tags: e.given.Tags, Platforms: e.given.Platforms, Prefix: &e.given.Prefix, Strip: &e.given.Strip,
-		Every: e.given.Every, Delete: &e.given.Delete, OnChange: &e.given.OnChange,
+		Every: e.given.Every, Delete: &e.given.Delete, OnChange: &e.given.OnChange, AgeSettings: upstreams.AgeSettings(e.given.Age),
 	}
 	next := &proto.Mirror{ // The URL and the password stay even with prune.
 		Name: e.name, Revision: e.old.GetRevision(), Pushes: e.old.GetPushes(),

@@ -16,6 +16,7 @@ import (
 func upstreamOf(record *proto.Upstream) configfile.Upstream {
 	u := configfile.Upstream{URL: record.GetUrl(), Login: loginOf(record), Repositories: record.GetRepositories(), TTL: ageOf(record != nil, record.GetTtlMs())}
 	u.KeepRunning = record.GetKeepRunning()
+	u.Age = configfile.Age(upstreams.AgeOf(record.GetMinAge()))
 	if record.GetDefault() || record.GetName() == upstream.Hub {
 		u.Default = new(record.GetDefault())
 	}
@@ -50,6 +51,7 @@ func (p *plan) planUpstreams() {
 			URL: written.URL, CA: e.given.CA.Text, NoLogin: e.given.User == "",
 			User: e.given.User, Password: p.passwordFor(e.at, e.old, e.given.User, written.Login), NodePasswordFile: written.NodePasswordFile,
 			Repositories: e.given.Repositories, TTL: e.given.TTL, Default: new(e.name == chosen), KeepRunning: &e.given.KeepRunning,
+			AgeSettings: upstreams.AgeSettings(e.given.Age),
 		}
 		next := &proto.Upstream{ // The URL and the password stay even with prune.
 			Name: e.name, Revision: e.old.GetRevision(), TtlMs: upstreams.DefaultTTL.Milliseconds(),

@@ -85,10 +85,10 @@ func (k *Keeper) Close() error {
 	return nil
 }
 
-// Look implements gateway.Gates. It is on the path of every pull, and reads a record only where a gate enforces.
+// Look implements gateway.Gates. It is on the path of every pull, and reads a record only where a gate enforces or a ban may apply.
 func (k *Keeper) Look(repository, digest string) (c *gate.Case, passes bool, err error) {
 	gates := enforcing(k.Store.LocalPolicy().Gates(repository))
-	if len(gates) == 0 && !k.Store.LocalRulings().Names(digest) {
+	if rulings := k.Store.LocalRulings(); len(gates) == 0 && !rulings.Names(digest) && !rulings.BansLayers() {
 		return nil, true, nil
 	}
 	enough := func(c *gate.Case) bool {
@@ -107,6 +107,9 @@ func (k *Keeper) Look(repository, digest string) (c *gate.Case, passes bool, err
 func enforcing(gates []*policy.Gate) []*policy.Gate {
 	return slices.DeleteFunc(gates, func(g *policy.Gate) bool { return !g.GetEnforce() })
 }
+
+// RecordPulls puts the pulls of all nodes on record, for a trace.
+func (k *Keeper) RecordPulls(ctx context.Context) error { return k.FlushPulls(ctx) }
 
 // FirstPusher implements gateway.Gates.
 func (k *Keeper) FirstPusher(repository string, manifest *proto.Manifest) (string, error) {

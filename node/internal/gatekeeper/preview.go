@@ -195,6 +195,13 @@ func (v *survey) impactOn(ctx context.Context, repository string) (*impact, erro
 
 // addDigests adds the manifests of a ruling that a repository has, or may fetch for an index that it has.
 func (v *survey) addDigests(ctx context.Context, i *impact, repository string, ruling *proto.Ruling) error {
+	derived, err := v.Store.LocalDerivedIn(repository, ruling.GetDerived())
+	if err != nil {
+		return err
+	}
+	for _, image := range derived {
+		i.digests = append(i.digests, image.Digest)
+	}
 	for _, digest := range append([]string{ruling.GetDigest()}, ruling.GetParts()...) {
 		var indexes []string
 		manifest, err := v.part(ctx, subject{from: repository}, digest)

@@ -18,7 +18,7 @@ const maxShownReasons = 3
 // Refusals implements contents.Refuser. What is not on record is judged at a glance, for all manifests together.
 func (k *Keeper) Refusals(ctx context.Context, repository string, manifests []*proto.Manifest) map[string]*contents.Refusal {
 	t := k.termsInForce()
-	gated := len(enforcing(t.rules.Gates(repository))) > 0
+	gated := len(enforcing(t.rules.Gates(repository))) > 0 || t.rulings.BansLayers()
 	isRuled := func(part *proto.Descriptor) bool { return t.rulings.Names(part.GetDigest()) }
 	judge := k.unlessDecided(k.judgeToShow(false))
 	refusals := map[string]*contents.Refusal{}

@@ -43,6 +43,8 @@ type content struct {
 	layerOfSize map[uint64]string
 	// bases are layers that several images share.
 	bases [][]byte
+	// hijacked has the digests that the hub has withdrawn, with whether they were young then.
+	hijacked map[string]bool
 }
 
 // image has its configuration as the last of its blobs.

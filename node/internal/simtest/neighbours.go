@@ -35,7 +35,7 @@ var (
 
 func drawMirror(s *step) mirrors.Named { return mirrors.Named{Name: oneOf(s.dice, "in", "out")} }
 
-var neighbourKinds = slices.Concat(upstreamKinds, mirrorKinds, webhookKinds, issuerKinds)
+var neighbourKinds = slices.Concat(upstreamKinds, mirrorKinds, hijackKinds, webhookKinds, issuerKinds)
 
 var upstreamKinds = []kind{
 	chore(5, upstreams.AddUpstream, func(s *step) api.Body[upstreams.NewUpstream] {

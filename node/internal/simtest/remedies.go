@@ -43,6 +43,7 @@ var remedies = []remedy{
 	{regexp.MustCompile(`see 'atoll mirror show`), (*step).lookAfterMirrors},
 	{regexp.MustCompile(`'atoll node token create --member NAME'`), (*step).giveMemberTokens},
 	{regexp.MustCompile(`upstream \S+ fails`), (*step).askUpstream},
+	{regexp.MustCompile(`'atoll gate ban `), (*step).banWithdrawn},
 	{regexp.MustCompile(`add nodes or space`), (*step).addSpace},
 	{regexp.MustCompile(`'atoll cluster unfreeze'`), (*step).unfreeze},
 	{regexp.MustCompile(`restore.*--resume`), (*step).resumeRestore},
@@ -187,8 +188,10 @@ func (s *step) giveMemberTokens(asked *machine) error {
 // askUpstream has each node see that the upstream answers again. Otherwise its last failure would count for 15 minutes.
 func (s *step) askUpstream(asked *machine) error {
 	for _, m := range asked.site.running() {
-		if err := s.clientOf(m, theUpstream.Name+"/"+hubRepository, s.admin).pull("unknown"); statusOf(err) != http.StatusNotFound {
-			return err
+		for _, name := range []string{theUpstream.Name, agedUpstream} {
+			if err := s.clientOf(m, name+"/"+hubRepository, s.admin).pull("unknown"); statusOf(err) != http.StatusNotFound {
+				return err
+			}
 		}
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/tty"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/gateway/reference"
@@ -21,7 +22,7 @@ import (
 type rulingFlags struct {
 	data, reason string
 	ttl          input.Lifetime
-	dryRun       bool
+	dryRun, yes  bool
 }
 
 func (f *rulingFlags) add(cmd *cobra.Command, ttlUsage string) *cobra.Command {
@@ -37,7 +38,11 @@ func (f *rulingFlags) send(cmd *cobra.Command, kind string, op api.Op[api.Body[g
 		return errors.New("say why, with --reason")
 	}
 	ruling.Reason, ruling.TTLSeconds = f.reason, int64(math.Ceil(time.Duration(f.ttl).Seconds()))
-	ruling.DryRun = f.dryRun
+	if ruling.DryRun = f.dryRun; ruling.WithDerived && !f.dryRun && !f.yes && tty.CanAsk(cmd) {
+		if err := confirmBan(cmd, ruling); err != nil {
+			return err
+		}
+	}
 	answer, err := cli.Run(cmd, op, api.WithBody(ruling))
 	if err != nil {
 		return err
@@ -49,9 +54,24 @@ func (f *rulingFlags) send(cmd *cobra.Command, kind string, op api.Op[api.Body[g
 	return PrintChange(cmd, answer, answer.Warnings, done)
 }
 
+// confirmBan shows a person what a ban would stop, and asks.
+func confirmBan(cmd *cobra.Command, ban gates.NewRuling) error {
+	ban.DryRun = true
+	preview, err := cli.Run(cmd, gates.AddBan, api.WithBody(ban))
+	if err != nil {
+		return err
+	}
+	cli.PrintWarnings(cmd.ErrOrStderr(), preview.Warnings)
+	if !tty.Confirms(cmd, "ban it, and what is built on it? [y/N] ") {
+		return errors.New("nothing was banned")
+	}
+	return nil
+}
+
 func newBanCommand() *cobra.Command {
 	var flags rulingFlags
 	var repositories string
+	var withDerived bool
 	cmd := &cobra.Command{
 		Use: "ban IMAGE|DIGEST --reason TEXT", Short: "Refuse a digest at once, with or without a gate",
 		Long: `Refuse an image and its platforms under all their names, even if they were admitted. An
@@ -60,10 +80,12 @@ Machines that have the image already keep it.`,
 		Example: `  atoll gate ban prod/app:1.4 --reason "has the key of the signing service"`, Args: cobra.ExactArgs(1),
 		PreRunE: imagename.InLastArgument(reference.ToRule),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return flags.send(cmd, "ban", gates.AddBan, gates.NewRuling{Image: args[0], Repositories: repositories})
+			return flags.send(cmd, "ban", gates.AddBan, gates.NewRuling{Image: args[0], Repositories: repositories, WithDerived: withDerived})
 		},
 	}
 	cmd.Flags().StringVar(&repositories, "repositories", "", "ban it only in the repositories that match this `PATTERN`")
+	cmd.Flags().BoolVar(&withDerived, "with-derived", false, "also ban the images that are built on it, now or later; a terminal gets a preview first")
+	cmd.Flags().BoolVar(&flags.yes, "yes", false, "skip the question after that preview")
 	return flags.add(cmd, "how long the ban lasts, like 7d; without it, until it is revoked")
 }
 
@@ -74,7 +96,8 @@ func newExceptCommand() *cobra.Command {
 		Use: "except IMAGE|REPOSITORIES --reason TEXT --ttl TIME", SuggestFor: []string{"allow", "exception", "waive"}, Short: "Let images pass the gates for a time",
 		Long: `Let one image pass, or all in a repository or in those that match a pattern. With
 --vulnerability or --package, only those findings are overlooked. No exception lifts a ban, and
-that of a project's owner lifts only the project's own gates.`,
+that of a project's owner lifts only the project's own gates. An operator's also lifts the minimum
+age of an upstream or a mirror.`,
 		Example: `  atoll gate except prod/app:1.4 --ttl 2d --reason "hotfix while the signing service is down"
   atoll gate except 'prod/**' --vulnerability CVE-2024-6387 --ttl 30d --reason "no image runs sshd"`,
 		Args:    cobra.ExactArgs(1),
@@ -133,6 +156,9 @@ func scopeOf(r *gates.Ruling) string {
 	scope := r.Repositories
 	if r.Digest != "" {
 		scope = r.Digest + " in " + scope
+	}
+	if r.WithDerived {
+		scope += ", with what is built on it"
 	}
 	if r.Package != "" {
 		scope = "package " + r.Package + " in " + scope

@@ -1,7 +1,6 @@
 package reporter
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"net/http"
@@ -43,23 +42,8 @@ func ConfirmDeleting(cmd *cobra.Command, images []running.RunningImage, confirme
 	if confirmed || len(lines) == 0 {
 		return nil
 	}
-	if tty.Is(cmd.InOrStdin()) && tty.Is(cmd.ErrOrStderr()) && isConfirmed(cmd, "it could not start there again: delete it anyway? [y/N] ") {
+	if tty.CanAsk(cmd) && tty.Confirms(cmd, "it could not start there again: delete it anyway? [y/N] ") {
 		return nil
 	}
 	return errors.New("nothing was deleted, since it runs and could not start again: stop it there first, or confirm this with --yes")
-}
-
-func isConfirmed(cmd *cobra.Command, question string) bool {
-	fmt.Fprint(cmd.ErrOrStderr(), question)
-	answers := make(chan string, 1)
-	go func() { // ends with the answer, or with the program
-		answer, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
-		answers <- strings.ToLower(strings.TrimSpace(answer))
-	}()
-	select {
-	case answer := <-answers:
-		return answer == "y" || answer == "yes"
-	case <-cmd.Context().Done():
-		return false
-	}
 }

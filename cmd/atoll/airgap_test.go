@@ -1,0 +1,86 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/atollregistry/atoll/gateway/api/gates"
+	"github.com/atollregistry/atoll/gateway/transfer"
+)
+
+// export returns the name of a new file.
+func (s *site) export(arguments string, says ...string) string {
+	s.t.Helper()
+	name := s.t.TempDir() + "/export.tar"
+	s.atoll("image export "+arguments+" --to "+name, says...)
+	return name
+}
+
+func TestBansCrossTheAirGap(t *testing.T) {
+	outer := startSite(t, 1)
+	inner := outer.emptySite()
+	outer.pushOn("tool", "good", "base", "honest")
+	outer.pushOn("tool", "bad", "base", "malware")
+	outer.push("private", "v1")
+	inner.atoll("image import " + outer.export("tool"))
+	inner.pushOn("app", "built", "base", "malware", "app")
+
+	outer.atoll("gate ban tool:bad --with-derived --reason hijacked")
+	outer.atoll("gate ban private:v1 --reason unrelated")
+	outer.refused("image export tool:bad --to "+t.TempDir(), "is banned")
+	file := outer.export("tool:*", "excluded tool:bad", "carries 1 ban")
+	inner.has("a trial", inner.warnings("image import --dry-run "+file), "would add the file's ban")
+	inner.http(200, "GET", "/v2/tool/manifests/bad", "")
+	inner.atoll("image import " + outer.export("tool:b*"))
+	inner.http(403, "GET", "/v2/tool/manifests/bad", "")
+	inner.http(403, "GET", "/v2/app/manifests/built", "")
+	inner.atoll("image import " + outer.export("tool"))
+	bans := printed[gates.GateList](inner, "gate list").Bans
+	if len(bans) != 1 {
+		t.Fatalf("the bans are %+v", bans)
+	}
+	inner.atoll("gate revoke " + bans[0].ID)
+	inner.atoll("image import " + file)
+	inner.http(200, "GET", "/v2/tool/manifests/bad", "")
+}
+
+func TestOlderFileUndoesNothing(t *testing.T) {
+	outer := startSite(t, 1)
+	inner := outer.emptySite()
+	old, leaked := outer.pushOn("app", "latest", "base", "old"), outer.pushOn("app", "leaked", "secret")
+	first := outer.export("app")
+	skipped := outer.pushOn("app", "skipped", "base", "skipped")
+	second := outer.export("app")
+	newest := outer.pushOn("app", "latest", "base", "new")
+	inner.atoll("image import " + first)
+	inner.atoll("image import " + outer.export("app:latest --since "+first))
+	inner.atoll("delete app:leaked --forever")
+	for _, flags := range []string{" --dry-run", "", " --overwrite"} {
+		inner.atoll("image import "+second+flags, "app:latest: stays", "app:leaked: was deleted here for good")
+	}
+	inner.serves("app", "latest", newest)
+	inner.serves("app", "skipped", skipped)
+	inner.http(404, "GET", "/v2/app/manifests/"+leaked, "")
+	inner.atoll("image import --allow-older " + first)
+	inner.serves("app", "latest", old)
+	inner.serves("app", "leaked", leaked)
+}
+
+func TestExportSinceAListOfLayers(t *testing.T) {
+	outer := startSite(t, 1)
+	inner := outer.emptySite()
+	inner.pushOn("other", "v1", "base")
+	image := outer.pushOn("app", "v1", "base", "app")
+	list, err := runCommand(t, "image", "layers", "--data", inner.Members[0].Config.Home())
+	if err != nil {
+		t.Fatal(err)
+	}
+	folder := folderOf(t, "whole", "\ufeff"+strings.ReplaceAll(list, "\n", "\r\n"), "cut", list[:len(list)-9])
+	outer.refused("image export app --to "+t.TempDir()+" --since "+folder+"/cut", "is no digest")
+	file := outer.export("app --since "+folder+"/whole", "that the other site has")
+	trial, done := printed[transfer.Report](inner, "image import --dry-run "+file), printed[transfer.Report](inner, "image import "+file)
+	if trial.Counts != done.Counts || done.BlobsMounted == 0 {
+		t.Errorf("the trial says %+v, and the import %+v", trial, done)
+	}
+	inner.serves("app", "v1", image)
+}

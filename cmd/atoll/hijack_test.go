@@ -1,0 +1,188 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/gateway/api/gates"
+	"github.com/atollregistry/atoll/gateway/registrytest"
+)
+
+// pullWhole has the cache fetch an image with its blobs.
+func (s *site) pullWhole(repository, tag string, image registrytest.Image) {
+	s.t.Helper()
+	s.serves(repository, tag, image.Digest.String())
+	for _, blob := range append(image.Layers, image.Config) {
+		s.http(200, "GET", "/v2/"+repository+"/blobs/"+blob.Digest.String(), "")
+		s.awaitOutput("image layers", blob.Digest.String())
+	}
+}
+
+func TestMinimumAgeOfAnUpstream(t *testing.T) {
+	s := startSite(t, 1, enableLogins)
+	s.beRobot("root", "--group admins")
+	hub := registrytest.New(t, registrytest.Options{})
+	good := hub.Image("app", "v1", []byte("good"))
+	s.atoll("upstream add hub " + hub.URL)
+	s.pullWhole("hub/app", "v1", good)
+	s.refused("upstream change hub --min-age soon", "min-age")
+	s.atoll("upstream change hub --min-age 3d --min-age-exempt own/*", "holds back images younger than 3d outside own/*")
+	s.has("the dump", s.dump(), "min-age: 3d", "min-age-exempt: [own/*]")
+	s.has("the form", s.http(200, "GET", "/ui/upstreams", ""), `name="min-age" value="3d"`)
+	s.serves("hub/own/app", "v1", hub.Image("own/app", "v1", []byte("exempt")).Digest.String())
+
+	platform := hub.Image("app", "", []byte("young"))
+	young, added := hub.Index("app", "v1", platform.Descriptor).Digest.String(), hub.Image("app", "v2", []byte("added")).Digest.String()
+	hub.Tag("app", cosignTag(good.Digest.String()), platform.Digest)
+	s.serves("hub/app", "v1", good.Digest.String())
+	for _, name := range []string{"v2", young, platform.Digest.String(), cosignTag(good.Digest.String())} {
+		s.has(name, s.http(403, "GET", "/v2/hub/app/manifests/"+name, ""), "held back for another 7", "atoll gate except")
+	}
+	s.has("the tags", s.http(200, "GET", "/v2/hub/app/tags/list", ""), `"v1"`, `!"v2"`)
+	s.atoll("upstream waiting hub", young+" v1", added+" v2", "!"+good.Digest.String())
+	s.has("the page", s.http(200, "GET", "/ui/waiting", ""), added)
+	s.refused("image export hub/app:v2 --to "+t.TempDir(), "held back")
+
+	s.atoll("gate except hub/app:v1 --ttl 1h --reason fix", young)
+	s.serves("hub/app", "v1", young)
+	s.serves("hub/app", platform.Digest.String(), platform.Digest.String())
+	s.apply("upstreams: {hub: {min-age-mode: report}}", "")
+	s.serves("hub/app", "v2", added)
+	s.atoll("upstream waiting", added)
+}
+
+func TestSignaturesHaveNoMinimumAge(t *testing.T) {
+	s := startSite(t, 1)
+	hub := registrytest.New(t, registrytest.Options{})
+	image := hub.Image("app", "v1", []byte("good"))
+	layer := hub.Blob("app", "application/vnd.dev.cosign.simplesigning.v1+json", []byte("signed"))
+	content := fmt.Appendf(nil, `{"schemaVersion":2,"config":%s,"layers":[%s]}`, s.encode(image.Config), s.encode(layer))
+	signature := hub.Manifest("app", cosignTag(image.Digest.String()), image.MediaType, content)
+	s.atoll("upstream add hub --min-age 3d " + hub.URL)
+	s.serves("hub/app", cosignTag(image.Digest.String()), signature.Digest.String())
+	hub.Tag("app", "v1", signature.Digest)
+	s.http(403, "GET", "/v2/hub/app/manifests/v1", "")
+}
+
+func TestWithdrawalsAreNoticed(t *testing.T) {
+	s := startSite(t, 1)
+	hub := registrytest.New(t, registrytest.Options{})
+	s.atoll("upstream add hub --ttl 0 " + hub.URL)
+	good := hub.Image("app", "v1", []byte("good"))
+	s.pullWhole("hub/app", "v1", good)
+	bad := hub.Image("app", "v1", []byte("bad"))
+	hub.Tag("app", "v2", bad.Digest)
+	s.pullWhole("hub/app", "v1", bad)
+	s.pullWhole("hub/app", "v2", bad)
+	hub.Delete("app", "v2")
+	hub.Delete("app", bad.Digest.String())
+	s.serves("hub/app", "v1", hub.Image("app", "v1", []byte("repaired")).Digest.String())
+
+	s.serves("hub/app", "v2", bad.Digest.String())
+	s.has("the tags", s.http(200, "GET", "/v2/hub/app/tags/list", ""), `"v2"`)
+	s.has("stderr", s.warnings("tag list hub/app"), "has withdrawn v2")
+	s.has("stderr", s.warnings("image export hub/app:v2 --to "+t.TempDir()), "has withdrawn")
+	s.has("the page", s.http(200, "GET", "/ui/image?repository=hub/app&reference=v2", ""), ">withdrawn<")
+	s.has("the list's page", s.http(200, "GET", "/ui/waiting?withdrawn", ""), "served, withdrawn soon")
+	if events := s.atoll("events --action image_withdrawn"); strings.Count(events, "image_withdrawn") != 1 {
+		t.Errorf("the events are %s", events)
+	}
+	mend := hub.Inject(t, ".", registrytest.Status(503))
+	s.serves("hub/app", "v1", good.Digest.String())
+	mend()
+
+	ban := "gate ban hub/app@" + bad.Digest.String() + " --with-derived --reason hijacked"
+	status, _ := s.try("status")
+	s.has("the status", status, "degraded", ban)
+	s.atoll(ban)
+	s.has("the tags", s.http(200, "GET", "/v2/hub/app/tags/list", ""), `!"v2"`)
+	s.atoll("status", "!withdrawn")
+}
+
+func TestMinimumAgeOfAMirror(t *testing.T) {
+	s := startSite(t, 1, enableLogins)
+	s.beRobot("root", "--group admins")
+	source := s.emptySite()
+	good, old := source.push("app", "v1"), source.push("old", "v1")
+	s.refused("mirror add out --repositories ** --min-age 3d --to "+source.Members[0].URL(), "copies from another registry")
+	s.atoll("mirror add in --prefix vendor/ --repositories ** --from " + source.Members[0].URL())
+	s.atoll("mirror run in")
+	s.atoll("mirror change in --min-age 3d")
+	s.has("the form", s.http(200, "GET", "/ui/mirror?name=in", ""), `name="min-age" value="3d"`)
+	young, added, attached := source.push("app", "v1"), source.push("app", "v2"), source.attach("app", good)
+	source.atoll("repository delete old")
+	s.atoll("mirror run in", "held back", "faults: 0")
+	s.serves("vendor/app", "v1", good)
+	for _, name := range []string{young, added, attached} {
+		s.http(404, "GET", "/v2/vendor/app/manifests/"+name, "")
+	}
+	s.serves("vendor/old", "v1", old)
+	s.atoll("upstream withdrawn", "vendor/old@"+old)
+	s.atoll("gate except vendor/app:v2 --ttl 1h --reason fix")
+	s.awaitImage("vendor/app", "v2", added)
+}
+
+// pushOn pushes an image whose layers have these texts.
+func (s *site) pushOn(repository, tag string, texts ...string) string {
+	s.t.Helper()
+	var layers [][]byte
+	for _, text := range texts {
+		layers = append(layers, []byte(text))
+	}
+	digest, err := s.PushImage(repository, tag, layers, s.Members[0])
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return digest
+}
+
+func TestTraceAndBanWhatIsDerived(t *testing.T) {
+	s := startSite(t, 1, enableLogins)
+	s.beRobot("ci", "--push **")
+	s.pushOn("tool", "good", "base", "honest")
+	bad := s.pushOn("tool", "bad", "base", "malware")
+	s.pushOn("shop/app", "built", "base", "malware", "app")
+	s.pushOn("pay/app", "rebased", "other base", "malware")
+	clean := s.pushOn("shop/app", "clean", "base", "app")
+	s.atoll(s.reportOf("HOST/tool:bad scanner", "HOST/shop/app:built web"))
+	s.beRobot("host", "--pull tool --pull shop/**")
+	s.http(200, "GET", "/v2/tool/manifests/bad", "")
+	s.atoll("image trace "+bad, "robot:host", "prod: scanner", "shop/app:built", "runs at prod: web", "pay/app:rebased", "!clean", "!good")
+	s.has("a reader's trace", s.http(200, "GET", "/api/v1/image/trace?image=tool:bad", ""), "built", "!robot:host", "!pay/app")
+
+	s.has("stderr", s.warnings("gate ban tool:bad --with-derived --reason hijacked --dry-run"), "also bans pay/app:rebased", "stop shop/app:built")
+	s.http(200, "GET", "/v2/shop/app/manifests/built", "")
+	ban := printed[gates.RulingAnswer](s, "gate ban tool:bad --with-derived --reason hijacked")
+	s.beRobot("later", "--push **")
+	s.pushOn("shop/app", "later", "base", "malware", "next")
+	for _, name := range []string{"shop/app/manifests/built", "shop/app/manifests/later", "pay/app/manifests/rebased"} {
+		s.has(name, s.http(403, "GET", "/v2/"+name, ""), "built on "+bad)
+	}
+	s.awaitImage("shop/app", "clean", clean)
+	s.has("stderr", s.warnings("tag list shop/app"), "later (banned)", "!clean")
+	s.atoll("gate revoke " + ban.ID)
+	s.http(200, "GET", "/v2/shop/app/manifests/later", "")
+}
+
+func TestMinimumAgeHoldsAtAStandby(t *testing.T) {
+	needtest.Slow(t, "starts two sites")
+	s := startSite(t, 1)
+	standby, hub := s.emptySite(), registrytest.New(t, registrytest.Options{})
+	good := hub.Image("app", "v1", []byte("good"))
+	s.atoll("upstream add hub --ttl 0 " + hub.URL)
+	s.pullWhole("hub/app", "v1", good)
+	s.atoll("upstream change hub --min-age 3d")
+	platform := hub.Image("app", "", []byte("young"))
+	young := hub.Index("app", "v1", platform.Descriptor).Digest.String()
+	s.serves("hub/app", "v1", good.Digest.String())
+	standby.atoll("standby follow --token-file " + folderOf(t, "token", s.atoll("standby token --name second")) + "/token " + s.Members[0].URL())
+	standby.atoll("standby status --wait 1m")
+	standby.atoll("upstream waiting", young)
+	standby.serves("hub/app", "v1", good.Digest.String())
+	standby.http(403, "GET", "/v2/hub/app/manifests/"+platform.Digest.String(), "")
+	s.atoll("gate except hub/app:v1 --ttl 1h --reason fix")
+	standby.awaitImage("hub/app", "v1", young)
+	standby.http(200, "GET", "/v2/hub/app/manifests/"+platform.Digest.String(), "")
+}

@@ -1,0 +1,215 @@
+package sighting
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	pb "google.golang.org/protobuf/proto"
+
+	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/metadata/gate"
+	"github.com/atollregistry/atoll/proto"
+)
+
+const (
+	// maxDigests bounds the images in a tag's record. keptDigests of them precede the newest ripe one, to tell when the tag moves back.
+	maxDigests  = 32
+	keptDigests = 4
+	// maxTags bounds the tags in an image's record.
+	maxTags = 8
+)
+
+// look is one visit to a source, with the records that it reads and changes. A tag's record is read before the source is asked, so its
+// revision keeps an old answer from replacing a newer one.
+type look struct {
+	Repository
+	now     time.Time
+	rulings *gate.Rulings
+	// stored and current have the records by reference.
+	stored, current map[string]*proto.Sighting
+	// damage is the first error of this node's state.
+	damage error
+}
+
+func (r Repository) newLook() *look {
+	return &look{
+		Repository: r, now: r.Store.AgreedTime(), rulings: r.Store.LocalRulings(),
+		stored: map[string]*proto.Sighting{}, current: map[string]*proto.Sighting{},
+	}
+}
+
+// record returns the record of a tag or digest, to read or change.
+func (l *look) record(reference string) *proto.Sighting {
+	if l.current[reference] == nil {
+		stored, err := l.Store.LocalSighting(l.Name, reference, l.Source)
+		l.damage = cmp.Or(l.damage, err)
+		stored.Remote = l.Remote
+		l.stored[reference] = stored
+		l.current[reference] = pb.CloneOf(stored)
+	}
+	return l.current[reference]
+}
+
+func (l *look) changes() (changed []*proto.Sighting) {
+	for _, reference := range slices.Sorted(maps.Keys(l.current)) {
+		if record := l.current[reference]; record.GetSeenUnixMs() != 0 && !pb.Equal(record, l.stored[reference]) {
+			changed = append(changed, record)
+		}
+	}
+	return changed
+}
+
+func (l *look) isRipe(image *proto.Sighting) bool { return l.IsRipe(image, l.rulings, l.now) }
+
+// sight returns the record of an image that the source has. Its age begins now, or when it was stored here.
+func (l *look) sight(ctx context.Context, digest string) *proto.Sighting {
+	image := l.record(digest)
+	if image.GetSeenUnixMs() == 0 {
+		stored, _ := l.Store.Manifest(ctx, l.Name, digest) // In doubt it is young.
+		image.SeenUnixMs = cmp.Or(stored.GetCreatedUnixMs(), l.now.UnixMilli())
+	}
+	return image
+}
+
+// sightUnder is sight for the image of a tag, which it adds to the tag's record.
+func (l *look) sightUnder(ctx context.Context, tag *proto.Sighting, digest string) *proto.Sighting {
+	image := l.sight(ctx, digest)
+	if !slices.Contains(image.GetTags(), tag.GetReference()) && len(image.GetTags()) < maxTags {
+		image.Tags = append(image.Tags, tag.GetReference())
+	}
+	if !slices.Contains(tag.GetDigests(), digest) { // The oldest stay, or a tag that moves very often would never advance.
+		tag.Digests = append(tag.Digests[:min(len(tag.Digests), maxDigests-1)], digest)
+	}
+	tag.SeenUnixMs = cmp.Or(tag.GetSeenUnixMs(), l.now.UnixMilli())
+	return image
+}
+
+// revive ends a withdrawal. An image that went while it was young begins anew.
+func (l *look) revive(image *proto.Sighting) {
+	if l.wentYoung(image) {
+		image.SeenUnixMs = l.now.UnixMilli()
+		image.Served = false
+	}
+	image.WithdrawnUnixMs = 0
+}
+
+func (l *look) withdraw(image *proto.Sighting) {
+	image.WithdrawnUnixMs = cmp.Or(image.GetWithdrawnUnixMs(), l.now.UnixMilli())
+}
+
+// isGone reports whether an error says that the source lacks something. A proxy whose registry is away may say that of all paths.
+func (l *look) isGone(ctx context.Context, err error) bool {
+	if !errors.Is(err, ErrGone) {
+		return false
+	}
+	err = l.From.Ping(ctx)
+	return err == nil || outbound.Status(err) == http.StatusUnauthorized || outbound.Status(err) == http.StatusForbidden
+}
+
+// confirm asks whether a digest still resolves, and withdraws it if not.
+func (l *look) confirm(ctx context.Context, digest string) (bool, error) {
+	image := l.record(digest)
+	_, err := l.From.Resolve(ctx, digest)
+	if l.isGone(ctx, err) {
+		l.withdraw(image)
+		return false, nil
+	}
+	if err == nil && len(image.GetTags()) == 0 {
+		l.revive(image)
+	}
+	return err == nil, err
+}
+
+// takeBack withdraws the images that a tag has lost by a deletion or a move backwards, unless another tag has them. Many registries
+// keep such digests resolving.
+func (l *look) takeBack(ctx context.Context, tag string, digests []string) {
+	for _, digest := range digests {
+		stillHas := func(other string) bool {
+			if other == tag {
+				return false
+			}
+			current, _ := l.From.Resolve(ctx, other) // In doubt it has not. The next look at that tag revives the image.
+			return current == digest
+		}
+		if image := l.record(digest); !slices.ContainsFunc(image.GetTags(), stillHas) {
+			l.withdraw(image)
+		}
+	}
+}
+
+// follow brings a tag's record up to date, and returns the image that this source has given the tag here; empty for none.
+func (l *look) follow(ctx context.Context, name string) (here string, _ error) {
+	own, err := l.Store.TagRecord(ctx, l.Name, name)
+	if err != nil {
+		return "", err
+	}
+	if own.GetAccount() == l.Source || l.Store.LocalPolicy().Cached(l.Name) {
+		here = own.GetDigest()
+	}
+	tag := l.record(name)
+	if tag.GetRevision() == 0 && here != "" {
+		l.sightUnder(ctx, tag, here).Served = true
+	}
+	current, err := l.From.Resolve(ctx, name)
+	known := tag.GetDigests()
+	if len(known) > 0 && l.isGone(ctx, err) {
+		l.takeBack(ctx, name, known[len(known)-1:])
+		tag.Digests = nil
+	}
+	if err != nil {
+		return "", err
+	}
+	if at := slices.Index(known, current); at >= 0 {
+		l.takeBack(ctx, name, known[at+1:])
+		tag.Digests = known[:at+1]
+	} else if here != "" && here != current {
+		_, _ = l.confirm(ctx, here) // The next review asks again.
+	}
+	l.revive(l.sightUnder(ctx, tag, current))
+	for len(tag.Digests) > keptDigests+1 && l.isRipe(l.record(tag.Digests[keptDigests+1])) {
+		tag.Digests = tag.Digests[1:]
+	}
+	return here, nil
+}
+
+// choose returns the newest image of a tag that is ripe and that the source confirms, or else the one that is here.
+func (l *look) choose(ctx context.Context, tag string) (choice Choice, _ error) {
+	here, err := l.follow(ctx, tag)
+	if err != nil {
+		return choice, err
+	}
+	digests := l.record(tag).GetDigests()
+	current := digests[len(digests)-1]
+	next := l.record(current) // the first that will be ripe
+	for _, digest := range slices.Backward(digests) {
+		image := l.record(digest)
+		fits := false
+		switch {
+		case l.Holds && l.rulings.Ban(l.Name, digest, l.now) != nil:
+		case digest == here:
+			fits = !l.wentYoung(image)
+		case l.isRipe(image) && digest == current:
+			fits = true
+		case l.isRipe(image):
+			fits, err = l.confirm(ctx, digest)
+		case !isWithdrawn(image):
+			next = image
+			choice.Wait = l.Due(image).Sub(l.now)
+		}
+		if fits || err != nil {
+			return Choice{digest, choice.Wait}, err
+		}
+	}
+	if choice.Digest = here; here != "" {
+		return choice, nil
+	}
+	if ban := l.rulings.Ban(l.Name, next.GetReference(), l.now); ban != nil {
+		return choice, HeldError{gate.ExplainBan(l.Name, next.GetReference(), ban)}
+	}
+	return choice, l.refuse(next, l.now)
+}

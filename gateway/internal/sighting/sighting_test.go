@@ -1,0 +1,175 @@
+package sighting
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/node/membertest"
+	"github.com/atollregistry/atoll/proto"
+)
+
+const day = 24 * time.Hour
+
+// hub is a source whose images have letters for digests.
+type hub struct {
+	// names has the digest of each tag and digest.
+	names map[string]string
+	// outage is the answer to everything while it is set.
+	outage error
+}
+
+func (h *hub) Resolve(_ context.Context, reference string) (string, error) {
+	if digest := h.names[reference]; h.outage == nil && h.names[digest] != "" {
+		return digest, nil
+	}
+	return "", cmp.Or(h.outage, ErrGone)
+}
+
+func (h *hub) Read(_ context.Context, digest string) (*proto.Manifest, error) {
+	return &proto.Manifest{Digest: digest}, h.outage
+}
+
+func (h *hub) Ping(context.Context) error { return h.outage }
+
+// scene is a repository with a minimum age of three days.
+type scene struct {
+	Repository
+	hub
+	t *testing.T
+}
+
+func newScene(t *testing.T) *scene {
+	s := &scene{t: t, hub: hub{names: map[string]string{}}}
+	store, _ := membertest.OpenStore(t)
+	s.must(store.PutNode(t.Context(), &proto.Node{Id: "n1", Name: "n1"}, ""))
+	for level := metadata.OldestLevel + 1; level <= metadata.NewestLevel; level++ {
+		s.must(store.RaiseLevel(t.Context(), level, store.LocalNodes()))
+	}
+	upstream := &proto.Upstream{Name: "hub", MinAge: &proto.MinAge{Ms: 3 * day.Milliseconds()}}
+	s.must(store.PutUpstream(t.Context(), upstream))
+	s.Repository = Repository{Rule: RuleOf(upstream.GetMinAge(), "app"), Store: store, From: &s.hub, Name: "hub/app", Remote: "app", Source: "upstream:hub"}
+	return s
+}
+
+func (s *scene) must(err error) {
+	if s.t.Helper(); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// named returns a tag as it is, and the digest for a capital letter.
+func named(word string) string {
+	if word == strings.ToUpper(word) {
+		return "sha256:" + word
+	}
+	return word
+}
+
+// pull returns the letter of an image, or why there is none.
+func (s *scene) pull(reference string) string {
+	choice, err := Choice{Digest: reference}, error(nil)
+	if isDigest(reference) {
+		err = s.TakeDigest(s.t.Context(), &proto.Manifest{Digest: reference})
+	} else {
+		choice, err = s.Take(s.t.Context(), reference)
+	}
+	if _, isHeld := errors.AsType[HeldError](err); isHeld {
+		return "held"
+	} else if err != nil {
+		return "fails"
+	}
+	return strings.TrimPrefix(choice.Digest, "sha256:")
+}
+
+// take does a step, and returns what it has seen.
+func (s *scene) take(words []string) any {
+	ctx := s.t.Context()
+	switch words[0] {
+	case "push":
+		s.names[words[1]], s.names[named(words[2])] = named(words[2]), named(words[2])
+		s.must(s.Review(ctx, words[1:2], nil))
+	case "delete":
+		delete(s.names, named(words[1]))
+	case "wait":
+		age, err := policy.ParseAge(words[1])
+		s.must(err)
+		<-time.After(age)
+	case "source":
+		s.outage = map[string]error{"down": io.EOF, "unrouted": ErrGone}[words[1]]
+	case "review":
+		s.must(s.Review(ctx, words[1:], nil))
+	case "ban", "except":
+		ruling := &proto.Ruling{Id: words[0], Ban: words[0] == "ban", Repositories: "**", Digest: named(words[1]), Reason: "test", UntilUnixMs: math.MaxInt64}
+		s.must(s.Store.PutRuling(ctx, ruling))
+	case "pull":
+		return s.pull(named(words[1]))
+	case "listed":
+		return s.Offers(words[1])
+	case "problems":
+		images, err := Suspects(s.Store)
+		s.must(err)
+		return len(images)
+	case "events":
+		changes, err := s.Store.Trail(ctx, metadata.TrailQuery{Repository: s.Name, Limit: 10})
+		s.must(err)
+		return len(changes)
+	case "records":
+		s.must(Forget(ctx, s.Store))
+		all, err := s.Store.LocalSightings(ctx, "")
+		s.must(err)
+		return len(all)
+	default:
+		s.t.Fatalf("%q is no step", words)
+	}
+	return ""
+}
+
+func TestStories(t *testing.T) {
+	const ripe = "push v1 A; wait 3d; pull v1 = A; "
+	var hourly strings.Builder
+	for hour := range 73 {
+		fmt.Fprintf(&hourly, "push v1 H%d; wait 1h; ", hour)
+	}
+	for name, story := range map[string]string{
+		"a new tag waits":             "push v1 A; wait 71h; pull v1 = held; pull A = held; listed v1 = false; wait 1h; listed v1 = true; pull v1 = A",
+		"a digest waits":              "pull A = held; wait 3d; pull A = A",
+		"a second name does not":      ripe + "push v2 A; pull v2 = A",
+		"an update arrives":           ripe + "push v1 B; pull v1 = A; wait 3d; pull v1 = B; problems = 0",
+		"a daily tag advances":        ripe + "push v1 B; wait 1d; push v1 C; wait 1d; push v1 D; wait 1d; pull v1 = B; wait 1d; pull v1 = C",
+		"an hourly tag advances":      hourly.String() + "pull v1 = H1",
+		"an exception releases":       ripe + "push v1 B; except B; pull v1 = B",
+		"a banned one is skipped":     ripe + "push v1 B; ban B; wait 3d; pull v1 = A",
+		"an outage releases nothing":  ripe + "push v1 B; source down; wait 3d; pull v1 = fails; source up; pull v1 = B",
+		"a proxy withdraws nothing":   ripe + "source unrouted; pull v1 = fails; events = 0",
+		"the tag moves back":          ripe + "push v1 X; push v1 A; wait 4d; pull v1 = A; pull X = held; events = 0",
+		"the tag is deleted":          "push v2 X; delete v2; review v2; wait 4d; pull X = held",
+		"the digest is deleted":       ripe + "push v1 X; wait 1d; push v1 B; delete X; wait 2d; pull v1 = A; wait 1d; pull v1 = B",
+		"a second attempt waits anew": ripe + "push v1 X; push v1 A; wait 4d; push v1 X; pull v1 = A",
+		"another tag still has it":    ripe + "push v2 A; delete v1; review v1; events = 0",
+		"an early withdrawal":         ripe + "delete A; review v1; problems = 1; push v1 A; problems = 0; delete A; review v1; events = 1; ban A; problems = 0",
+		"a late withdrawal":           ripe + "wait 30d; push v1 B; delete A; review; events = 1; problems = 0",
+		"records expire":              ripe + "records = 2; wait 91d; records = 0",
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newScene(t)
+				for i, step := range strings.Split(story, "; ") {
+					action, want, _ := strings.Cut(step, " = ")
+					if got := fmt.Sprint(s.take(strings.Fields(action))); got != want {
+						t.Fatalf("step %d, %s: got %s", i+1, step, got)
+					}
+				}
+			})
+		})
+	}
+}
