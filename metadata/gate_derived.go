@@ -96,7 +96,7 @@ func (q LayerSearch) OwnLayers(digest string) (sets []*proto.LayerSet, unknown i
 		own := slices.DeleteFunc(gate.LayersOf(platform), func(layer string) (inBase bool) {
 			_, searchErr := q.each(layer, func(v view, repository string, other *proto.Manifest) (bool, error) {
 				isSibling := slices.ContainsFunc(platforms, func(p *proto.Manifest) bool { return p.GetDigest() == other.GetDigest() })
-				if isSibling || !gate.IsBaseOf(other, platform) {
+				if isSibling || !gate.IsInBase(layer, platform, other, repository == q.Repository) {
 					return false, nil
 				}
 				suspect, err := v.isSuspect(q.Store.LocalRulings(), repository, other.GetDigest())

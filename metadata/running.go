@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/metadata/attachment"
+	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -118,7 +119,7 @@ func (v view) holdsTag(repository, tag string) (bool, error) {
 
 // holdsManifest reports whether a manifest runs, or the image that it is attached to.
 func (v view) holdsManifest(repository, digest string) (bool, error) {
-	if some, err := v.hasReports(nil); err != nil || !some {
+	if some, err := v.hasReports([]byte(policy.ProjectName(repository))); err != nil || !some {
 		return false, err
 	}
 	if runs, err := v.runs(repository, digest); err != nil || runs {
@@ -132,22 +133,24 @@ func (v view) holdsManifest(repository, digest string) (bool, error) {
 	return v.subjectRuns(repository, cmp.Or(live.GetSubject(), subjectOfDeleted(deleted)))
 }
 
-// subjectRuns reports whether an image runs from this repository or any other, since signatures may be kept apart from their images.
+// subjectRuns reports whether an image runs from any repository of the project, since signatures may be kept apart from their images.
+// Among too many of them, it does.
 func (v view) subjectRuns(repository, subject string) (runs bool, err error) {
-	if some, err := v.hasReports(nil); err != nil || !some || subject == "" {
+	if some, err := v.hasReports([]byte(policy.ProjectName(repository))); err != nil || !some || subject == "" {
 		return false, err
 	}
 	if runs, err = v.runs(repository, subject); err != nil || runs {
 		return runs, err
 	}
-	err = v.Scan(bucketRepositoriesByManifest, span{Prefix: []byte(subject)}, func(key, _ []byte) (err error) {
-		rest, other := splitRepositoryKey(string(key))
-		if runs, err = v.runs(other, subject+rest); runs {
-			return errStop
-		}
-		return err
-	})
-	return runs, err
+	project := policy.ProjectName(repository)
+	rests, more, err := v.Suffixes(bucketRepositoriesByManifest, span{Prefix: keyOf(subject, project+"/")}, pageRecords)
+	if err == nil {
+		runs, err = v.runs(project, subject)
+	}
+	for i := 0; i < len(rests) && !runs && err == nil; i++ {
+		runs, err = v.runs(project+"/"+rests[i], subject)
+	}
+	return runs || more, err
 }
 
 // digestOf returns a digest as it is, and for a tag the one that it points at; empty for none.
@@ -180,6 +183,3 @@ func (v view) mayRun(repository string) (digests []string, _ error) {
 		digests = append(digests, relatives...)
 	}
 }
-
-// behindKeysOf sorts after all keys that have a name as their first part, and before those of the next name.
-func behindKeysOf(name string) []byte { return append([]byte(name), separator+1) }

@@ -87,24 +87,15 @@ func (s *Store) EachSighting(order SightingOrder, since time.Time, after string,
 	return nil
 }
 
-func (v view) sightingsOf(repository, reference string) ([]*proto.Sighting, error) {
-	if level, err := v.Level(); err != nil || level < SightingsLevel {
-		return nil, err
-	}
-	return recordsIn[*proto.Sighting](v, bucketSightings, span{Prefix: keyOf(repository, reference, "")})
-}
-
 func (v view) isWithdrawn(repository, digest string) (bool, error) {
-	all, err := v.sightingsOf(repository, digest)
+	if level, err := v.Level(); err != nil || level < SightingsLevel {
+		return false, err
+	}
+	all, err := recordsIn[*proto.Sighting](v, bucketSightings, span{Prefix: keyOf(repository, digest, "")})
 	return slices.ContainsFunc(all, func(s *proto.Sighting) bool { return s.GetWithdrawnUnixMs() != 0 }), err
 }
 
 // LocalIsWithdrawn reports whether the upstream of an image, or the source of its mirror, has withdrawn it.
 func (s *Store) LocalIsWithdrawn(repository, digest string) (bool, error) {
 	return readLocal(s, func(v view) (bool, error) { return v.isWithdrawn(repository, digest) })
-}
-
-// LocalSightingsOf returns what all sources have shown of a tag or digest.
-func (s *Store) LocalSightingsOf(repository, reference string) ([]*proto.Sighting, error) {
-	return readLocal(s, func(v view) ([]*proto.Sighting, error) { return v.sightingsOf(repository, reference) })
 }

@@ -53,3 +53,6 @@ func isName(s string) bool {
 	}
 	return true
 }
+
+// behindKeysOf sorts after all keys that have a name as their first part, and before those of the next name.
+func behindKeysOf(name string) []byte { return append([]byte(name), separator+1) }

@@ -26,7 +26,7 @@ const askFlushTimeout = 3 * time.Second
 
 func openGates(c *core, cache *upstream.Upstreams, verifier *trust.Verifier, finder *findings.Finder) (*gatekeeper.Keeper, capability) {
 	keeper := gatekeeper.New(gatekeeper.Config{
-		Store: c.store, Blobs: c.blobs, Upstreams: cache, Log: c.component("gate"),
+		Store: c.store, Blobs: c.blobs, Upstreams: cache, Mirrors: c.mirrors(), Log: c.component("gate"),
 		Verify: verifier.VerifyFor, Scan: gateScanner{finder}.scan, CannotScan: finder.Cannot,
 		Trusting: func(signers []*atoll.Signer) (gatekeeper.Verify, gatekeeper.Scan) {
 			other := trust.New(storeWithSigners{c.store, signers}, c.blobs)

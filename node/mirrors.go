@@ -15,10 +15,14 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-func mirrorCapability(c *core, refiller *refill.Refiller) capability {
-	all := &mirror.Mirrors{
+func (c *core) mirrors() *mirror.Mirrors {
+	return &mirror.Mirrors{
 		Store: c.store, Registry: &c.untraced, Node: c.self.Name, Guard: c.guard, Passwords: c.passwordFolder(), Log: c.component("mirror"),
 	}
+}
+
+func mirrorCapability(c *core, refiller *refill.Refiller) capability {
+	all := c.mirrors()
 	refiller.Add(refill.Source{Name: refill.Mirrors, Copy: refiller.ByRepository(all.OpenBlob).Copy})
 	return capability{
 		routes:  func(a *api.API) { mirrors.Register(a, all, &c.trail) },

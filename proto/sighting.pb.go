@@ -102,14 +102,16 @@ type Sighting struct {
 	SeenUnixMs int64 `protobuf:"varint,6,opt,name=seen_unix_ms,json=seenUnixMs,proto3" json:"seen_unix_ms,omitempty"`
 	// Of a tag: its last images, with the current one at the end. Empty once the source has deleted the tag.
 	Digests []string `protobuf:"bytes,7,rep,name=digests,proto3" json:"digests,omitempty"`
-	// The other fields are those of a digest. These are the last tags that it was seen with.
+	// The other fields are those of a digest. These are the first tags that it was seen with.
 	Tags []string `protobuf:"bytes,8,rep,name=tags,proto3" json:"tags,omitempty"`
 	// It was let in, so it counts as old enough.
 	Served bool `protobuf:"varint,9,opt,name=served,proto3" json:"served,omitempty"`
 	// 0 unless the source has withdrawn it.
 	WithdrawnUnixMs int64 `protobuf:"varint,10,opt,name=withdrawn_unix_ms,json=withdrawnUnixMs,proto3" json:"withdrawn_unix_ms,omitempty"`
 	// Apply sets it with the event of the first withdrawal.
-	Announced     bool `protobuf:"varint,11,opt,name=announced,proto3" json:"announced,omitempty"`
+	Announced bool `protobuf:"varint,11,opt,name=announced,proto3" json:"announced,omitempty"`
+	// It was withdrawn by its tag, so it stays withdrawn although its digest resolves.
+	TakenBack     bool `protobuf:"varint,12,opt,name=taken_back,json=takenBack,proto3" json:"taken_back,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -221,6 +223,13 @@ func (x *Sighting) GetAnnounced() bool {
 	return false
 }
 
+func (x *Sighting) GetTakenBack() bool {
+	if x != nil {
+		return x.TakenBack
+	}
+	return false
+}
+
 // NoteSightings is refused unless each record has its current revision, or 0 if it is new. A restore adds those that are absent.
 type NoteSightings struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -282,7 +291,7 @@ const file_sighting_proto_rawDesc = "" +
 	"\x06MinAge\x12\x0e\n" +
 	"\x02ms\x18\x01 \x01(\x03R\x02ms\x12\x16\n" +
 	"\x06report\x18\x02 \x01(\bR\x06report\x12\x16\n" +
-	"\x06exempt\x18\x03 \x03(\tR\x06exempt\"\xc6\x02\n" +
+	"\x06exempt\x18\x03 \x03(\tR\x06exempt\"\xe5\x02\n" +
 	"\bSighting\x12\x1e\n" +
 	"\n" +
 	"repository\x18\x01 \x01(\tR\n" +
@@ -298,7 +307,9 @@ const file_sighting_proto_rawDesc = "" +
 	"\x06served\x18\t \x01(\bR\x06served\x12*\n" +
 	"\x11withdrawn_unix_ms\x18\n" +
 	" \x01(\x03R\x0fwithdrawnUnixMs\x12\x1c\n" +
-	"\tannounced\x18\v \x01(\bR\tannounced\"a\n" +
+	"\tannounced\x18\v \x01(\bR\tannounced\x12\x1d\n" +
+	"\n" +
+	"taken_back\x18\f \x01(\bR\ttakenBack\"a\n" +
 	"\rNoteSightings\x12$\n" +
 	"\x03put\x18\x01 \x03(\v2\x12.atoll.v1.SightingR\x03put\x12*\n" +
 	"\x06remove\x18\x02 \x03(\v2\x12.atoll.v1.SightingR\x06removeB&Z$github.com/atollregistry/atoll/protob\x06proto3"

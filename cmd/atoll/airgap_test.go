@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 
@@ -40,7 +41,7 @@ func TestBansCrossTheAirGap(t *testing.T) {
 		t.Fatalf("the bans are %+v", bans)
 	}
 	inner.atoll("gate revoke " + bans[0].ID)
-	inner.atoll("image import " + file)
+	inner.has("stderr", inner.warnings("image import "+file), "--allow-older adds it")
 	inner.http(200, "GET", "/v2/tool/manifests/bad", "")
 }
 
@@ -83,4 +84,17 @@ func TestExportSinceAListOfLayers(t *testing.T) {
 		t.Errorf("the trial says %+v, and the import %+v", trial, done)
 	}
 	inner.serves("app", "v1", image)
+}
+
+func TestImporterWhoMayNotBanIsWarned(t *testing.T) {
+	outer := startSite(t, 1)
+	inner := outer.emptySite()
+	good := outer.push("tool", "good")
+	outer.atoll("gate ban --reason hijacked " + outer.push("tool", "bad"))
+	var said bytes.Buffer
+	if err := run(t.Context(), []string{"image", "import", outer.export("tool"), "--server", inner.Members[0].URL()}, &said, &said); err != nil {
+		t.Fatal(err)
+	}
+	inner.has("the output", said.String(), "was not added: have an operator import the file")
+	inner.serves("tool", "good", good)
 }

@@ -45,9 +45,13 @@ func TestMinimumAgeOfAnUpstream(t *testing.T) {
 	s.has("the page", s.http(200, "GET", "/ui/waiting", ""), added)
 	s.refused("image export hub/app:v2 --to "+t.TempDir(), "held back")
 
+	s.refused("gate ban hub/app:v1 --reason hijacked", "name the one that you mean")
 	s.atoll("gate except hub/app:v1 --ttl 1h --reason fix", young)
 	s.serves("hub/app", "v1", young)
 	s.serves("hub/app", platform.Digest.String(), platform.Digest.String())
+	fix := hub.Image("app", "v1", []byte("not seen yet")).Digest.String()
+	s.atoll("gate except hub/app:v1 --ttl 1h --reason fix", fix)
+	s.serves("hub/app", "v1", fix)
 	s.apply("upstreams: {hub: {min-age-mode: report}}", "")
 	s.serves("hub/app", "v2", added)
 	s.atoll("upstream waiting", added)
@@ -142,6 +146,7 @@ func TestTraceAndBanWhatIsDerived(t *testing.T) {
 	s := startSite(t, 1, enableLogins)
 	s.beRobot("ci", "--push **")
 	s.pushOn("tool", "good", "base", "honest")
+	s.pushOn("shop/app", "early", "base", "malware", "built elsewhere")
 	bad := s.pushOn("tool", "bad", "base", "malware")
 	s.pushOn("shop/app", "built", "base", "malware", "app")
 	s.pushOn("pay/app", "rebased", "other base", "malware")
@@ -149,7 +154,7 @@ func TestTraceAndBanWhatIsDerived(t *testing.T) {
 	s.atoll(s.reportOf("HOST/tool:bad scanner", "HOST/shop/app:built web"))
 	s.beRobot("host", "--pull tool --pull shop/**")
 	s.http(200, "GET", "/v2/tool/manifests/bad", "")
-	s.atoll("image trace "+bad, "robot:host", "prod: scanner", "shop/app:built", "runs at prod: web", "pay/app:rebased", "!clean", "!good")
+	s.atoll("image trace "+bad, "robot:host", "prod: scanner", "shop/app:early", "shop/app:built", "runs at prod: web", "pay/app:rebased", "!clean", "!good")
 	s.has("a reader's trace", s.http(200, "GET", "/api/v1/image/trace?image=tool:bad", ""), "built", "!robot:host", "!pay/app")
 
 	s.has("stderr", s.warnings("gate ban tool:bad --with-derived --reason hijacked --dry-run"), "also bans pay/app:rebased", "stop shop/app:built")
@@ -164,6 +169,10 @@ func TestTraceAndBanWhatIsDerived(t *testing.T) {
 	s.has("stderr", s.warnings("tag list shop/app"), "later (banned)", "!clean")
 	s.atoll("gate revoke " + ban.ID)
 	s.http(200, "GET", "/v2/shop/app/manifests/later", "")
+
+	s.pushOn("config-only", "v1", "base")
+	s.has("stderr", s.warnings("gate ban config-only:v1 --with-derived --reason hijacked"), "no layers of its own")
+	s.awaitImage("shop/app", "clean", clean)
 }
 
 func TestMinimumAgeHoldsAtAStandby(t *testing.T) {

@@ -56,6 +56,7 @@ var otherNamingCommands = map[string]string{
 var namingRoutes = []namedUse{
 	{"GET /api/v1/name", "?text=NAME:v1", "REPO:v1"}, {"GET /api/v1/search", "?text=NAME:v1", `"repository":REPO`},
 	{"GET /api/v1/access", "?repository=NAME:v1", "REPO"}, {"GET /api/v1/me/check", "?repository=NAME:v1", "REPO"},
+	{"GET /api/v1/image/trace", "?image=NAME:v1", "DIGEST"},
 	{"GET /api/v1/policy/check", "?subject=robot:root&repository=NAME:v1", "REPO"},
 	{"POST /api/v1/gates/bans", `{"image": "NAME:v1", "reason": "test", "dry_run": true}`, "DIGEST"},
 	{"POST /api/v1/gates/exceptions", `{"image": "NAME:v1", "reason": "test", "ttl_seconds": 60, "dry_run": true}`, "DIGEST"},

@@ -375,6 +375,14 @@ func TestAlertsOfANode(t *testing.T) {
 	p.expect("it is back with half of its tags", "AtollMirrorHeld")
 	post("/mirrors/west/pause", fields{})
 
+	post("/upstreams", fields{"name": "vendor", "url": other.URL, "ttl": "0"})
+	hijacked := other.Image("tool", "v1", []byte("malware")).Digest.String()
+	request("GET", "/v2/vendor/tool/manifests/v1")
+	other.Delete("tool", "v1")
+	request("GET", "/v2/vendor/tool/manifests/v1")
+	p.expect("an upstream withdraws a new image", "AtollImageWithdrawn")
+	post("/gates/bans", fields{"image": hijacked, "reason": "hijacked"})
+
 	check(t, remote.AskAPI(t.Context(), sound.Home(), "PUT", "/settings/advisories.source?value=no/feed", &struct{}{}))
 	p.expect("the advisories are to come from an image that is missing", "AtollAdvisoriesFailing")
 	check(t, remote.AskAPI(t.Context(), sound.Home(), "DELETE", "/settings/advisories.source", &struct{}{}))

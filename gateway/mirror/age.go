@@ -124,6 +124,29 @@ func leftOutIfHeld(err error) error {
 	return err
 }
 
+// CurrentImage returns the digest that a mirrored tag has at its source now; empty unless a minimum age holds for it.
+func (m *Mirrors) CurrentImage(ctx context.Context, repository, tag string) (string, error) {
+	seen, err := m.Store.LocalSightings(ctx, repository)
+	for _, mirror := range m.Store.LocalMirrors() {
+		r := &runner{Mirrors: m, mirror: mirror, scope: scope{mirror, m.isCached}}
+		at := slices.IndexFunc(seen, func(s *proto.Sighting) bool { return s.GetSource() == sighting.OfMirror(mirror) })
+		if at >= 0 && !mirror.GetPushes() && r.scope.hasTag(tag) {
+			return r.currentImage(ctx, seen[at].GetRemote(), tag)
+		}
+	}
+	return "", err
+}
+
+func (r *runner) currentImage(ctx context.Context, name, tag string) (string, error) {
+	e, err := r.open(r.mirror)
+	if err != nil {
+		return "", err
+	}
+	defer e.other.Close()
+	repository, _ := sightedSource{e.source, r, e.other}.repository(name)
+	return repository.Current(ctx, tag)
+}
+
 // noticeWithdrawals looks at what the source has shown before, and what a run has not come across. The next run repeats what fails.
 func (r *runner) noticeWithdrawals(ctx context.Context, e *ends) {
 	source, pulls := r.sourceOf(e).(sightedSource)

@@ -79,6 +79,14 @@ func (u *Upstreams) chooseImage(ctx context.Context, q question, served bool) (c
 	return choice, u.held(err)
 }
 
+// CurrentImage returns the digest that a tag has at its upstream now; empty unless a minimum age holds for it.
+func (u *Upstreams) CurrentImage(ctx context.Context, repository, tag string) (string, error) {
+	if from, err := u.sourceOf(repository); err == nil {
+		return u.sighted(question{source: from, repository: repository}, false).Current(ctx, tag)
+	}
+	return "", nil
+}
+
 // readRipe returns a manifest by its digest, unless it is held back. The parts of an index have that index's age.
 func (u *Upstreams) readRipe(ctx context.Context, q question) (*proto.Manifest, error) {
 	repository := u.sighted(q, false)

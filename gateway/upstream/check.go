@@ -41,11 +41,6 @@ func Check(upstream *proto.Upstream, guard *outbound.Guard) error {
 			return fmt.Errorf("repositories: %w", err)
 		}
 	}
-	for _, pattern := range upstream.GetMinAge().GetExempt() {
-		if strings.Contains(upstream.GetName(), ".") && strings.HasPrefix(pattern, upstream.GetName()+"/") {
-			return fmt.Errorf("min-age-exempt: %q is no name at the upstream: give names or patterns without the prefix, like library/*", pattern)
-		}
-	}
 	_, err := newClient(upstream, guard, outbound.PasswordFolder{})
 	return err
 }

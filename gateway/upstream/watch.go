@@ -26,9 +26,10 @@ const (
 	roundsPerAge                 = 10
 	// requestPause follows each request of a round.
 	requestPause = 100 * time.Millisecond
-	// maxWatchedTags bounds the tags of a repository that nobody has pulled, and maxAsked the repositories that are not cached yet.
+	// maxWatchedTags bounds the tags of a repository that nobody has pulled.
 	maxWatchedTags = 10_000
-	maxAsked       = 100
+	// These bound the repositories that are not cached yet, and the tags of each.
+	maxAsked, maxAskedTags = 100, 1000
 	// forgetPause is the time between two searches for old records.
 	forgetPause = 6 * time.Hour
 )
@@ -99,7 +100,7 @@ func (u *Upstreams) watchRepository(ctx context.Context, q question) error {
 	observe := u.pacedObserver(ctx, q.source)
 	repository.From = atUpstream{q, observe}
 	cached, err := u.cachedTags(ctx, q.repository)
-	if err != nil {
+	if err := cmp.Or(err, repository.AdoptUntagged(ctx)); err != nil {
 		return err
 	}
 	var listed, vanished []string
@@ -113,7 +114,11 @@ func (u *Upstreams) watchRepository(ctx context.Context, q question) error {
 		_, isCached := slices.BinarySearch(cached, tag)
 		return isCached || attachment.NamedAfter(tag) != ""
 	})
-	reviewErr := repository.Review(ctx, slices.Concat(cached, vanished), listed[max(0, len(listed)-maxWatchedTags):])
+	limit := maxWatchedTags
+	if len(cached) == 0 {
+		limit = maxAskedTags
+	}
+	reviewErr := repository.Review(ctx, slices.Concat(cached, vanished), listed[max(0, len(listed)-limit):])
 	return cmp.Or(reviewErr, u.leaveWithdrawn(ctx, q, cached), err)
 }
 

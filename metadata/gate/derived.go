@@ -23,15 +23,20 @@ func HasLayers(layers, wanted []string) bool {
 	return !slices.ContainsFunc(wanted, func(layer string) bool { return !slices.Contains(layers, layer) })
 }
 
-// IsBaseOf reports whether the layers that another image shares with an image belong to that image's base. They do if the image adds
-// layers to the other, or if the other was here first and was not built on the image.
-func IsBaseOf(other, image *proto.Manifest) bool {
-	theirs, ours := LayersOf(other), LayersOf(image)
-	if len(theirs) < len(ours) && slices.Equal(theirs, ours[:len(theirs)]) {
+// IsInBase reports whether another image shows that a layer which it shares with an image belongs to that image's base.
+func IsInBase(layer string, image, other *proto.Manifest, sameRepository bool) bool {
+	ours, theirs := LayersOf(image), LayersOf(other)
+	shorter := min(len(ours), len(theirs))
+	wasFirst := other.GetCreatedUnixMs() < image.GetCreatedUnixMs()
+	switch {
+	case !slices.Equal(ours[:shorter], theirs[:shorter]):
+		return wasFirst
+	case len(theirs) < len(ours): // The image is built on the other.
 		return true
+	case len(theirs) == len(ours): // They differ only in their configs.
+		return wasFirst || sameRepository
 	}
-	isBuiltOnIt := len(theirs) > len(ours) && slices.Equal(ours, theirs[:len(ours)])
-	return other.GetCreatedUnixMs() < image.GetCreatedUnixMs() && !isBuiltOnIt
+	return wasFirst && layer == ours[0] // The other may have been built on a copy of the image from elsewhere.
 }
 
 // BansLayers reports whether any ban is about derived images.

@@ -86,10 +86,14 @@ func (r *Rulings) Ban(repository, digest string, now time.Time) *proto.Ruling {
 // LastException returns the id of the newest exception, so that callers notice another one.
 func (r *Rulings) LastException() string { return r.lastException.GetId() }
 
-// Releases reports whether an operator has excepted a manifest from all gates.
-func (r *Rulings) Releases(repository, digest string, now time.Time) bool {
-	c := Case{Repository: repository, Digest: digest, Rulings: r, Now: now}
-	return c.Exception(&policy.Gate{}) != nil
+// Releases reports whether an operator has excepted an image from all gates. For one that was withdrawn, the exception must name its
+// digest, and be newer than the withdrawal.
+func (r *Rulings) Releases(image *proto.Sighting, now time.Time) bool {
+	c := Case{Repository: image.GetRepository(), Digest: image.GetReference(), Rulings: r, Now: now}
+	return c.exception(&policy.Gate{}, func(exception *proto.Ruling) bool {
+		withdrawn := image.GetWithdrawnUnixMs()
+		return exceptionKey(exception) == "" && (withdrawn == 0 || exception.GetDigest() != "" && exception.GetCreatedUnixMs() >= withdrawn)
+	}) != nil
 }
 
 // lifts reports whether a ruling is an exception that counts at a gate.

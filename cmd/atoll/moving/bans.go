@@ -2,8 +2,8 @@ package moving
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"time"
 
@@ -19,7 +19,9 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// importBans adds the bans that concern the chosen repositories. Those of an older file may have been revoked since.
+var errOlder = errors.New("the file is older than an imported one, so the ban may have been revoked since: --allow-older adds it")
+
+// importBans adds the bans that concern the chosen repositories.
 func (d *datedFile) importBans(cmd *cobra.Command, selections []transfer.Selection) error {
 	var unapplied []*proto.Ruling
 	for _, ban := range d.Notice().Bans {
@@ -27,21 +29,21 @@ func (d *datedFile) importBans(cmd *cobra.Command, selections []transfer.Selecti
 			continue
 		}
 		var scopes []string
+		older := true
 		for _, selection := range selections {
-			if slices.Contains(ban.Repositories, selection.From) && !d.older[selection.From] {
+			if slices.Contains(ban.Repositories, selection.From) {
 				scopes = append(scopes, selection.To)
+				older = older && d.older[selection.From]
 			}
 		}
-		err := d.addBan(cmd, ban, scopes)
-		if err != nil && api.StatusOf(err)/100 != 4 {
+		err := d.addBan(cmd, ban, scopes, older)
+		if isRefused(err) {
+			err = fmt.Errorf("have an operator import the file, unless it is banned here already (%w)", err)
+		} else if err != nil && !errors.Is(err, errOlder) {
 			return err
 		}
 		if err != nil {
-			cli.PrintWarnings(cmd.ErrOrStderr(), []string{
-				fmt.Sprintf("the file bans %s (%s), but that ban was not added here: have an operator import the file (%v)", ban.Digest, ban.Reason, err),
-			})
-		}
-		if err != nil || len(scopes) == 0 {
+			cli.PrintWarnings(cmd.ErrOrStderr(), []string{fmt.Sprintf("the file's ban of %s (%s) was not added: %v", ban.Digest, ban.Reason, err)})
 			unapplied = append(unapplied, &proto.Ruling{Ban: true, Repositories: "**", Digest: ban.Digest, Parts: ban.Parts, Derived: ban.Derived()})
 		}
 	}
@@ -50,29 +52,35 @@ func (d *datedFile) importBans(cmd *cobra.Command, selections []transfer.Selecti
 }
 
 // addBan makes a ban as wide as at its site, if the importer may and keeps the names. Otherwise it is for the imported repositories.
-func (d *datedFile) addBan(cmd *cobra.Command, ban layout.CarriedBan, repositories []string) (err error) {
+func (d *datedFile) addBan(cmd *cobra.Command, ban layout.CarriedBan, repositories []string, older bool) (err error) {
 	if len(repositories) > 0 && ban.Everywhere && d.prefix+d.as == "" {
-		if err := d.addBanIn(cmd, ban, "**"); api.StatusOf(err) != http.StatusForbidden {
+		if err := d.addBanIn(cmd, ban, "**", older); !isRefused(err) {
 			return err
 		}
 	}
 	for _, repository := range repositories {
-		err = cmp.Or(d.addBanIn(cmd, ban, repository), err)
+		err = cmp.Or(d.addBanIn(cmd, ban, repository, older), err)
 	}
 	return err
 }
 
-func (d *datedFile) addBanIn(cmd *cobra.Command, ban layout.CarriedBan, scope string) error {
+func (d *datedFile) addBanIn(cmd *cobra.Command, ban layout.CarriedBan, scope string, older bool) error {
 	present, err := cli.Run(cmd, gates.ListGates, api.None{})
 	covers := func(r gates.Ruling) bool {
 		among, _ := policy.ParseRepositories(r.Repositories) // The cluster has checked it.
 		lasts := r.Until == nil || !ban.Until.IsZero() && !r.Until.Before(ban.Until)
-		return r.Digest == ban.Digest && among.HasAll(scope) && lasts && (r.WithDerived || len(ban.Layers) == 0)
+		return r.Digest == ban.Digest && among.HasAll(scope) && lasts && (r.WithDerived || len(ban.Layers) == 0 || d.notUpgraded)
 	}
 	if err != nil || slices.ContainsFunc(present.Bans, covers) {
 		return err
 	}
+	if older {
+		return errOlder
+	}
 	ruling := gates.NewRuling{Image: ban.Digest, Repositories: scope, Reason: ban.Reason, Reach: &ban.BanReach, DryRun: d.options.DryRun}
+	if d.notUpgraded {
+		ruling.Reach = nil
+	}
 	if !ban.Until.IsZero() {
 		ruling.TTLSeconds = max(0, int64(time.Until(ban.Until).Seconds())) + 1
 	}
@@ -83,6 +91,9 @@ func (d *datedFile) addBanIn(cmd *cobra.Command, ban layout.CarriedBan, scope st
 	done := "added the file's ban " + added.ID
 	if d.options.DryRun {
 		done = "would add the file's ban"
+	}
+	if added.WithDerived {
+		scope += ", with what is built on it"
 	}
 	fmt.Fprintln(cmd.ErrOrStderr(), cli.OneLine(fmt.Sprintf("%s of %s in %s: %s", done, ban.Digest, scope, ban.Reason)))
 	cli.PrintWarnings(cmd.ErrOrStderr(), added.Warnings)

@@ -16,6 +16,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/gateway/transfer/layout"
 	"github.com/atollregistry/atoll/metadata/gate"
+	"github.com/atollregistry/atoll/node/operator/socket"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -28,6 +29,8 @@ type datedFile struct {
 	unapplied *gate.Rulings
 	// older has the repositories of the file that have had a newer one.
 	older map[string]bool
+	// notUpgraded says that the cluster knows neither the times of files nor derived images.
+	notUpgraded bool
 }
 
 type fileName struct{ repository, reference string }
@@ -53,20 +56,20 @@ func (d *datedFile) Manifest(ctx context.Context, repository, digest string) (tr
 func (f *importFlags) importDated(cmd *cobra.Command, file *layout.Reader, target transfer.Target, selections []transfer.Selection) error {
 	d := &datedFile{Reader: file, importFlags: f, refused: map[fileName]error{}, older: map[string]bool{}}
 	warnOfWithdrawn(cmd, file.Notice())
-	dateErr := d.date(cmd.Context(), selections)
-	if isEarlierRelease(dateErr) {
-		cli.PrintWarnings(cmd.ErrOrStderr(), []string{"until its upgrade is finished, this cluster can't tell whether it has had a newer file"})
-	} else if dateErr != nil {
-		return fmt.Errorf("nothing was imported: %w", dateErr)
+	if err := d.date(cmd.Context(), selections); err != nil {
+		return fmt.Errorf("nothing was imported: %w", err)
+	}
+	if d.notUpgraded {
+		cli.PrintWarnings(cmd.ErrOrStderr(), []string{"until its upgrade is final, this cluster can't tell an older file, and bans no derived images"})
 	}
 	if err := d.importBans(cmd, selections); err != nil {
 		return fmt.Errorf("no image was imported, since the file's bans come first: %w", err)
 	}
 	err := f.copy(cmd, d, target, selections)
-	if dateErr != nil || f.options.DryRun {
+	if f.options.DryRun {
 		return err
 	}
-	if dateErr = d.date(context.WithoutCancel(cmd.Context()), selections); dateErr != nil {
+	if dateErr := d.date(context.WithoutCancel(cmd.Context()), selections); dateErr != nil {
 		return errors.Join(err, fmt.Errorf("the file's time is not on record, so import it again: %w", dateErr))
 	}
 	return err
@@ -79,7 +82,10 @@ func (d *datedFile) date(ctx context.Context, selections []transfer.Selection) e
 			part := copies.ImportedFile{Time: d.Notice().Time, Images: images, DryRun: d.options.DryRun}
 			verdict, err := cli.Do(ctx, d.data, copies.DateImport, copies.DateImportInput{Repository: selection.To, Body: part})
 			switch {
-			case api.StatusOf(err) == http.StatusForbidden: // The other repositories go on.
+			case isEarlierRelease(err), err == nil && verdict.NotUpgraded:
+				d.notUpgraded = true
+				return nil
+			case isRefused(err): // The other repositories go on.
 				for _, image := range images {
 					d.refuse(selection.From, err, image.Reference)
 				}
@@ -91,6 +97,12 @@ func (d *datedFile) date(ctx context.Context, selections []transfer.Selection) e
 		}
 	}
 	return nil
+}
+
+// isRefused reports whether the cluster does not let the caller do something.
+func isRefused(err error) bool {
+	_, refused := errors.AsType[socket.Refusal](err)
+	return refused || api.StatusOf(err) == http.StatusForbidden
 }
 
 func (d *datedFile) follow(repository string, verdict *copies.ImportVerdict) {

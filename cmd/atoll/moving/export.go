@@ -196,8 +196,7 @@ func exportNotice(cmd *cobra.Command, selections []transfer.Selection) (notice l
 }
 
 func isEarlierRelease(err error) bool {
-	refused := api.ErrorOf(err)
-	return errors.Is(err, socket.ErrOlderRelease) || refused != nil && (refused.Status == http.StatusNotFound || refused.Code == "not_upgraded")
+	return errors.Is(err, socket.ErrOlderRelease) || api.StatusOf(err) == http.StatusNotFound
 }
 
 func warnOfWithdrawn(cmd *cobra.Command, notice layout.ExportNotice) {

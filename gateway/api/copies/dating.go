@@ -22,6 +22,8 @@ const (
 	maxAhead = 24 * time.Hour
 	// datingTries bounds the attempts of a request that other imports overtake.
 	datingTries = 5
+	// wholeProject is the reference of the record that has the newest file of a project, even if its import has failed.
+	wholeProject = "**"
 )
 
 // DateImport is the route that an import of a file calls before it copies, and again afterwards.
@@ -50,10 +52,11 @@ type ImportedImage struct {
 
 // ImportVerdict says what an import of a file leaves out.
 type ImportVerdict struct {
-	Older     bool     `json:"older" doc:"The repository has had a newer file."`
-	Moved     []string `json:"moved,omitempty" doc:"The tags that a newer file has set to another image."`
-	Deleted   []string `json:"deleted,omitempty" doc:"The tags and digests that were imported, and then deleted for good. Only for a file that is not the newest."`
-	Immutable []string `json:"immutable,omitempty" doc:"The imported tags that the file would move, and that are immutable."`
+	NotUpgraded bool     `json:"not_upgraded,omitempty" doc:"The cluster records no times until its upgrade is final."`
+	Older       bool     `json:"older" doc:"The repository has had a newer file."`
+	Moved       []string `json:"moved,omitempty" doc:"The tags that a newer file has set to another image."`
+	Deleted     []string `json:"deleted,omitempty" doc:"The tags and digests that were imported, and then deleted for good. Only for a file that is not the newest."`
+	Immutable   []string `json:"immutable,omitempty" doc:"The imported tags that the file would move, and that are immutable."`
 }
 
 func (r *routes) dateImport(ctx context.Context, in *DateImportInput) (verdict ImportVerdict, err error) {
@@ -61,7 +64,7 @@ func (r *routes) dateImport(ctx context.Context, in *DateImportInput) (verdict I
 	case err != nil:
 		return verdict, err
 	case r.Store.Level() < metadata.SightingsLevel:
-		return verdict, metadata.ErrLevel
+		return ImportVerdict{NotUpgraded: true}, nil
 	case !reference.ValidRepository(in.Repository):
 		return verdict, api.Invalid("%v", reference.CheckRepository(in.Repository))
 	case r.Store.LocalPolicy().Cached(in.Repository):
@@ -105,7 +108,7 @@ func (d *dating) judge(ctx context.Context, images []ImportedImage) (verdict Imp
 	if err := cmp.Or(err, existsErr); err != nil {
 		return verdict, err
 	}
-	isNewest := d.compare(metadata.WholeRepository, metadata.WholeRepository, true) <= d.unixMS // of the whole cluster
+	isNewest := d.compare(policy.ProjectName(d.repository), wholeProject, true) <= d.unixMS
 	verdict.Older = d.compare(d.repository, metadata.WholeRepository, exists) > d.unixMS
 	for _, image := range images {
 		tag, err := d.store.TagRecord(ctx, d.repository, image.Reference)

@@ -1,12 +1,11 @@
 package gates
 
 import (
-	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/internal/sighting"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/gateway/transfer/layout"
 	"github.com/atollregistry/atoll/proto"
@@ -14,25 +13,41 @@ import (
 
 // A ruling can be about an image that is not here: one that a minimum age holds back, or one that another site has banned.
 
-// waitingImage returns the digest that a tag has at its source, if a ruling means that and not the tag's image here.
-func (r *routes) waitingImage(ctx context.Context, named reference.Reference, ruling *proto.Ruling) (string, error) {
-	here, hereErr := r.store.TagRecord(ctx, named.Repository, named.Tag)
-	waiting, err := sighting.WaitingUnder(r.store, named.Repository, named.Tag)
-	switch err = cmp.Or(hereErr, err); {
-	case err != nil || waiting == "" || waiting == here.GetDigest():
-		return "", err
-	case here.GetDigest() == "":
-		return waiting, nil
-	case ruling.GetBan() || ruling.GetVulnerability()+ruling.GetPackage() != "":
-		return "", nil
-	case len(r.store.LocalPolicy().Gates(named.Repository)) > 0:
-		return "", api.Invalid("the tag serves %s@%s, and %[1]s@%[3]s waits for it: name the one that you mean", named.Repository, here.GetDigest(), waiting)
-	}
-	return waiting, nil
+// sourceAsker is a Keeper that can ask upstreams and the sources of mirrors.
+type sourceAsker interface {
+	CurrentImage(ctx context.Context, repository, tag string) (string, error)
 }
 
-func (r *routes) isSighted(repository, digest string) bool {
-	seen, _ := r.store.LocalSightingsOf(repository, digest) // A damaged state ends the node.
+// orWaiting returns the image that a tag has at its source, if an operator's ruling means that and not the tag's image here. It asks
+// the source, since the last image on record may be the one that a fix has just replaced.
+func (r *routes) orWaiting(ctx context.Context, name api.ResolvedName, ruling *proto.Ruling) (api.ResolvedName, error) {
+	named, _ := name.Image() // resolve says what is wrong with it.
+	asker, canAsk := r.keeper.(sourceAsker)
+	if named.Tag == "" || named.Digest != "" || !canAsk || !r.api.Operates(ctx) || ruling.GetVulnerability()+ruling.GetPackage() != "" {
+		return name, nil
+	}
+	here, err := r.store.TagRecord(ctx, named.Repository, named.Tag)
+	if err != nil {
+		return name, err
+	}
+	switch waiting, err := asker.CurrentImage(ctx, named.Repository, named.Tag); {
+	case err != nil:
+		return name, api.Invalid("the source of %s does not say what the tag points at now, so name the image by its digest: %v", named.Repository, err)
+	case waiting == "" || waiting == here.GetDigest():
+		return name, nil
+	case here.GetDigest() != "" && (ruling.GetBan() || len(r.store.LocalPolicy().Gates(named.Repository)) > 0):
+		return name, api.Invalid("the tag serves %s@%s, and its source has %[1]s@%[3]s: name the one that you mean", named.Repository, here.GetDigest(), waiting)
+	default:
+		return r.api.ResolveName(ctx, r.store, strings.TrimSuffix(name.Name, ":"+named.Tag)+"@"+waiting, reference.ToRule)
+	}
+}
+
+// onlyReleases reports whether an exception can only be about a minimum age, for which the platforms of an index need no naming.
+func (r *routes) onlyReleases(ctx context.Context, repository string, ruling *proto.Ruling) bool {
+	if ruling.GetBan() || repository == "" || len(r.store.LocalPolicy().Gates(repository)) > 0 {
+		return false
+	}
+	seen, _ := r.store.LocalSightings(ctx, repository) // A damaged state ends the node.
 	return len(seen) > 0
 }
 

@@ -152,13 +152,16 @@ func (r *routes) draft(ctx context.Context, ban bool, in NewRuling) (ruling *pro
 		return nil, nil, err
 	}
 	warnings = slices.Concat(image.Warnings, scope.Warnings)
+	if image, err = r.orWaiting(ctx, image, ruling); err != nil {
+		return nil, nil, err
+	}
 	repository, found, err := r.resolve(ctx, image, ruling)
 	if err != nil {
 		return nil, nil, err
 	}
 	if in.Reach != nil {
 		addReach(ruling, in.Reach)
-	} else if rules := r.store.LocalPolicy(); !found && (ban || len(rules.Gates(repository)) > 0 || !r.isSighted(repository, ruling.GetDigest())) {
+	} else if !found && !r.onlyReleases(ctx, repository, ruling) {
 		warnings = append(warnings, "no repository that you may pull from has this digest: if it is that of an index, its platforms are not included")
 	}
 	if len(ruling.GetParts()) > metadata.MaxRulingParts { // Otherwise a pusher could make an index that nobody can ban.
@@ -232,12 +235,6 @@ func (r *routes) resolve(ctx context.Context, name api.ResolvedName, ruling *pro
 	}
 	if err := r.api.CheckRepository(ctx, at, policy.Pull); err != nil {
 		return "", false, err
-	}
-	if named.Digest == "" {
-		if named.Digest, err = r.waitingImage(ctx, named, ruling); err != nil {
-			return "", false, err
-		}
-		ruling.Digest = named.Digest
 	}
 	manifest, err := r.find(ctx, at, cmp.Or(named.Digest, named.Tag))
 	if refused := api.ErrorOf(err); refused != nil && refused.Status == http.StatusNotFound && named.Digest != "" {

@@ -164,7 +164,7 @@ func (r *routes) traceDerived(trace *ImageTrace, search metadata.LayerSearch, im
 	if image.Derived = own; unknown > 0 {
 		trace.Warnings = append(trace.Warnings, fmt.Sprintf("%d of its manifests are not here, so what was built on those is not known", unknown))
 	} else if len(own) == 0 {
-		trace.Warnings = append(trace.Warnings, "earlier images have all its layers, so no image can be told to be built on it")
+		trace.Warnings = append(trace.Warnings, "it has no layers of its own, so no image counts as built on it")
 	}
 	found = slices.DeleteFunc(found, func(f metadata.FoundImage) bool { return slices.Contains(digestsOf(image), f.Digest) })
 	limit := search.Looks / looksPerImage

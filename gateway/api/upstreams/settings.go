@@ -88,6 +88,11 @@ func (r *routes) put(ctx context.Context, u *proto.Upstream, settings UpstreamSe
 	if err == nil && u.GetDefault() && (former.GetName() != u.GetName() || former.GetUrl() != u.GetUrl()) {
 		shown.Warnings = r.uncheckedProjects(u.GetName())
 	}
+	for _, pattern := range settings.MinAgeExempt {
+		if strings.HasPrefix(pattern, u.GetName()+"/") {
+			shown.Warnings = append(shown.Warnings, fmt.Sprintf("%s exempts %s/%[1]s: give names as the upstream has them, without the prefix", pattern, u.GetName()))
+		}
+	}
 	return &shown, err
 }
 

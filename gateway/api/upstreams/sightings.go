@@ -25,12 +25,16 @@ type SightedImage struct {
 	Withdrawn  time.Time `json:"withdrawn,omitzero" doc:"When the cluster noticed the withdrawal."`
 	State      string    `json:"state" enum:"held,reported,served,never_served,banned" doc:"A waiting image is held, or in the report mode reported or served."`
 	Soon       bool      `json:"soon,omitempty" doc:"It was withdrawn soon after it was first seen, as hijacked images are."`
+	Replaced   bool      `json:"replaced,omitempty" doc:"Its tags have moved on while it waits, as after an update or the repair of a hijack."`
 }
 
 // Words returns the state for people.
 func (i SightedImage) Words() string {
 	if i.Soon && i.State == "served" {
 		return "served, withdrawn soon"
+	}
+	if i.Replaced {
+		return i.State + ", replaced since"
 	}
 	return strings.ReplaceAll(i.State, "_", " ")
 }
@@ -52,8 +56,9 @@ var (
 func (r *routes) listWaiting(ctx context.Context, in *ListSightedInput) (api.List[SightedImage], error) {
 	return r.listSighted(ctx, in, metadata.BySeen, func(seen *proto.Sighting, rule sighting.Rule, item *SightedImage) bool {
 		now := r.Store.AgreedTime()
+		item.Replaced = sighting.IsReplaced(r.Store, seen)
 		if item.Until = rule.Due(seen).UTC(); rule.Holds {
-			item.State = "held"
+			item.State = cmp.Or(item.State, "held")
 			return !rule.IsRipe(seen, r.Store.LocalRulings(), now)
 		}
 		item.State = cmp.Or(item.State, "reported")

@@ -96,30 +96,35 @@ func (l *look) revive(image *proto.Sighting) {
 		image.Served = false
 	}
 	image.WithdrawnUnixMs = 0
+	image.TakenBack = false
 }
 
 func (l *look) withdraw(image *proto.Sighting) {
 	image.WithdrawnUnixMs = cmp.Or(image.GetWithdrawnUnixMs(), l.now.UnixMilli())
 }
 
-// isGone reports whether an error says that the source lacks something. A proxy whose registry is away may say that of all paths.
-func (l *look) isGone(ctx context.Context, err error) bool {
+// isGone reports whether an error says that the source lacks a tag or digest. A proxy whose registry is away may say that of all paths,
+// so the source must say it again once it has answered as a registry.
+func (l *look) isGone(ctx context.Context, reference string, err error) bool {
 	if !errors.Is(err, ErrGone) {
 		return false
 	}
-	err = l.From.Ping(ctx)
-	return err == nil || outbound.Status(err) == http.StatusUnauthorized || outbound.Status(err) == http.StatusForbidden
+	if err := l.From.Ping(ctx); err != nil && outbound.Status(err) != http.StatusUnauthorized && outbound.Status(err) != http.StatusForbidden {
+		return false
+	}
+	_, err = l.From.Resolve(ctx, reference)
+	return errors.Is(err, ErrGone)
 }
 
 // confirm asks whether a digest still resolves, and withdraws it if not.
 func (l *look) confirm(ctx context.Context, digest string) (bool, error) {
 	image := l.record(digest)
 	_, err := l.From.Resolve(ctx, digest)
-	if l.isGone(ctx, err) {
+	if isWithdrawn(image) && errors.Is(err, ErrGone) || l.isGone(ctx, digest, err) {
 		l.withdraw(image)
 		return false, nil
 	}
-	if err == nil && len(image.GetTags()) == 0 {
+	if err == nil && !image.GetTakenBack() {
 		l.revive(image)
 	}
 	return err == nil, err
@@ -127,18 +132,34 @@ func (l *look) confirm(ctx context.Context, digest string) (bool, error) {
 
 // takeBack withdraws the images that a tag has lost by a deletion or a move backwards, unless another tag has them. Many registries
 // keep such digests resolving.
-func (l *look) takeBack(ctx context.Context, tag string, digests []string) {
+func (l *look) takeBack(ctx context.Context, tag string, digests []string) (doubt error) {
 	for _, digest := range digests {
 		stillHas := func(other string) bool {
 			if other == tag {
 				return false
 			}
-			current, _ := l.From.Resolve(ctx, other) // In doubt it has not. The next look at that tag revives the image.
+			current, err := l.From.Resolve(ctx, other)
+			if !errors.Is(err, ErrGone) {
+				doubt = cmp.Or(doubt, err)
+			}
 			return current == digest
 		}
-		if image := l.record(digest); !slices.ContainsFunc(image.GetTags(), stillHas) {
+		if image := l.record(digest); !slices.ContainsFunc(image.GetTags(), stillHas) && doubt == nil {
 			l.withdraw(image)
+			image.TakenBack = true
 		}
+	}
+	return doubt
+}
+
+// noteDeleted takes back a deleted tag's last image, and those that were still waiting.
+func (l *look) noteDeleted(ctx context.Context, tag *proto.Sighting) {
+	lost := tag.GetDigests()
+	for len(lost) > 1 && l.isRipe(l.record(lost[0])) {
+		lost = lost[1:]
+	}
+	if l.takeBack(ctx, tag.GetReference(), lost) == nil { // Otherwise the next look tries again.
+		tag.Digests = nil
 	}
 }
 
@@ -157,15 +178,16 @@ func (l *look) follow(ctx context.Context, name string) (here string, _ error) {
 	}
 	current, err := l.From.Resolve(ctx, name)
 	known := tag.GetDigests()
-	if len(known) > 0 && l.isGone(ctx, err) {
-		l.takeBack(ctx, name, known[len(known)-1:])
-		tag.Digests = nil
+	if len(known) > 0 && l.isGone(ctx, name, err) {
+		l.noteDeleted(ctx, tag)
 	}
 	if err != nil {
 		return "", err
 	}
 	if at := slices.Index(known, current); at >= 0 {
-		l.takeBack(ctx, name, known[at+1:])
+		if err := l.takeBack(ctx, name, known[at+1:]); err != nil {
+			return "", err
+		}
 		tag.Digests = known[:at+1]
 	} else if here != "" && here != current {
 		_, _ = l.confirm(ctx, here) // The next review asks again.
@@ -193,11 +215,12 @@ func (l *look) choose(ctx context.Context, tag string) (choice Choice, _ error) 
 		case l.Holds && l.rulings.Ban(l.Name, digest, l.now) != nil:
 		case digest == here:
 			fits = !l.wentYoung(image)
+		case isWithdrawn(image):
 		case l.isRipe(image) && digest == current:
 			fits = true
 		case l.isRipe(image):
 			fits, err = l.confirm(ctx, digest)
-		case !isWithdrawn(image):
+		default:
 			next = image
 			choice.Wait = l.Due(image).Sub(l.now)
 		}

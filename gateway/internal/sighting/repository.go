@@ -106,8 +106,22 @@ func (r Repository) Offers(tag string) bool {
 		return true
 	}
 	l := r.newLook()
-	isRipe := func(digest string) bool { return l.isRipe(l.record(digest)) }
-	return slices.ContainsFunc(l.record(tag).GetDigests(), isRipe) || l.rulings.Releases(r.Name, "", l.now)
+	isRipe := func(digest string) bool {
+		return l.isRipe(l.record(digest)) && l.rulings.Ban(r.Name, digest, l.now) == nil
+	}
+	return slices.ContainsFunc(l.record(tag).GetDigests(), isRipe) || l.rulings.Releases(&proto.Sighting{Repository: r.Name}, l.now)
+}
+
+// Current returns the digest that the source has for a tag now. It is empty if there is none, or if nothing is held back here.
+func (r Repository) Current(ctx context.Context, tag string) (string, error) {
+	if !r.Holds {
+		return "", nil
+	}
+	digest, err := r.From.Resolve(ctx, tag)
+	if errors.Is(err, ErrGone) {
+		return "", nil
+	}
+	return digest, err
 }
 
 // NoteAsked has a repository watched that is not here yet, so that the ages of its tags run.

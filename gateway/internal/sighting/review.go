@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"net/http"
 	"slices"
@@ -13,26 +14,31 @@ import (
 	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/artifact"
 	"github.com/atollregistry/atoll/metadata/attachment"
 	"github.com/atollregistry/atoll/proto"
 )
 
-// routineLooks bounds the looks of one review at tags that nobody has pulled, and likewise at untagged images. Each review draws others.
-const routineLooks = 50
+// These bound one review: its looks at new tags that nobody has pulled, and those at the other such tags, and likewise at untagged
+// images. Each review draws others.
+const (
+	firstLooks   = 200
+	routineLooks = 50
+)
 
-// Review looks at some tags, and at the images that no tag has any more. Of the routine tags that it has seen before, it takes a
-// sample. It ends when the source is away.
+// Review looks at some tags, and at the images that no tag has any more. Of the routine tags, it takes a sample.
+// It ends when the source is away.
 func (r Repository) Review(ctx context.Context, tags, routine []string) error {
 	records := r.newLook()
-	var seenBefore []string
+	var unseen, seenBefore []string
 	for _, tag := range routine {
 		if digests := records.record(tag).GetDigests(); len(digests) == 0 {
-			tags = append(tags, tag)
+			unseen = append(unseen, tag)
 		} else {
 			seenBefore = append(seenBefore, tag)
 		}
 	}
-	for _, tag := range slices.Concat(tags, sample(seenBefore)) {
+	for _, tag := range slices.Concat(tags, sample(unseen, firstLooks), sample(seenBefore, routineLooks)) {
 		if attachment.NamedAfter(tag) != "" || !reference.ValidTag(tag) {
 			continue
 		}
@@ -50,12 +56,13 @@ func (r Repository) Review(ctx context.Context, tags, routine []string) error {
 // isAway tells an error of the whole source from one that is about a single name.
 func isAway(err error) bool {
 	status := outbound.Status(err)
-	return err != nil && !errors.Is(err, ErrGone) && (status/100 != 4 || status == http.StatusTooManyRequests || status == http.StatusUnauthorized)
+	ofAllNames := status == 0 || status == http.StatusUnauthorized || status == http.StatusTooManyRequests || status >= http.StatusBadGateway
+	return err != nil && !errors.Is(err, ErrGone) && ofAllNames
 }
 
-func sample(names []string) []string {
+func sample(names []string, size int) []string {
 	rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
-	return names[:min(len(names), routineLooks)]
+	return names[:min(len(names), size)]
 }
 
 // records returns all that this source has shown, and the digests that its tags have now, by tag.
@@ -89,7 +96,7 @@ func (r Repository) reviewUntagged(ctx context.Context) error {
 	for _, image := range all {
 		digest := image.GetReference()
 		switch {
-		case !isDigest(digest), isWithdrawn(image) && len(image.GetTags()) > 0:
+		case !isDigest(digest), image.GetTakenBack(), isWithdrawn(image) && time.Since(time.UnixMilli(image.GetWithdrawnUnixMs())) > soon:
 		case slices.ContainsFunc(image.GetTags(), func(tag string) bool { return tagged[tag] == digest }):
 		case time.Since(r.Due(image)) < soon:
 			recent = append(recent, digest)
@@ -97,7 +104,7 @@ func (r Repository) reviewUntagged(ctx context.Context) error {
 			old = append(old, digest)
 		}
 	}
-	for _, digest := range slices.Concat(sample(recent), sample(old)) {
+	for _, digest := range slices.Concat(sample(recent, routineLooks), sample(old, routineLooks)) {
 		err := r.look(ctx, func(l *look) error {
 			_, err := l.confirm(ctx, digest)
 			return err
@@ -110,6 +117,25 @@ func (r Repository) reviewUntagged(ctx context.Context) error {
 }
 
 func isDigest(reference string) bool { return strings.Contains(reference, ":") }
+
+// AdoptUntagged records the images that were cached by their digests before there were records.
+func (r Repository) AdoptUntagged(ctx context.Context) error {
+	images, _, err := r.Store.UntaggedImages(ctx, r.Name, "", math.MaxInt32)
+	if metadata.IsAbsent(err) {
+		return nil
+	}
+	records := r.newLook()
+	for _, image := range images {
+		if err == nil && image.Kind == artifact.Image && records.record(image.Digest).GetRevision() == 0 {
+			err = r.look(ctx, func(l *look) error {
+				adopted := l.sight(ctx, image.Digest)
+				adopted.Served = l.isRipe(adopted)
+				return nil
+			})
+		}
+	}
+	return err
+}
 
 // Asked returns the repositories of a source that NoteAsked has named lately.
 func Asked(store *metadata.Store, source string, minAge time.Duration) (names []string, _ error) {

@@ -95,7 +95,8 @@ func (r Rule) Due(image *proto.Sighting) time.Time {
 // IsRipe reports whether an image may be taken, if its source confirms it.
 func (r Rule) IsRipe(image *proto.Sighting, rulings *gate.Rulings, now time.Time) bool {
 	isOld := image.GetServed() || image.GetSeenUnixMs() != 0 && !now.Before(r.Due(image))
-	return !r.Holds || isOld && !isWithdrawn(image) || rulings.Releases(image.GetRepository(), image.GetReference(), now)
+	mayHaveGoneYoung := r.wentYoung(image) || r.WentSoon(image) && !image.GetServed() // It may have been noticed late.
+	return !r.Holds || isOld && !mayHaveGoneYoung || rulings.Releases(image, now)
 }
 
 // WentSoon reports whether an image was withdrawn soon after it appeared.

@@ -100,6 +100,8 @@ func (s *scene) take(words []string) any {
 		s.must(s.Review(ctx, words[1:2], nil))
 	case "delete":
 		delete(s.names, named(words[1]))
+	case "restore":
+		s.names[named(words[1])] = named(words[1])
 	case "wait":
 		age, err := policy.ParseAge(words[1])
 		s.must(err)
@@ -141,24 +143,28 @@ func TestStories(t *testing.T) {
 		fmt.Fprintf(&hourly, "push v1 H%d; wait 1h; ", hour)
 	}
 	for name, story := range map[string]string{
-		"a new tag waits":             "push v1 A; wait 71h; pull v1 = held; pull A = held; listed v1 = false; wait 1h; listed v1 = true; pull v1 = A",
-		"a digest waits":              "pull A = held; wait 3d; pull A = A",
-		"a second name does not":      ripe + "push v2 A; pull v2 = A",
-		"an update arrives":           ripe + "push v1 B; pull v1 = A; wait 3d; pull v1 = B; problems = 0",
-		"a daily tag advances":        ripe + "push v1 B; wait 1d; push v1 C; wait 1d; push v1 D; wait 1d; pull v1 = B; wait 1d; pull v1 = C",
-		"an hourly tag advances":      hourly.String() + "pull v1 = H1",
-		"an exception releases":       ripe + "push v1 B; except B; pull v1 = B",
-		"a banned one is skipped":     ripe + "push v1 B; ban B; wait 3d; pull v1 = A",
-		"an outage releases nothing":  ripe + "push v1 B; source down; wait 3d; pull v1 = fails; source up; pull v1 = B",
-		"a proxy withdraws nothing":   ripe + "source unrouted; pull v1 = fails; events = 0",
-		"the tag moves back":          ripe + "push v1 X; push v1 A; wait 4d; pull v1 = A; pull X = held; events = 0",
-		"the tag is deleted":          "push v2 X; delete v2; review v2; wait 4d; pull X = held",
-		"the digest is deleted":       ripe + "push v1 X; wait 1d; push v1 B; delete X; wait 2d; pull v1 = A; wait 1d; pull v1 = B",
-		"a second attempt waits anew": ripe + "push v1 X; push v1 A; wait 4d; push v1 X; pull v1 = A",
-		"another tag still has it":    ripe + "push v2 A; delete v1; review v1; events = 0",
-		"an early withdrawal":         ripe + "delete A; review v1; problems = 1; push v1 A; problems = 0; delete A; review v1; events = 1; ban A; problems = 0",
-		"a late withdrawal":           ripe + "wait 30d; push v1 B; delete A; review; events = 1; problems = 0",
-		"records expire":              ripe + "records = 2; wait 91d; records = 0",
+		"a new tag waits":                    "push v1 A; wait 71h; pull v1 = held; pull A = held; listed v1 = false; wait 1h; listed v1 = true; pull v1 = A",
+		"a digest waits":                     "pull A = held; wait 3d; pull A = A",
+		"a second name does not":             ripe + "push v2 A; pull v2 = A",
+		"an update arrives":                  ripe + "push v1 B; pull v1 = A; wait 3d; pull v1 = B; problems = 0",
+		"a daily tag advances":               ripe + "push v1 B; wait 1d; push v1 C; wait 1d; push v1 D; wait 1d; pull v1 = B; wait 1d; pull v1 = C",
+		"an hourly tag advances":             hourly.String() + "pull v1 = H1",
+		"an exception releases":              ripe + "push v1 B; except B; pull v1 = B",
+		"a banned one is skipped":            ripe + "push v1 B; ban B; wait 3d; pull v1 = A",
+		"an outage releases nothing":         ripe + "push v1 B; source down; wait 3d; pull v1 = fails; source up; pull v1 = B",
+		"a proxy withdraws nothing":          ripe + "source unrouted; pull v1 = fails; events = 0",
+		"the tag moves back":                 ripe + "push v1 X; push v1 A; wait 4d; pull v1 = A; pull X = held; events = 0",
+		"the tag is deleted":                 "push v2 X; delete v2; review v2; wait 4d; pull X = held",
+		"the digest is deleted":              ripe + "push v1 X; wait 1d; push v1 B; delete X; wait 2d; pull v1 = A; wait 1d; pull v1 = B",
+		"a second attempt waits anew":        ripe + "push v1 X; push v1 A; wait 4d; push v1 X; pull v1 = A",
+		"another tag still has it":           ripe + "push v2 A; delete v1; review v1; events = 0",
+		"an early withdrawal":                ripe + "delete A; review v1; problems = 1; push v1 A; problems = 0; delete A; review v1; events = 1; ban A; problems = 0",
+		"a late withdrawal":                  ripe + "wait 30d; push v1 B; delete A; review; events = 1; problems = 0",
+		"all that waited is taken back":      "push v2 X; push v2 Y; delete v2; review v2; wait 4d; pull X = held",
+		"an old digest stays":                "push v1 A; wait 30d; delete v1; review v1; pull A = A",
+		"a digest comes back":                ripe + "push v1 B; delete A; review; problems = 1; restore A; review; problems = 0",
+		"an earlier exception hides nothing": "push v1 X; except X; pull v1 = X; wait 1h; delete v1; review v1; problems = 1; pull X = held",
+		"records expire":                     ripe + "records = 2; wait 91d; records = 0",
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

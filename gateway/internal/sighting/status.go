@@ -2,6 +2,7 @@ package sighting
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/brief"
@@ -17,8 +18,7 @@ func Suspects(store *metadata.Store) (images []*proto.Sighting, _ error) {
 	now, rulings := time.Now(), store.LocalRulings()
 	err := store.EachSighting(metadata.ByWithdrawn, now.Add(-soon), "", func(_ string, image *proto.Sighting) bool {
 		rule, followed := RuleFor(store, image)
-		repository, digest := image.GetRepository(), image.GetReference()
-		isSettled := rulings.Ban(repository, digest, now) != nil || rulings.Releases(repository, digest, now)
+		isSettled := rulings.Ban(image.GetRepository(), image.GetReference(), now) != nil || rulings.Releases(image, now)
 		if followed && !rule.quiet && image.GetAnnounced() && rule.WentSoon(image) && !isSettled {
 			images = append(images, image)
 		}
@@ -41,13 +41,11 @@ func Problems(images []*proto.Sighting) (problems []string) {
 	return brief.List(problems, maxProblems, "%d more images were withdrawn like that: 'atoll upstream withdrawn' lists them")
 }
 
-// WaitingUnder returns the image that a source with a minimum age has last shown for a tag; empty for none.
-func WaitingUnder(store *metadata.Store, repository, tag string) (string, error) {
-	all, err := store.LocalSightingsOf(repository, tag)
-	for _, seen := range all {
-		if rule, _ := RuleFor(store, seen); rule.Holds && len(seen.GetDigests()) > 0 {
-			return seen.GetDigests()[len(seen.GetDigests())-1], err
-		}
-	}
-	return "", err
+// IsReplaced reports whether all tags of an image have moved on.
+func IsReplaced(store *metadata.Store, image *proto.Sighting) bool {
+	return len(image.GetTags()) > 0 && !slices.ContainsFunc(image.GetTags(), func(name string) bool {
+		tag, _ := store.LocalSighting(image.GetRepository(), name, image.GetSource()) // A damaged state ends the node.
+		digests := tag.GetDigests()
+		return len(digests) > 0 && digests[len(digests)-1] == image.GetReference()
+	})
 }

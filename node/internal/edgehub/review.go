@@ -1,6 +1,7 @@
 package edgehub
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -48,14 +49,19 @@ func (h *Hub) review(ctx context.Context, c *Caller, held edgewire.Holdings) (dr
 	return drop, nil
 }
 
-// staysOpen reports whether an edge may go on serving a manifest offline. A tag that has moved stays as the edge has last seen it.
+// staysOpen reports whether an edge may go on serving a manifest offline. A tag that has moved stays as the edge has last seen it,
+// unless that image was withdrawn.
 func (h *Hub) staysOpen(ctx context.Context, c *Caller, held edgewire.HeldManifest) (bool, error) {
 	if !c.OpensOffline(held.Repository) {
 		return false, nil
 	}
 	manifest, err := h.cfg.Store.Manifest(ctx, held.Repository, held.Digest)
 	if err == nil && held.Tag != "" {
-		_, err = h.cfg.Store.ManifestByTag(ctx, held.Repository, held.Tag)
+		tagged, tagErr := h.cfg.Store.ManifestByTag(ctx, held.Repository, held.Tag)
+		withdrawn, withdrawnErr := h.cfg.Store.LocalIsWithdrawn(held.Repository, held.Digest)
+		if err = cmp.Or(tagErr, withdrawnErr); withdrawn && tagged.GetDigest() != held.Digest {
+			return false, err
+		}
 	}
 	if err != nil {
 		return false, err

@@ -15,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/consensus/share"
+	"github.com/atollregistry/atoll/gateway/mirror"
 	"github.com/atollregistry/atoll/gateway/smallblob"
 	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/metadata"
@@ -43,6 +44,7 @@ type Config struct {
 	Store     *metadata.Store
 	Blobs     smallblob.Source
 	Upstreams *upstream.Upstreams
+	Mirrors   *mirror.Mirrors
 	Verify    Verify
 	Scan      Scan
 	// Trusting returns those two as they would be with other signers.
@@ -110,6 +112,16 @@ func enforcing(gates []*policy.Gate) []*policy.Gate {
 
 // RecordPulls puts the pulls of all nodes on record, for a trace.
 func (k *Keeper) RecordPulls(ctx context.Context) error { return k.FlushPulls(ctx) }
+
+// CurrentImage asks the source of a repository with a minimum age for the digest of a tag. It is empty for other repositories.
+func (k *Keeper) CurrentImage(ctx context.Context, repository, tag string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, verdictTimeout)
+	defer cancel()
+	if k.Store.LocalPolicy().Cached(repository) {
+		return k.Upstreams.CurrentImage(ctx, repository, tag)
+	}
+	return k.Mirrors.CurrentImage(ctx, repository, tag)
+}
 
 // FirstPusher implements gateway.Gates.
 func (k *Keeper) FirstPusher(repository string, manifest *proto.Manifest) (string, error) {

@@ -133,11 +133,11 @@ func TestHistoryKeepsWhatRuns(t *testing.T) {
 func TestSignatureInAnotherRepositoryIsHeld(t *testing.T) {
 	r := storetest.Open(t)
 	image := r.Image("app", "v1")
-	r.Image("signatures", "v1")
+	r.Image("app/signatures", "v1")
 	tag := attachment.Tags(image.Digest.String())[1]
-	byTag, bySubject := r.Image("signatures", tag), r.Manifest("signatures", v1.Manifest{Subject: &image}, "bundle")
+	byTag, bySubject := r.Image("app/signatures", tag), r.Manifest("app/signatures", v1.Manifest{Subject: &image}, "bundle")
 	put(t, r, image.Digest.String())
-	plan, err := r.Store.Inventory(t.Context(), "signatures")
+	plan, err := r.Store.Inventory(t.Context(), "app/signatures")
 	r.Must(err)
 	all := []string{"v1", "bundle", tag, image.Digest.String(), byTag.Digest.String(), bySubject.Digest.String()}
 	gone, err := r.Store.Retire(t.Context(), plan, all, metadata.RetireOptions{Now: true})

@@ -50,6 +50,9 @@ func withList(op api.Op[upstreams.ListSightedInput, api.List[upstreams.SightedIm
 			if in.Repository, err = imagename.Pattern(cmd, args[0], reference.ToLook); err != nil {
 				return err
 			}
+			if first, err := cli.Run(cmd, op, in); err == nil && len(first.Items) == 0 { // A repository whose images all wait does not exist.
+				imagename.WarnIfAbsent(cmd, in.Repository)
+			}
 		}
 		return cli.PrintList(cmd, op, in, []string{"IMAGE", "TAGS", "FIRST SEEN", endColumn, "STATE"}, row)
 	}
