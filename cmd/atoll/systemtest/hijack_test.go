@@ -1,6 +1,7 @@
 package systemtest
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -37,7 +38,9 @@ func startHijackScene(t *testing.T) *hijackScene {
 	setenv(t, "SSL_CERT_FILE", s.authority)
 	for _, host := range s.hosts {
 		s.crane("auth", "login", host, "--username", s.login.Username, "--password", s.login.Password)
-		command(t, "install", "-D", s.authority, filepath.Join(daemon, "certs.d", host, "ca.crt"))
+		dir := filepath.Join(daemon, "certs.d", host)
+		must(t, os.MkdirAll(dir, 0o700))
+		must(t, os.WriteFile(dir+"/hosts.toml", fmt.Appendf(nil, "server = %q\nca = %q\n[host]\n", "https://"+host, s.authority), 0o600))
 	}
 	s.atoll("upstream add hub --ttl 0 http://" + s.hub)
 	return s
