@@ -47,6 +47,17 @@ func (v view) addPlatforms(c *gate.Case) (err error) {
 	return err
 }
 
+func (v view) banAmong(bans []*proto.Ruling, repository, digest string, now time.Time) (*proto.Ruling, error) {
+	c := &gate.Case{Repository: repository, Digest: digest, Rulings: gate.NewRulings(bans), Now: now}
+	err := v.addPlatforms(c)
+	return c.Ban(), err
+}
+
+// LocalBanAmong returns one of some bans that is about a manifest of a repository or its history, or nil.
+func (s *Store) LocalBanAmong(bans []*proto.Ruling, repository, digest string) (*proto.Ruling, error) {
+	return readLocal(s, func(v view) (*proto.Ruling, error) { return v.banAmong(bans, repository, digest, s.cfg.Now()) })
+}
+
 // LayerSearch finds images by their layers, in this node's state.
 type LayerSearch struct {
 	Store *Store

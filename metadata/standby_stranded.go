@@ -8,7 +8,6 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
-	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -145,10 +144,11 @@ func (c *commandTx) checkUnrestricted(repository, digest string) error {
 		return nil
 	})
 	project, projectErr := c.project(policy.ProjectName(repository))
-	if err := errors.Join(recordErr, bansErr, projectErr); err != nil {
+	ban, banErr := c.banAmong(bans, repository, digest, timeOf(c.now))
+	if err := errors.Join(recordErr, bansErr, projectErr, banErr); err != nil {
 		return err
 	}
-	if gate.NewRulings(bans).Ban(repository, digest, timeOf(c.now)) != nil || !KeepsProject(record, project) {
+	if ban != nil || !KeepsProject(record, project) {
 		return invalid("%s@%s had a ban or a project that this site no longer has: ask an operator to run 'atoll standby rescue'", repository, digest)
 	}
 	return nil

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"path/filepath"
 	"slices"
 
@@ -72,5 +73,8 @@ func sightingCapability(c *core, cache *upstream.Upstreams) capability {
 }
 
 func restoreSightings(ctx context.Context, store *metadata.Store, batch *atoll.NoteSightings) error {
-	return store.AsRestore().NoteSightings(ctx, batch)
+	if err := store.AsRestore().NoteSightings(ctx, batch); !errors.Is(err, metadata.ErrLevel) {
+		return err
+	}
+	return nil // At this level there is no minimum age.
 }

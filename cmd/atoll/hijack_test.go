@@ -195,3 +195,15 @@ func TestMinimumAgeHoldsAtAStandby(t *testing.T) {
 	standby.awaitImage("hub/app", "v1", young)
 	standby.http(200, "GET", "/v2/hub/app/manifests/"+platform.Digest.String(), "")
 }
+
+func TestRestoredProjectKeepsTheBanOfItsBase(t *testing.T) {
+	s, folder := startSite(t, 1), t.TempDir()
+	s.atoll("project add pay")
+	s.pushOn("tool", "bad", "malware")
+	s.pushOn("pay/app", "v1", "malware", "app")
+	s.atoll("gate ban tool:bad --with-derived --reason hijacked")
+	s.atoll("backup --blobs --to " + folder)
+	restored := s.emptySite()
+	restored.atoll("restore --project pay --from " + folder)
+	restored.http(403, "GET", "/v2/pay/app/manifests/v1", "")
+}

@@ -221,6 +221,9 @@ func (o *opened) bansImageIn(ctx context.Context, ruling *atoll.Ruling, reposito
 	if gate.NewRulings([]*atoll.Ruling{ruling}).Ban(repository, ruling.GetDigest(), time.Now()) == nil {
 		return false
 	}
+	if derived, err := o.archive.LocalDerivedIn(repository, ruling.GetDerived()); err != nil || len(derived) > 0 {
+		return true
+	}
 	return slices.ContainsFunc(append([]string{ruling.GetDigest()}, ruling.GetParts()...), func(digest string) bool {
 		_, err := o.archive.Manifest(ctx, repository, digest)
 		return !metadata.IsAbsent(err)

@@ -6,12 +6,10 @@ import (
 	"errors"
 	"io"
 	"strings"
-	"time"
 
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/gateway/api/standbys"
-	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -59,8 +57,10 @@ func (r *rescuer) offer(ctx context.Context, offer *proto.RescueOffer) (lacking 
 
 func (r *rescuer) sendImage(ctx context.Context, record *proto.StrandedRecord, fate *proto.RecordFate) error {
 	repository, _ := namesOf(record)
-	ban := gate.NewRulings(r.refusedBans).Ban(repository, record.GetDigest(), time.Now())
+	ban, banErr := r.Store.LocalBanAmong(r.refusedBans, repository, record.GetDigest())
 	switch missing := cmp.Or(r.missing[""], r.missing[policy.ProjectName(repository)]); {
+	case banErr != nil:
+		return banErr
 	case r.insists():
 	case fate.GetDeletedPart() != "":
 		return refused("the primary has deleted %s since; %s", fate.GetDeletedPart(), insist(repository))
