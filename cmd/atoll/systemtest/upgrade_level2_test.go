@@ -181,6 +181,7 @@ func (content *level2Content) use(c *releasedCluster) {
 	c.operate("repository", "restore", "team/retired")
 	must(c.t, client.pullImage("team/retired", "one", content.retired))
 
+	c.operate("upstream", "change", "hub.example", "--min-age-exempt=base") // Otherwise so early a withdrawal is a problem.
 	content.source.Delete("base", "one")
 	content.source.Delete("base", content.cached.Digest.String())
 	fresh := content.source.Image("base", "two", randomBytes(mirroredBytes))
@@ -190,4 +191,5 @@ func (content *level2Content) use(c *releasedCluster) {
 		content.pullFromSource(c, repository, "one", content.cached)
 		content.pullFromSource(c, repository, "two", fresh)
 	}
+	c.waitShown("hub.example/base@"+content.cached.Digest.String(), "upstream withdrawn")
 }
