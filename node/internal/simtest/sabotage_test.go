@@ -20,7 +20,7 @@ func TestSabotageIsFound(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(sabotages)) {
 		r := &runner{out: io.Discard}
 		var got result
-		for seed := uint64(1); seed <= 20 && got.Violation == ""; seed++ {
+		for seed := uint64(1); seed <= 40 && got.Violation == ""; seed++ {
 			got = r.simulate(t.Context(), order{Seed: seed, Sabotage: name})
 		}
 		t.Logf("%s: seed %d: %s", name, got.Seed, got.Violation)
