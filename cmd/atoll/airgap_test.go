@@ -2,11 +2,14 @@ package main
 
 import (
 	"bytes"
+	"net/http"
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/gateway/api/copies"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/gateway/transfer"
+	"github.com/atollregistry/atoll/node"
 )
 
 // export returns the name of a new file.
@@ -43,6 +46,40 @@ func TestBansCrossTheAirGap(t *testing.T) {
 	inner.atoll("gate revoke " + bans[0].ID)
 	inner.has("stderr", inner.warnings("image import "+file), "--allow-older adds it")
 	inner.http(200, "GET", "/v2/tool/manifests/bad", "")
+}
+
+func TestImportedBanOfAnIndexHasItsPlatforms(t *testing.T) {
+	outer := startSite(t, 1)
+	outer.push("tool", "good")
+	platform := outer.pushOn("tool", "amd64", "malware")
+	outer.http(201, "PUT", "/v2/tool/manifests/bad", index(platform))
+	ban := printed[gates.RulingAnswer](outer, "gate ban tool:bad --reason hijacked")
+	file := outer.export("tool")
+
+	warned := outer.emptySite()
+	warned.pushOn("tool", "amd64", "malware")
+	warned.atoll("gate ban --reason rumour " + ban.Digest)
+	warned.http(200, "GET", "/v2/tool/manifests/"+platform, "")
+	warned.atoll("image import " + file)
+	warned.http(403, "GET", "/v2/tool/manifests/"+platform, "")
+
+	earlier := outer.emptySite(func(cfg *node.Config) { cfg.Auth.EverybodyOperates = true })
+	earlier.pushOn("tool", "amd64", "malware")
+	server := earlier.behind(func(w http.ResponseWriter, q *http.Request) bool {
+		isNewRoute := strings.HasSuffix(q.URL.Path, copies.DateImport.Path)
+		if isNewRoute {
+			w.Header().Set("Content-Type", "application/json")
+			_, _ = w.Write(outer.encode(copies.ImportVerdict{NotUpgraded: true}))
+		}
+		return isNewRoute
+	})
+	for range 2 {
+		earlier.alone("image import "+file+" --server "+server, "<nil>")
+	}
+	earlier.http(403, "GET", "/v2/tool/manifests/"+platform, "")
+	if bans := printed[gates.GateList](earlier, "gate list").Bans; len(bans) != 2 {
+		t.Errorf("the bans are %+v, want one for the index and one for its platform", bans)
+	}
 }
 
 func TestOlderFileUndoesNothing(t *testing.T) {
