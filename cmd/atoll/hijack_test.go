@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/gateway/registrytest"
@@ -103,6 +105,39 @@ func TestWithdrawalsAreNoticed(t *testing.T) {
 	s.atoll(ban)
 	s.has("the tags", s.http(200, "GET", "/v2/hub/app/tags/list", ""), `!"v2"`)
 	s.atoll("status", "!withdrawn")
+}
+
+func TestTagLeavesAWithdrawnImageOnlyForAWholeOne(t *testing.T) {
+	s := startSite(t, 1)
+	hub := registrytest.New(t, registrytest.Options{})
+	release := func(version string) (index string, amd64, arm64 registrytest.Image) {
+		amd64 = hub.Image("app", "", []byte(version+" for amd64"))
+		arm64 = hub.Image("app", "", []byte(version+" for arm64"))
+		amd64.Platform = &v1.Platform{OS: "linux", Architecture: "amd64"}
+		arm64.Platform = &v1.Platform{OS: "linux", Architecture: "arm64"}
+		return hub.Index("app", "v1", amd64.Descriptor, arm64.Descriptor).Digest.String(), amd64, arm64
+	}
+	s.atoll("upstream add hub --ttl 0 --min-age 10s --min-age-exempt app " + hub.URL) // The age brings a round each second.
+	old, used, _ := release("old")
+	s.serves("hub/app", "v1", old)
+	s.pullWhole("hub/app", used.Digest.String(), used)
+
+	mend := hub.Inject(t, "/blobs/", registrytest.Status(404))
+	repaired, used, unused := release("repaired")
+	hub.Delete("app", old)
+	s.awaitOutput("upstream withdrawn", old)
+	looks := hub.Count("/manifests/v1")
+	s.await("another round", func() bool { return hub.Count("/manifests/v1") >= looks+3 })
+	s.atoll("tag list hub/app --json", old, "!"+repaired)
+
+	mend()
+	s.awaitOutput("tag list hub/app --json", repaired)
+	hub.Inject(t, ".", registrytest.Status(503))
+	s.serves("hub/app", "v1", repaired)
+	s.pullWhole("hub/app", used.Digest.String(), used)
+	if hub.Count(unused.Digest.String()) > 0 {
+		t.Error("a platform was fetched that nobody had pulled")
+	}
 }
 
 func TestMinimumAgeOfAMirror(t *testing.T) {

@@ -137,24 +137,6 @@ func (u *Upstreams) pacedObserver(ctx context.Context, s *source) func(string, e
 	}
 }
 
-// leaveWithdrawn moves the cached tags on that the upstream has repaired, since it may be away at their next pull.
-func (u *Upstreams) leaveWithdrawn(ctx context.Context, q question, tags []string) error {
-	reading := metadata.WithBarrier(ctx)
-	for _, q.reference = range tags {
-		here, hereErr := u.stored(reading, q.repository, q.reference)
-		withdrawn, withdrawnErr := u.Store.LocalIsWithdrawn(q.repository, here.GetDigest())
-		seen, seenErr := u.Store.LocalSighting(q.repository, q.reference, sighting.OfUpstream(q.Upstream))
-		err := cmp.Or(hereErr, withdrawnErr, seenErr)
-		if err == nil && withdrawn && len(seen.GetDigests()) > 0 && u.Store.TakesImages() {
-			_, err = u.followTag(ctx, q, here)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // Withdrawals returns the status's problems about withdrawn images, also for those of mirrors.
 func (u *Upstreams) Withdrawals() (problems []string, count int, _ error) {
 	images, err := sighting.Suspects(u.Store)

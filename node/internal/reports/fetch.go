@@ -1,9 +1,7 @@
 package reports
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/loop"
@@ -14,8 +12,6 @@ const (
 	// fetchPause is the least time between two looks for images to fetch. A long look rests restFactor times as long.
 	fetchPause = 10 * time.Second
 	restFactor = 100
-	// maxManifests bounds those of one image, which an upstream can nest and repeat at will.
-	maxManifests = 1000
 )
 
 // fetchPauses keep an image that can't be had from using up the upstream's rate limit.
@@ -38,7 +34,7 @@ func (k *Keeper) Fetch(ctx context.Context) {
 			if ctx.Err() != nil || time.Now().Before(tried.next) || !k.Store.LocalUpstream(policy.ProjectName(name.repository)).GetKeepRunning() {
 				continue
 			}
-			if err := k.fetch(ctx, name); err != nil && ctx.Err() == nil {
+			if err := k.Upstreams.FetchImage(ctx, name.repository, name.reference); err != nil && ctx.Err() == nil {
 				k.Log.Warn().Err(err).Str("repository", name.repository).Str("reference", name.reference).Msg("a running image is not fetched yet")
 			}
 			lacking[name] = attempts{tried.count + 1, time.Now().Add(fetchPauses.After(tried.count + 1))}
@@ -66,26 +62,4 @@ func (k *Keeper) findLacking(earlier map[imageName]attempts) map[imageName]attem
 		}
 	}
 	return lacking
-}
-
-// fetch stores an image with all its platforms, and with its signatures where a gate may ask for them.
-func (k *Keeper) fetch(ctx context.Context, name imageName) (first error) {
-	references := []string{name.reference}
-	for i := 0; i < len(references) && ctx.Err() == nil; i++ {
-		if len(references) > maxManifests {
-			return fmt.Errorf("it lists more than %d manifests: pull the platforms that you need through this registry", maxManifests)
-		}
-		manifest, _, err := k.Upstreams.Manifest(ctx, name.repository, references[i])
-		if err == nil {
-			err = k.Upstreams.FetchBlobs(ctx, name.repository, manifest)
-		}
-		if err == nil && len(k.Store.LocalPolicy().Gates(name.repository)) > 0 {
-			err = k.Upstreams.FetchAttached(ctx, name.repository, manifest.GetDigest())
-		}
-		first = cmp.Or(first, err)
-		for _, part := range manifest.GetManifests() {
-			references = append(references, part.GetDigest())
-		}
-	}
-	return first
 }

@@ -1,0 +1,110 @@
+package upstream
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/atollregistry/atoll/gateway/internal/sighting"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// Some images are fetched before a client asks, since the upstream may be away by then.
+
+// maxManifests bounds those of one image, which an upstream can nest and repeat at will.
+const maxManifests = 1000
+
+type platform struct{ OS, Architecture, Variant string }
+
+// FetchImage stores an image with all its platforms, and with its signatures where a gate may ask for them.
+func (u *Upstreams) FetchImage(ctx context.Context, repository, name string) error {
+	return u.fetchImage(ctx, repository, name, nil)
+}
+
+func (u *Upstreams) fetchImage(ctx context.Context, repository, name string, skipped []platform) (first error) {
+	names := []string{name}
+	for i := 0; i < len(names) && ctx.Err() == nil; i++ {
+		if len(names) > maxManifests {
+			return fmt.Errorf("it lists more than %d manifests: pull the platforms that you need through this registry", maxManifests)
+		}
+		manifest, _, err := u.Manifest(ctx, repository, names[i])
+		if err == nil {
+			err = u.FetchBlobs(ctx, repository, manifest)
+		}
+		if err == nil && len(u.Store.LocalPolicy().Gates(repository)) > 0 {
+			err = u.FetchAttached(ctx, repository, manifest.GetDigest())
+		}
+		first = cmp.Or(first, err)
+		platforms := platformsOf(manifest)
+		for _, part := range manifest.GetManifests() {
+			if named, ok := platforms[part.GetDigest()]; !ok || !slices.Contains(skipped, named) {
+				names = append(names, part.GetDigest())
+			}
+		}
+	}
+	return cmp.Or(first, ctx.Err())
+}
+
+// platformsOf returns the platforms that an index names, by their digests.
+func platformsOf(manifest *proto.Manifest) map[string]platform {
+	var index struct {
+		Manifests []struct {
+			Digest   string
+			Platform platform
+		}
+	}
+	_ = json.Unmarshal(manifest.GetContent(), &index) // One that is stored as a blob names none.
+	platforms := map[string]platform{}
+	for _, part := range index.Manifests {
+		platforms[part.Digest] = part.Platform
+	}
+	return platforms
+}
+
+// unusedPlatforms returns those of an index that no client has asked for.
+func (u *Upstreams) unusedPlatforms(ctx context.Context, repository string, index *proto.Manifest) []platform {
+	var all, used []platform
+	for digest, named := range platformsOf(index) {
+		all = append(all, named)
+		if part, err := u.stored(ctx, repository, digest); part != nil || err != nil {
+			used = append(used, named)
+		}
+	}
+	return slices.DeleteFunc(all, func(named platform) bool { return slices.Contains(used, named) })
+}
+
+// leaveWithdrawn moves the cached tags on that the upstream has repaired.
+func (u *Upstreams) leaveWithdrawn(ctx context.Context, q question, tags []string) (first error) {
+	reading := metadata.WithBarrier(ctx)
+	for _, q.reference = range tags {
+		here, hereErr := u.stored(reading, q.repository, q.reference)
+		withdrawn, withdrawnErr := u.Store.LocalIsWithdrawn(q.repository, here.GetDigest())
+		seen, seenErr := u.Store.LocalSighting(q.repository, q.reference, sighting.OfUpstream(q.Upstream))
+		if err := cmp.Or(hereErr, withdrawnErr, seenErr); err != nil {
+			return err
+		}
+		if withdrawn && len(seen.GetDigests()) > 0 && u.Store.TakesImages() {
+			first = cmp.Or(first, u.moveToWhole(ctx, q, here))
+		}
+	}
+	return first
+}
+
+// moveToWhole moves a tag once its next image is here for the platforms in use. It could not fall back to a withdrawn one.
+func (u *Upstreams) moveToWhole(ctx context.Context, q question, here *proto.Manifest) error {
+	next, err := u.chooseImage(ctx, q, true)
+	if err != nil || next.Digest == here.GetDigest() {
+		return err
+	}
+	if err := u.fetchImage(ctx, q.repository, next.Digest, u.unusedPlatforms(ctx, q.repository, here)); err != nil {
+		return err
+	}
+	if now, err := u.chooseImage(ctx, q, true); err != nil || now.Digest != next.Digest { // The fetch may have taken long.
+		return err
+	}
+	_, err = u.moveTag(ctx, q, here, next.Digest)
+	return err
+}
