@@ -45,7 +45,7 @@ func cutSpan(l layout.Layout, offset, length uint64, maxBytes int) span {
 
 // run returns the span's cells in one shard.
 func (g *group) run(number int) layout.ShardRun {
-	return layout.ShardRun{ExtentID: g.source.id, Layout: g.source.layout, Number: number, First: g.first, Cells: g.stripes}
+	return layout.ShardRun{ExtentID: g.source.id, Layout: g.source.layout, Number: number, First: g.first, Cells: g.stripes, Ahead: g.stripesAhead}
 }
 
 // group is a span that is fetched for a reader.
@@ -55,6 +55,8 @@ type group struct {
 	source *extentSource
 	// offset is that of the first byte in the extent.
 	offset uint64
+	// stripesAhead is how many stripes after the span its holders should read ahead.
+	stripesAhead int
 	// memory is for the wanted shards, from the fetch on; kept has the other memory that pieces refer to.
 	memory *readMemory
 	kept   []*readMemory
@@ -85,9 +87,25 @@ func (s *Store) newGroup(p *part, must bool) *group {
 		p.source = s.newExtentSource(p.extent, l)
 	}
 	g := &group{span: sp, store: s, source: p.source, offset: p.offset, memory: memory, overdrawn: memory == nil, done: make(chan struct{})}
+	g.stripesAhead = p.announce(sp)
 	p.offset += uint64(sp.bytes)
 	p.length -= uint64(sp.bytes)
 	return g
+}
+
+// announce returns how many stripes after the part's next span the holders should read ahead. That is 0 while an earlier announcement
+// covers the span, and never more than the part has.
+func (p *part) announce(sp span) (stripes int) {
+	end := sp.first + sp.stripes
+	if end <= p.announced || sp.firstShard > 0 { // A span within a stripe does not go to all holders.
+		return 0
+	}
+	whole := int((p.offset + p.length) / uint64(p.layout.StripeBytes()))
+	if p.offset+p.length == p.extent.GetSize() {
+		whole = p.layout.Stripes()
+	}
+	p.announced = min(whole, sp.first+layout.ReadAheadBytes/p.layout.Cell)
+	return max(0, p.announced-end)
 }
 
 func (sp span) memoryBytes(l layout.Layout) int {
@@ -100,13 +118,18 @@ func (g *group) room(number int) []byte {
 	return g.memory.buf.Data[(number-g.firstShard)*size:][:size]
 }
 
+// readerBytes returns each reader's share of the budget.
+func (s *Store) readerBytes() int64 {
+	return s.cfg.BufferBytes / readersShare / max(1, s.readers.Load())
+}
+
 // groupBytes returns how much a reader should fetch at once so that there is memory for all readers. It is at least a stripe:
 // with less, this node's parity is of no use, and a missing cell costs k others.
 //
 // Groups of several stripes take at most half of that memory, and come in few sizes: the pool keeps idle buffers of each
 // size, and these add up while the number of readers changes.
 func (s *Store) groupBytes(l layout.Layout) int {
-	each := s.cfg.BufferBytes / readersShare / max(1, s.readers.Load()) / (1 + groupsAhead)
+	each := s.readerBytes() / (1 + groupsAhead)
 	half := 1 << bits.Len64(uint64(each/4)) // rounded down to a power of two
 	return min(maxGroupBytes, max(half, l.StripeBytes()))
 }

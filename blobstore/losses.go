@@ -22,7 +22,7 @@ const (
 
 // watchLosses tells the cache and the sweeps which blobs are lost, until ctx ends.
 func (s *Store) watchLosses(ctx context.Context) {
-	for pause := time.Duration(0); loop.Sleep(ctx, pause) == nil; {
+	for pause := time.Duration(0); loop.Poll(ctx, pause) == nil; {
 		began := time.Now()
 		if losses, err := s.cfg.Losses(); err == nil { // Otherwise what was kept stays so.
 			s.keepFor(losses)

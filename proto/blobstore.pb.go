@@ -754,8 +754,10 @@ type ReadShardRequest struct {
 	ExtentId    []byte                 `protobuf:"bytes,1,opt,name=extent_id,json=extentId,proto3" json:"extent_id,omitempty"`
 	ShardNumber uint32                 `protobuf:"varint,2,opt,name=shard_number,json=shardNumber,proto3" json:"shard_number,omitempty"`
 	// The first cell, counted from 0, and how many.
-	FirstCell     uint32 `protobuf:"varint,3,opt,name=first_cell,json=firstCell,proto3" json:"first_cell,omitempty"`
-	Cells         uint32 `protobuf:"varint,4,opt,name=cells,proto3" json:"cells,omitempty"`
+	FirstCell uint32 `protobuf:"varint,3,opt,name=first_cell,json=firstCell,proto3" json:"first_cell,omitempty"`
+	Cells     uint32 `protobuf:"varint,4,opt,name=cells,proto3" json:"cells,omitempty"`
+	// How many cells after these the reader will ask for soon. The holder may read them from its disk now.
+	CellsAhead    uint32 `protobuf:"varint,5,opt,name=cells_ahead,json=cellsAhead,proto3" json:"cells_ahead,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -814,6 +816,13 @@ func (x *ReadShardRequest) GetFirstCell() uint32 {
 func (x *ReadShardRequest) GetCells() uint32 {
 	if x != nil {
 		return x.Cells
+	}
+	return 0
+}
+
+func (x *ReadShardRequest) GetCellsAhead() uint32 {
+	if x != nil {
+		return x.CellsAhead
 	}
 	return 0
 }
@@ -1042,13 +1051,15 @@ const file_blobstore_proto_rawDesc = "" +
 	"\fShardTrailer\x12\x1f\n" +
 	"\vextent_size\x18\x01 \x01(\x04R\n" +
 	"extentSize\x12%\n" +
-	"\x0ecell_checksums\x18\x02 \x03(\aR\rcellChecksums\"\x87\x01\n" +
+	"\x0ecell_checksums\x18\x02 \x03(\aR\rcellChecksums\"\xa8\x01\n" +
 	"\x10ReadShardRequest\x12\x1b\n" +
 	"\textent_id\x18\x01 \x01(\fR\bextentId\x12!\n" +
 	"\fshard_number\x18\x02 \x01(\rR\vshardNumber\x12\x1d\n" +
 	"\n" +
 	"first_cell\x18\x03 \x01(\rR\tfirstCell\x12\x14\n" +
-	"\x05cells\x18\x04 \x01(\rR\x05cells\"\xe1\x01\n" +
+	"\x05cells\x18\x04 \x01(\rR\x05cells\x12\x1f\n" +
+	"\vcells_ahead\x18\x05 \x01(\rR\n" +
+	"cellsAhead\"\xe1\x01\n" +
 	"\tShardCall\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x17\n" +

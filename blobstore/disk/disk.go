@@ -52,6 +52,8 @@ type Disk struct {
 	open          *openShards
 	written       *writtenPages
 	load          load
+	// readAheads has a token for each read-ahead that is under way.
+	readAheads chan struct{}
 	// writeBehind is writeBehindBytes, and endRoom endRoomBytes; less in tests.
 	writeBehind int64
 	endRoom     uint64
@@ -112,6 +114,7 @@ func newDisk(cfg Config) *Disk {
 		capacityBytes: cfg.CapacityBytes,
 		reserveBytes:  cfg.ReserveBytes,
 		stateBytes:    cfg.StateBytes,
+		readAheads:    make(chan struct{}, maxReadAheads),
 		Calls: Calls{
 			Create: os.CreateTemp, Write: writeVector, Writeback: startWriteback, Sync: (*os.File).Sync,
 			Rename: os.Rename, SyncDir: durable.SyncFolder, Remove: os.Remove, Space: fileSystemSpace, OpenDir: os.Open,

@@ -55,6 +55,9 @@ func (s *OpenShard) readCells(request *proto.ReadShardRequest, room func(size in
 	if err != nil {
 		return nil, nil, fmt.Errorf("read shard %s: %w", id, err)
 	}
+	if ahead := min(uint64(request.GetCellsAhead()), uint64(len(s.checksums))-first-cells); ahead > 0 {
+		s.readAhead(int(first), int(cells+ahead))
+	}
 	if err := s.Disk.read(s.file, data, s.Layout.CellOffset(int(first))); err != nil {
 		s.Forget()
 		return nil, nil, fmt.Errorf("read shard %s: %w", id, err)

@@ -16,6 +16,7 @@ func openDirect(string) (*os.File, error)                    { return nil, linux
 func readBlocks(*os.File, []byte, int64) (int, error)        { return 0, linux.ErrNeeded }
 func endDirect(*os.File) error                               { return linux.ErrNeeded }
 func dropFromCache(*os.File, int64, int64)                   {}
+func willRead(*os.File, int64, int64)                        {}
 func fileSystemSpace(string) (free, total uint64, err error) { return 0, 0, linux.ErrNeeded }
 
 // CheckInodes knows nothing here.

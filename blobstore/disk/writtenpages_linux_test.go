@@ -2,6 +2,7 @@ package disk
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"testing"
 	"unsafe"
@@ -9,7 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/proto"
 )
 
 // resident returns how many bytes of a file are in memory.
@@ -39,33 +42,66 @@ func resident(t *testing.T, path string) (bytes int) {
 	return bytes
 }
 
-// What was written stays in memory until others were.
-func TestShardsLeaveMemory(t *testing.T) {
+func openOnDisk(t *testing.T) *Disk {
+	t.Helper()
 	dir := t.TempDir()
 	var stat unix.Statfs_t
 	if err := unix.Statfs(dir, &stat); err != nil || stat.Type == unix.TMPFS_MAGIC {
 		needtest.Missing(t, fmt.Sprintf("%s is on no disk (%v)", dir, err))
 	}
-	d := openTestDisk(t, testConfig(dir))
+	return openTestDisk(t, testConfig(dir))
+}
+
+func writeShard(t *testing.T, d *Disk, s *disktest.Shard) {
+	t.Helper()
+	w, err := d.Create(s.Header)
+	if err == nil {
+		err = w.Write(s.Data)
+	}
+	if err == nil {
+		_, err = w.Commit(s.Trailer())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// What was written stays in memory until others were.
+func TestShardsLeaveMemory(t *testing.T) {
+	d := openOnDisk(t)
 	d.written.limit = 5 << 20
 	const shardBytes = 2 << 20
 	var shards []*disktest.Shard
 	for i := range 3 {
 		s := disktest.NewShard(byte(i), 64<<10, shardBytes)
-		w, err := d.Create(s.Header)
-		if err == nil {
-			err = w.Write(s.Data)
-		}
-		if err == nil {
-			_, err = w.Commit(s.Trailer())
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		writeShard(t, d, s)
 		shards = append(shards, s)
 	}
 	in := func(i int) int { return resident(t, d.path(shards[i].ID())) }
 	if in(0) > shardBytes/2 || in(1) < shardBytes/2 || in(2) < shardBytes/2 {
 		t.Errorf("in memory are %d, %d and %d bytes of three shards", in(0), in(1), in(2))
 	}
+}
+
+func TestAnnouncedCellsEnterMemory(t *testing.T) {
+	const cellBytes = 4 << 10
+	d := openOnDisk(t)
+	s := disktest.NewShard(1, cellBytes, 3*layout.ReadAheadBytes)
+	writeShard(t, d, s)
+	d.forgetPages(s.ID())
+	read := func(cell, ahead uint32) int {
+		request := &proto.ReadShardRequest{ExtentId: s.Header.GetExtentId(), ShardNumber: s.ID().Number, FirstCell: cell, Cells: 1, CellsAhead: ahead}
+		if _, _, err := d.ReadCells(request, make([]byte, cellBytes)); err != nil {
+			t.Fatal(err)
+		}
+		disktest.WaitFor(t, "the disk rests", func() bool { return !d.IsInUse() && len(d.readAheads) == 0 })
+		return resident(t, d.path(s.ID()))
+	}
+	if bytes := read(100, 0); bytes > layout.ReadAheadBytes/4 {
+		t.Errorf("one cell has brought %d bytes", bytes)
+	}
+	if bytes := read(1000, math.MaxUint32); bytes > layout.ReadAheadBytes*3/2 {
+		t.Errorf("an announcement without an end has brought %d bytes", bytes)
+	}
+	disktest.WaitFor(t, "the cells are in memory", func() bool { return resident(t, d.path(s.ID())) >= layout.ReadAheadBytes })
 }

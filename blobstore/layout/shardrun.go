@@ -9,12 +9,17 @@ import (
 // MaxReadBytes bounds the cells in one answer, and thus its memory.
 const MaxReadBytes = 1 << 20
 
+// ReadAheadBytes bounds a run together with the cells ahead of it. A spinning disk reads so much in the time of three seeks.
+const ReadAheadBytes = 4 << 20
+
 // ShardRun is a run of cells of one shard of an extent.
 type ShardRun struct {
 	ExtentID []byte
 	Layout   Layout
 	// Number is the shard's. First is the number of the first cell, which is also that of its stripe.
 	Number, First, Cells int
+	// Ahead is how many cells after the run the holder should read ahead.
+	Ahead int
 }
 
 // Bytes returns the size of the run.
@@ -28,7 +33,7 @@ func (r ShardRun) Cell(buf []byte, i int) []byte {
 // Request returns the request for these cells.
 func (r ShardRun) Request() *proto.ReadShardRequest {
 	return &proto.ReadShardRequest{
-		ExtentId: r.ExtentID, ShardNumber: uint32(r.Number), FirstCell: uint32(r.First), Cells: uint32(r.Cells),
+		ExtentId: r.ExtentID, ShardNumber: uint32(r.Number), FirstCell: uint32(r.First), Cells: uint32(r.Cells), CellsAhead: uint32(r.Ahead),
 	}
 }
 

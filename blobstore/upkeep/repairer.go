@@ -123,8 +123,6 @@ type batchResult struct {
 func (r *Repairer) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	ticker := time.NewTicker(repairTick)
-	defer ticker.Stop()
 	for {
 		for node, jobs := range r.Plan(ctx) {
 			running.Go(func() {
@@ -140,7 +138,7 @@ func (r *Repairer) Run(ctx context.Context) {
 			return
 		case result := <-r.results:
 			r.settle(result)
-		case <-ticker.C:
+		case <-loop.Tick(repairTick):
 		}
 	}
 }

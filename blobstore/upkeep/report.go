@@ -59,7 +59,7 @@ func (r *Reports) Add(extentID []byte, number int, node string) {
 
 // Run passes on the reports until ctx ends.
 func (r *Reports) Run(ctx context.Context) {
-	for range loop.Ticks(ctx, reportInterval) {
+	for loop.Poll(ctx, reportInterval) == nil {
 		if err := r.Flush(ctx); err != nil && ctx.Err() == nil {
 			r.log.Warn().Err(err).Msg("cannot report damaged shards, will try again")
 		}
