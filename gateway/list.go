@@ -119,11 +119,13 @@ func (g *gateway) readableRepositories(ctx context.Context, x *exchange, p page)
 	if !current.AnyRight(x.who.Subject) {
 		return nil, false, nil
 	}
+	batch := p.limit() + 1 // It grows only if permissions hide some.
 	for after, left := p.after, true; left; {
 		var names []string
-		if names, left, err = g.metadata.Repositories(ctx, after, maxPageEntries); err != nil {
+		if names, left, err = g.metadata.Repositories(ctx, after, min(batch, maxPageEntries)); err != nil {
 			return nil, false, err
 		}
+		batch = 2 * len(names)
 		for _, name := range names {
 			switch {
 			case !current.Rights(x.who.Subject, name).Has(policy.Pull):
