@@ -24,7 +24,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 	verifier := trust.New(c.store, c.blobs)
 	inventory, inventoryCapability := openInventory(c, p.layerReader)
 	finder, advisoryCapability := openAdvisories(c, inventory, verifier, p.operations)
-	gatekeeper, gateCapability := openGates(c, upstreams, verifier, finder)
+	gatekeeper, gateCapability := openGates(c, upstreams, verifier, finder, inventory.Hurry)
 	p.operations.Addresses = p.floating.Local
 	p.operations.Space = space
 	p.operations.Previewer = gatekeeper

@@ -24,10 +24,12 @@ import (
 // askFlushTimeout bounds the wait for another node's pulls.
 const askFlushTimeout = 3 * time.Second
 
-func openGates(c *core, cache *upstream.Upstreams, verifier *trust.Verifier, finder *findings.Finder) (*gatekeeper.Keeper, capability) {
+func openGates(
+	c *core, cache *upstream.Upstreams, verifier *trust.Verifier, finder *findings.Finder, hurry func(repository, digest string),
+) (*gatekeeper.Keeper, capability) {
 	keeper := gatekeeper.New(gatekeeper.Config{
 		Store: c.store, Blobs: c.blobs, Upstreams: cache, Mirrors: c.mirrors(), Log: c.component("gate"),
-		Verify: verifier.VerifyFor, Scan: gateScanner{finder}.scan, CannotScan: finder.Cannot,
+		Verify: verifier.VerifyFor, Scan: gateScanner{finder}.scan, CannotScan: finder.Cannot, Hurry: hurry,
 		Trusting: func(signers []*atoll.Signer) (gatekeeper.Verify, gatekeeper.Scan) {
 			other := trust.New(storeWithSigners{c.store, signers}, c.blobs)
 			return other.VerifyFor, gateScanner{finder.Trusting(other)}.scan

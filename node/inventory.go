@@ -12,7 +12,7 @@ import (
 	"github.com/atollregistry/atoll/node/upgrade"
 )
 
-// inventoryDir is the folder in the data folder for the temporary files of the process that reads a layer.
+// inventoryDir is the folder in the data folder for the temporary files of the processes that read layers.
 const inventoryDir = "inventory"
 
 // WithLayerReader names a program, with its first arguments, that passes the further ones to ReadLayer. The node starts it to read
@@ -22,8 +22,8 @@ func WithLayerReader(program ...string) Option {
 	return func(n *Node) { n.layerReader.program = program }
 }
 
-// WithReaderMemory tells how many bytes the program of WithLayerReader may have at most, or 0 for no further limit. It is asked each time
-// that the program is started.
+// WithReaderMemory tells how many bytes all processes of WithLayerReader may have together, or 0 for no further limit. It is asked
+// before each is started, from several goroutines.
 func WithReaderMemory(bytes func() int64) Option {
 	return func(n *Node) { n.layerReader.memory = bytes }
 }
@@ -50,11 +50,9 @@ func openInventory(c *core, child layerReader) (*inventory.Inventory, capability
 	if len(child.program) == 0 || c.cfg.Witness {
 		return layers, joined
 	}
-	traffic := &inventory.Traffic{}
-	joined.middleware = traffic.Watch
 	reader := &inventory.Reader{
 		Inventory: layers, Program: child.program, Memory: child.memory, Dir: filepath.Join(c.folder.Path, inventoryDir), Self: c.self.Id,
-		Busy: traffic.Busy, Room: c.spareBytes, Now: c.now, Log: log, Metrics: metrics,
+		Room: c.spareBytes, Now: c.now, Log: log, Metrics: metrics,
 	}
 	joined.work = reader.Run
 	return layers, joined

@@ -47,6 +47,8 @@ type facts struct {
 
 // fixture is a Keeper on a real store, which has the signer release and an unsigned image in app.
 type fixture struct {
+	// hurried has the digests that were to be scanned first.
+	hurried sync.Map
 	*testing.T
 	*storetest.Registry
 	keeper *Keeper
@@ -65,6 +67,7 @@ func run(t *testing.T, name, policy string, test func(*fixture)) {
 			f.keeper = New(Config{
 				Store: f.Store, Blobs: f.Registry, Verify: f.verify, Scan: f.scan,
 				CannotScan: func() string { return "" }, FlushPulls: f.Store.FlushPulls,
+				Hurry: func(_, digest string) { f.hurried.Store(digest, true) },
 			})
 			t.Cleanup(func() { f.Must(f.keeper.Close()) })
 			f.setKey("first")

@@ -51,6 +51,8 @@ type Config struct {
 	Trusting func(signers []*proto.Signer) (Verify, Scan)
 	// CannotScan says why no image can be scanned, and what to do; empty if they can.
 	CannotScan func() string
+	// Hurry has an image scanned before others.
+	Hurry func(repository, digest string)
 	// FlushPulls puts the pulls on record that the nodes have gathered.
 	FlushPulls func(context.Context) error
 	Log        zerolog.Logger
@@ -205,6 +207,7 @@ func (k *Keeper) explainUndecided(c *gate.Case, reason string) string {
 
 // awaitVerdict returns a verdict that waits for nothing, or else the last one after verdictTimeout. That may be nil.
 func (k *Keeper) awaitVerdict(ctx context.Context, s subject) (last *gate.Verdict, _ error) {
+	s.awaited = true
 	bounded, cancel := context.WithTimeout(ctx, verdictTimeout)
 	defer cancel()
 	for pause := waitPauses.First; ; pause = waitPauses.Next(pause) {

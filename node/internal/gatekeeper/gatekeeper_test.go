@@ -121,6 +121,18 @@ func TestWaitingForAVerdict(t *testing.T) {
 		time.Sleep(time.Minute)
 		f.expectAdmitted(f.image, true)
 	})
+	run(t, "a pull has its image scanned first, and a page does not", requireClean, func(f *fixture) {
+		f.set(f.image, facts{scan: gate.Scan{Unknown: "a layer is yet to be read", Waiting: true}})
+		manifest, err := f.Store.Manifest(f.Context(), app, f.image.Digest.String())
+		f.Must(err)
+		_, err = f.keeper.Check(f.Context(), app, manifest, false)
+		f.Must(err)
+		_, byPage := f.hurried.Load(manifest.GetDigest())
+		f.expectPull(f.image, "yet to be read")
+		if _, byPull := f.hurried.Load(manifest.GetDigest()); byPage || !byPull {
+			f.Errorf("hurried by the page: %t, by the pull: %t", byPage, byPull)
+		}
+	})
 	run(t, "the evidence arrives in time", requireSignature, func(f *fixture) {
 		f.set(f.image, incomplete)
 		time.AfterFunc(8*time.Second, func() { f.sign(f.image) })

@@ -42,6 +42,8 @@ type subject struct {
 	enforcedOnly, dry bool
 	// byReader says that the client may not push, so that a build cache is judged as any artifact.
 	byReader bool
+	// awaited says that a client waits for the verdict.
+	awaited bool
 }
 
 // judge works out a verdict by some terms, and records what is newly admitted. Errors: metadata.ErrManifestUnknown, and those of
@@ -187,6 +189,9 @@ func (k *Keeper) gatherScans(ctx context.Context, t terms, s subject, top *proto
 			return scans, err
 		}
 		scan.Digest = manifest.GetDigest()
+		if scan.Waiting && s.awaited {
+			k.Hurry(s.from, scan.Digest)
+		}
 		scans = append(scans, scan)
 	}
 	if missing && supplied {

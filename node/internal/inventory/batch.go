@@ -36,7 +36,7 @@ func (r *Reader) pickBatch(due []metadata.QueuedLayer) []metadata.QueuedLayer {
 	return batch
 }
 
-// mayShareBatch is true only before the first try, so a layer that ends its node costs the others one try at most.
+// mayShareBatch is true only before the first try, so that a layer which holds up its batch does so once.
 func (r *Reader) mayShareBatch(layer metadata.QueuedLayer) bool {
 	if layer.State.GetTries() > 0 {
 		return false

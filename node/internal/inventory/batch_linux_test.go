@@ -35,9 +35,10 @@ func queueImage(t *testing.T, layers ...[]byte) (r *Reader, due []metadata.Queue
 	image = registry.Manifest("app", manifest, "1").Digest.String()
 	r = &Reader{
 		Inventory: New(registry.Store, readOnlyShards{registry}), Self: storetest.NodeID, Now: time.Now,
-		Metrics: NewMetrics(registry.Store), child: *newChild(t),
+		Metrics: NewMetrics(registry.Store), Program: childProgram, Dir: t.TempDir(), Room: func() uint64 { return 1 << 40 },
 	}
-	t.Cleanup(r.child.end)
+	r.children = r.newChildren()
+	t.Cleanup(r.children.end)
 	due, err := r.dueLayers()
 	registry.Must(err)
 	return r, due, image
@@ -47,9 +48,10 @@ func TestSmallLayersShareCommands(t *testing.T) {
 	t.Parallel()
 	empty := tarOf("a", "b")
 	r, due, image := queueImage(t, tarOf("a/package.json", npm("a", "1")), empty, []byte("no tar"))
-	if err := r.examine(t.Context(), r.pickBatch(due)); err != nil {
+	if err := r.begin(t.Context(), r.pickBatch(due)); err != nil {
 		t.Fatal(err)
 	}
+	r.children.end()
 	contents, err := r.Inventory.Of(t.Context(), "app", image)
 	if err != nil || len(contents.Packages) != 1 {
 		t.Fatalf("got %+v, %v", contents, err)
@@ -95,7 +97,7 @@ func TestUnfinishedLayersOfABatchAreReadAlone(t *testing.T) {
 	}
 	late, cancel := context.WithTimeout(t.Context(), 0)
 	defer cancel()
-	if err := r.record(t.Context(), append(r.readBatch(late, claimed), rival.failure(taken[0], errNoTar))...); err != nil {
+	if err := r.record(t.Context(), append(r.readBatch(late, r.children.next(), claimed), rival.failure(taken[0], errNoTar))...); err != nil {
 		t.Fatal(err)
 	}
 	if due, err = r.dueLayers(); err != nil || len(due) != 2 || len(r.pickBatch(due)) != 1 {

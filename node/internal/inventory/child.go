@@ -12,12 +12,10 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/atollregistry/atoll/consensus/loop"
 )
 
 const (
-	// childMemoryBytes and childCPUTime are the child's limits, which it sets itself. readTime bounds all, with pauses.
+	// childMemoryBytes and childCPUTime are the child's limits, which it sets itself. readTime bounds all, with waits.
 	childMemoryBytes = 512 << 20
 	childCPUTime     = 10 * time.Minute
 	readTime         = time.Hour
@@ -28,9 +26,6 @@ const (
 
 	// feedBytes is how much goes into the pipe at once.
 	feedBytes = 256 << 10
-	// While clients transfer blobs, each write to the child is followed by a pause of yieldFactor times its length, up to maxYield.
-	yieldFactor = 3
-	maxYield    = 5 * time.Second
 )
 
 // hopeless is why a layer is not examined, if another try would end the same.
@@ -49,7 +44,7 @@ type source struct {
 	open func() (io.ReadCloser, error)
 }
 
-// child keeps a process that reads one layer after the other. It is for one goroutine, which must call end.
+// child keeps a process that reads one layer after the other. It is for one goroutine at a time, and must be ended.
 type child struct {
 	// program is the path of a program that calls unpack.Main, and the arguments that make it do so.
 	program []string
@@ -59,8 +54,7 @@ type child struct {
 	cpuTime     time.Duration
 	// spareMemory is Reader.Memory.
 	spareMemory func() int64
-	// busy reports whether clients need the node, and room how many bytes the temporary files may have.
-	busy func() bool
+	// room returns how many bytes the temporary files may have.
 	room func() uint64
 	// count is told the bytes and the CPU time of each attempt.
 	count func(size uint64, cpu time.Duration)
@@ -101,7 +95,7 @@ func (c *child) attempt(ctx context.Context, layer source) ([]byte, error) {
 	defer func() { c.count(layer.size, max(0, p.cpu-before)) }()
 	stopWatching := context.AfterFunc(ctx, p.kill)
 	defer stopWatching()
-	if err := c.feed(ctx, content, layer.size); err != nil {
+	if err := c.feed(content, layer.size); err != nil {
 		c.end()
 		return nil, err
 	}
@@ -153,13 +147,11 @@ func (c *child) endIfIdle(now time.Time) {
 	}
 }
 
-// feed copies a layer into the pipe until either ends. A write takes as long as the child needs for the bytes before it, so pauses in
-// proportion to that leave it a fixed share of the time.
-func (c *child) feed(ctx context.Context, layer io.Reader, left uint64) error {
+// feed copies a layer into the pipe until either ends.
+func (c *child) feed(layer io.Reader, left uint64) error {
 	c.piece.Reset()
 	fmt.Fprintln(&c.piece, left, min(c.room(), 1<<62))
 	for {
-		began := time.Now()
 		n, err := io.CopyN(&c.piece, layer, int64(min(left, feedBytes)))
 		if err != nil {
 			return fmt.Errorf("%w: %w", errShards, err)
@@ -167,11 +159,6 @@ func (c *child) feed(ctx context.Context, layer io.Reader, left uint64) error {
 		left -= uint64(n)
 		if _, err := c.piece.WriteTo(c.process.layers); err != nil || left == 0 {
 			return nil //nolint:nilerr // A child that reads no more says why.
-		}
-		if c.busy() {
-			if err := loop.Sleep(ctx, min(yieldFactor*time.Since(began), maxYield)); err != nil {
-				return err
-			}
 		}
 	}
 }

@@ -35,7 +35,7 @@ var childProgram = []string{"/proc/self/exe", "read-layer"}
 func newChild(t testing.TB) *child {
 	c := &child{
 		program: childProgram, dir: filepath.Join(t.TempDir(), "spool"), memoryBytes: childMemoryBytes, cpuTime: childCPUTime,
-		busy: func() bool { return false }, room: func() uint64 { return 1 << 40 }, count: func(uint64, time.Duration) {},
+		room: func() uint64 { return 1 << 40 }, count: func(uint64, time.Duration) {},
 	}
 	t.Cleanup(c.end)
 	return c

@@ -33,10 +33,11 @@ type Shards interface {
 
 // Inventory answers questions about packages. It is safe for concurrent use.
 type Inventory struct {
-	store  *metadata.Store
-	shards Shards
-	lists  listCache
-	folds  *share.Pool
+	store   *metadata.Store
+	shards  Shards
+	lists   listCache
+	awaited awaited
+	folds   *share.Pool
 	// searches has a turn for each page of a search.
 	searches *share.Pool
 	// maxWalked is that constant, except in tests.
@@ -46,7 +47,7 @@ type Inventory struct {
 // New returns the inventory of a cluster.
 func New(store *metadata.Store, shards Shards) *Inventory {
 	return &Inventory{
-		store: store, shards: shards, maxWalked: maxWalked,
+		store: store, shards: shards, maxWalked: maxWalked, awaited: awaited{byProject: map[string][]string{}},
 		folds: share.NewPool("lists of packages", foldsAtOnce), searches: share.NewPool("searches for packages", foldsAtOnce),
 	}
 }

@@ -9,12 +9,16 @@ import (
 	"github.com/atollregistry/atoll/consensus/loop"
 )
 
-// lostListInterval is the time between two searches for lists that are lost.
-const lostListInterval = time.Minute
+const (
+	// lostListInterval is the time between two searches for lists that are lost.
+	lostListInterval = time.Minute
+	// yieldFactor is how many times as long as a command for older images the pause after it is.
+	yieldFactor = 3
+)
 
 // Lead does the leader's part until ctx ends: it queues the layers of older images, and those whose lists are lost.
 func (i *Inventory) Lead(ctx context.Context, log zerolog.Logger) {
-	for searched := time.Now(); loop.Sleep(ctx, lookInterval) == nil; {
+	for searched := time.Now(); loop.Poll(ctx, lookInterval) == nil; {
 		err := i.catchUp(ctx)
 		if err == nil && time.Since(searched) >= lostListInterval {
 			searched, err = time.Now(), i.retryLost(ctx)

@@ -32,7 +32,7 @@ type rereading struct {
 }
 
 // reread reads some outdated layers, and reports whether more are due. It returns soon, since new layers come first.
-func (r *Reader) reread(ctx context.Context) (more bool, err error) {
+func (r *Reader) reread(ctx context.Context, c *child) (more bool, err error) {
 	pass := &r.rereading
 	if version := r.commonVersion(); pass.version != version {
 		*pass = rereading{version: version}
@@ -47,7 +47,7 @@ func (r *Reader) reread(ctx context.Context) (more bool, err error) {
 	}
 	var results []*proto.PutLayerState
 	for began := time.Now(); len(pass.share) > 0 && len(results) < metadata.MaxBatchedLayers && time.Since(began) < lookInterval; {
-		if result := r.readAgain(ctx, pass.share[0]); result != nil {
+		if result := r.readAgain(ctx, c, pass.share[0]); result != nil {
 			results = append(results, result)
 		}
 		pass.share = pass.share[1:]
@@ -103,10 +103,10 @@ func (r *Reader) ownShare(layers []metadata.QueuedLayer) []metadata.QueuedLayer 
 }
 
 // readAgain returns a layer's state with a new list, or nil if the old one has to stay.
-func (r *Reader) readAgain(ctx context.Context, layer metadata.QueuedLayer) *proto.PutLayerState {
+func (r *Reader) readAgain(ctx context.Context, c *child, layer metadata.QueuedLayer) *proto.PutLayerState {
 	bounded, cancel := context.WithTimeout(ctx, readTime)
 	defer cancel()
-	result, err := r.read(bounded, layer)
+	result, err := r.read(bounded, c, layer)
 	if err != nil {
 		if ctx.Err() == nil {
 			r.Log.Info().Err(err).Str("layer", layer.Digest).Msg("can't read a layer again, so it keeps its list for now")

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/proto"
 )
 
 // maxQueueLooks is how far into the queue of new layers a node looks for those of other projects.
@@ -36,12 +35,17 @@ func (r *Reader) newLayers(now int64) (due []metadata.QueuedLayer, err error) {
 			oldest[project] = append(oldest[project], digest)
 		}
 	}
-	for _, digest := range inTurns(slices.Collect(maps.Values(oldest))) {
-		state, _, err := store.LocalLayer(digest)
+	return r.dueInTurns(oldest, now)
+}
+
+// dueInTurns returns the first layers that are due, of at most choices digests for each project.
+func (r *Reader) dueInTurns(projects map[string][]string, now int64) (due []metadata.QueuedLayer, _ error) {
+	for _, digest := range inTurns(slices.Collect(maps.Values(projects))) {
+		state, _, err := r.Inventory.store.LocalLayer(digest)
 		if err != nil || len(due) == choices {
 			return due, err
 		}
-		if state.GetPhase() == proto.LayerPhase_LAYER_PHASE_WAITING && r.isDue(state, now) {
+		if isWaiting(state) && r.isDue(state, now) {
 			due = append(due, metadata.QueuedLayer{Digest: digest, State: state})
 		}
 	}

@@ -26,6 +26,9 @@ const (
 	garbagePercent = 20
 	// retireAfter is the CPU time after which a process takes no other layer, so that each layer finds nearly the whole limit.
 	retireAfter = 10 * time.Second
+	// niceness is added to the node's. It leaves the process a tenth of a core that the node wants too. With SCHED_IDLE it would get
+	// a three-hundredth, and gates would admit nothing while a machine is busy.
+	niceness = 10
 )
 
 // Main is all that the child process does: it limits the process, and reads one layer after the other. The arguments are a folder for
@@ -114,8 +117,18 @@ func cpuTime() time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
+// LowerPriority has the process give way to the node, unless a filter of system calls forbids that.
+func LowerPriority() {
+	const zeroNiceness = 20 // The system call subtracts the niceness from this.
+	priority, err := syscall.Getpriority(syscall.PRIO_PROCESS, 0)
+	// A priority belongs to a thread, and only a call for a process group reaches all of them at once.
+	if err == nil && syscall.Setpgid(0, 0) == nil {
+		_ = syscall.Setpriority(syscall.PRIO_PGRP, os.Getpid(), zeroNiceness-priority+niceness)
+	}
+}
+
 // limitProcess has the kernel refuse further memory beyond a limit, and kill the process after some CPU time. Both are set by
-// prlimit, which systemd's filter @resources leaves open, unlike setrlimit and setpriority.
+// prlimit, which systemd's filter @resources leaves open, unlike setrlimit.
 func limitProcess(memory, seconds uint64) error {
 	runtime.GOMAXPROCS(1)
 	debug.SetMemoryLimit(int64(memory / 2))
