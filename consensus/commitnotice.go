@@ -1,9 +1,12 @@
 package consensus
 
 import (
+	"context"
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/atollregistry/atoll/consensus/loop"
 )
 
 // A leader tells its followers what is committed along with the next entries or, if there are none, after Config.CommitTimeout. Until
@@ -14,6 +17,26 @@ import (
 // (Raft's log matching property), and may be applied.
 //
 // A CommitTimeout short enough to do without this costs more: the leader sends such messages all the time.
+
+// asksPerTimeout is how many times shorter than Config.CommitTimeout a follower waits before it asks.
+const asksPerTimeout = 10
+
+// askForCommits asks the leader about entries that neither later ones nor a read have shown to be committed, until ctx ends.
+func (r *Replica) askForCommits(ctx context.Context) {
+	for ctx.Err() == nil {
+		appended := r.commitNotices.appended.Next()
+		last, _ := r.storage.LastIndex() // A damaged log ends the replica elsewhere.
+		if r.sleep(ctx, r.cfg.CommitTimeout/asksPerTimeout) && r.raft.CommitIndex() < last && !r.IsLeader() {
+			asking, cancel := context.WithTimeout(ctx, r.cfg.ConfirmTimeout)
+			_, _ = r.fetchIndex(asking) // Otherwise the leader tells it in its own time.
+			cancel()
+		}
+		select {
+		case <-appended:
+		case <-ctx.Done():
+		}
+	}
+}
 
 // commitNotice is a committed entry that a leader told this node about.
 type commitNotice struct {
@@ -30,6 +53,8 @@ type commitNotices struct {
 	over  <-chan struct{}
 	// woken has a token if run may have something to do.
 	woken chan struct{}
+	// appended is raised when the log grows.
+	appended loop.Signal
 
 	mu     sync.Mutex
 	newest commitNotice // index 0 for none
@@ -54,6 +79,7 @@ func (n *commitNotices) add(told commitNotice) {
 
 // stored is called when entries were appended to the log.
 func (n *commitNotices) stored() {
+	n.appended.Raise()
 	n.mu.Lock()
 	waiting := n.newest.index > 0
 	n.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 )
 
 // taciturn leaders tell their followers only with the next entries what is committed, or after longer than a test takes.
-func taciturn(cfg *Config) { cfg.CommitTimeout = 2 * testTimeout }
+func taciturn(cfg *Config) { cfg.CommitTimeout = 2 * asksPerTimeout * testTimeout }
 
 // A read on a follower does not wait for the leader to tell what is committed: the answer to the read says it.
 func TestReadsBringCommitIndex(t *testing.T) { nettest.Run(t, testReadsBringCommitIndex) }
@@ -34,6 +34,27 @@ func testReadsBringCommitIndex(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestFollowersApplySoonAfterConnectionsBroke(t *testing.T) {
+	nettest.Run(t, func(t *testing.T) {
+		timeout := DefaultConfig().CommitTimeout
+		c := form(t, 3, func(cfg *Config) { cfg.CommitTimeout = timeout })
+		leader, followers := c.leader(), c.followers()
+		for round := 1; round <= 10; round++ {
+			for _, node := range followers {
+				nettest.Of(t).Reset(leader.id, node.id)
+			}
+			began := time.Now()
+			c.propose(leader, "add x")
+			for _, node := range followers {
+				waittest.For(t, testTimeout, "the entry is applied", func() bool { return node.machine.count("x") == round })
+			}
+			if took := time.Since(began); took > timeout/2 {
+				t.Fatalf("entry %d was applied everywhere after %s", round, took)
+			}
+		}
+	})
 }
 
 // A notice is kept until its entry has arrived, and dropped if it is of another term or leader.

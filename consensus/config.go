@@ -60,8 +60,8 @@ type Config struct {
 	// LeaderLease is how long a leader without a majority stays leader, HeartbeatTimeout at most. Reads do not
 	// depend on it. If it is shorter, a leader resigns after a hiccup that its followers would have sat out. Default 1 s.
 	LeaderLease time.Duration
-	// CommitTimeout is how soon an idle leader tells the followers its commit
-	// index; they wait for it before they answer a read. Default 50 ms.
+	// CommitTimeout is how often an idle leader tells the followers its commit index. A follower with new entries asks for it after
+	// a tenth of that. Default 500 ms.
 	CommitTimeout time.Duration
 	// NetworkTimeout is how long one of Raft's calls may move no byte. The other node gets that much more time for every 4 MiB
 	// that it has to store before it answers. Default 5 s.
@@ -121,7 +121,7 @@ func DefaultConfig() Config {
 		HeartbeatTimeout:  time.Second,
 		ElectionTimeout:   time.Second,
 		LeaderLease:       time.Second,
-		CommitTimeout:     50 * time.Millisecond,
+		CommitTimeout:     500 * time.Millisecond,
 		NetworkTimeout:    5 * time.Second,
 		ProposeTimeout:    10 * time.Second,
 		ReadTimeout:       10 * time.Second,

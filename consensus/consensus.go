@@ -270,6 +270,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	running.Go(func() { r.watchLeadership(ctx) })
+	running.Go(func() { r.askForCommits(ctx) })
 	running.Go(func() { r.watchSilence(ctx) })
 	running.Go(func() { r.watchCandidacy(ctx) })
 	running.Go(func() { r.watchImpairment(ctx) })

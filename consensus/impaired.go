@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync/atomic"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/loop"
 )
 
 // Raft keeps a leader for as long as its small heartbeats get through, even if the followers can't call it, or its entries are lost.
@@ -38,7 +40,7 @@ func (r *Replica) isImpaired(id string) bool { return r.cfg.Impaired != nil && r
 func (r *Replica) watchImpairment(ctx context.Context) {
 	unit := r.cfg.HeartbeatTimeout
 	var lastLed, resignAt time.Time
-	for r.sleep(ctx, unit/4) {
+	for loop.Poll(ctx, unit/4) == nil {
 		if r.IsLed() {
 			lastLed = time.Now()
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -83,7 +84,7 @@ func (r *Replica) checkLeaderNow() {
 // leadership stays a candidate when it hears from another winner of its term. The library has only followers give their leader up, so if
 // that winner dies too, this node would refuse every pre-vote for good. A commit notice that names no entry repeats the winner's heartbeat.
 func (r *Replica) watchCandidacy(ctx context.Context) {
-	for r.sleep(ctx, r.cfg.HeartbeatTimeout) {
+	for loop.Poll(ctx, r.cfg.HeartbeatTimeout) == nil {
 		term := r.raft.CurrentTerm()
 		address, id := r.raft.LeaderWithID()
 		// A candidate that has just begun an election of its own still names the former leader, and must be left to win.

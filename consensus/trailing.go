@@ -42,7 +42,7 @@ func (r *Replica) adaptTrailingLogs(ctx context.Context) {
 	r.setTrailingLogs(math.MaxUint64) // The log of the last run stays until it is measured.
 	var tail logTail
 	var next uint64
-	for range loop.Ticks(ctx, r.cfg.SnapshotInterval) {
+	for loop.Poll(ctx, r.cfg.SnapshotInterval) == nil {
 		applied := r.applied.index()
 		first, err := r.storage.FirstIndex()
 		if err != nil || first == 0 || next > applied {

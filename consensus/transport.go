@@ -58,12 +58,11 @@ func (t transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, ar
 // appendPatiently sends entries again while the guard has them wait, for as long as an unreachable node is dialled and for the same
 // reason: the library's pause after many failures would keep a follower waiting when it is admitted. It has no such pause for heartbeats.
 func (t transport) appendPatiently(to raft.Server, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	send := func() error { return t.NetworkTransport.AppendEntries(to.ID, nodeAt(to.ID, to.Address), args, resp) }
 	for deadline := time.Now().Add(dialPatience); ; {
 		if args.Term == t.replica.impairment.resignedTerm.Load() {
 			return errImpaired
 		}
-		held, err := t.replica.guard.SendEntries(to, args.Term, resp, send)
+		held, err := t.appendPastBroken(to, args, resp)
 		if !held || guard.IsHeartbeat(args) || time.Until(deadline) < dialInterval {
 			return err
 		}
@@ -76,6 +75,20 @@ func (t transport) appendPatiently(to raft.Server, args *raft.AppendEntriesReque
 			return err
 		}
 	}
+}
+
+// appendPastBroken tries the next connection at once if a kept one has broken, as all have after the other node's restart. The library
+// would wait for Config.CommitTimeout each time.
+func (t transport) appendPastBroken(to raft.Server, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (held bool, err error) {
+	send := func() error { return t.NetworkTransport.AppendEntries(to.ID, nodeAt(to.ID, to.Address), args, resp) }
+	began := time.Now()
+	for range raftConnPool + 1 {
+		held, err = t.replica.guard.SendEntries(to, args.Term, resp, send)
+		if held || err == nil || len(args.Entries) == 0 || time.Since(began) > t.replica.cfg.CommitTimeout {
+			break
+		}
+	}
+	return held, err
 }
 
 // SetHeartbeatHandler implements raft.Transport. The library handles heartbeats beside its main loop, so that a slow disk does

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/hashicorp/raft"
 	"google.golang.org/grpc"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -24,8 +24,6 @@ const (
 
 // Run keeps the guard working until ctx ends. appliedIndex rises with each applied entry.
 func (g *Guard) Run(ctx context.Context, appliedIndex func() uint64) {
-	ticker := time.NewTicker(g.cfg.HeartbeatTimeout / surveysPerTimeout)
-	defer ticker.Stop()
 	var applied uint64
 	var led bool
 	for skips := 0; ; skips-- {
@@ -48,7 +46,7 @@ func (g *Guard) Run(ctx context.Context, appliedIndex func() uint64) {
 			}
 		}
 		select {
-		case <-ticker.C:
+		case <-loop.Tick(g.cfg.HeartbeatTimeout / surveysPerTimeout):
 		case <-ctx.Done():
 			return
 		}
