@@ -138,7 +138,7 @@ func (v view) oldestChange() (oldest *proto.Change, err error) {
 func (s *Store) EvictFloods(ctx context.Context) {
 	bounds := usualFloodBounds
 	var nextSerial uint64
-	for loop.Sleep(ctx, floodInterval) == nil {
+	for loop.Poll(ctx, floodInterval) == nil {
 		count, _, countErr := s.ChangesOnRecord()
 		feed, feedErr := s.FeedBounds()
 		if cmp.Or(countErr, feedErr) != nil || s.Level() < sharesLevel || count <= uint64(bounds.from) || feed.LastSerial < nextSerial {

@@ -63,6 +63,8 @@ type Machine struct {
 	collected   collected
 	names       repositoryNames
 	moreChanges loop.Signal
+	// advanced is raised after every change of the state.
+	advanced loop.Signal
 
 	tables      map[bucket]*tableCache
 	rulings     atomic.Pointer[gate.Rulings]
@@ -258,6 +260,7 @@ func (m *Machine) announce(w state.Writer, c *commandTx) (err error) {
 	if err == nil {
 		m.at.Store(&c.At)
 	}
+	m.advanced.Raise()
 	if c.recorded {
 		m.moreChanges.Raise()
 	}

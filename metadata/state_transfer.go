@@ -77,6 +77,7 @@ func (r receivedState) Install() error {
 			m.cfg.Replaced(departed)
 		}
 		defer m.moreChanges.Raise()
+		defer m.advanced.Raise()
 		return m.publish(w, nil)
 	})
 }

@@ -18,7 +18,7 @@ const livenessInterval = time.Second
 // watchLiveness keeps recording which nodes are alive, until ctx ends.
 func (l *leadership) watchLiveness(ctx context.Context) {
 	recorded := make(map[string]bool)
-	for range loop.Ticks(ctx, livenessInterval) {
+	for loop.Poll(ctx, livenessInterval) == nil {
 		if err := l.recordLiveness(ctx, recorded); err != nil && ctx.Err() == nil {
 			l.log.Warn().Err(err).Msg("could not record which nodes are alive, trying again")
 		}

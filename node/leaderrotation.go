@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/identity"
 )
@@ -16,7 +15,8 @@ const rotateInterval = time.Second
 // watchRotation takes each step of a rotation of the certificate authority once it is due, until
 // ctx ends.
 func (l *leadership) watchRotation(ctx context.Context) {
-	for loop.Sleep(ctx, rotateInterval) == nil {
+	rotates := func() bool { return identity.RotationOf(l.store.LocalAuthority()) != identity.RotationSettled }
+	for l.store.PollIf(ctx, rotateInterval, rotates) == nil {
 		record := l.store.LocalAuthority()
 		next, _ := identity.NextAuthority(record, l.peers.Holdings())
 		if next == nil {

@@ -23,7 +23,7 @@ func (p *parts) isRemoved() bool {
 // leader has to hand over first.
 func (p *parts) awaitRemoval(ctx context.Context) bool {
 	for !p.isRemoved() {
-		if loop.Sleep(ctx, removalPoll) != nil {
+		if loop.Poll(ctx, removalPoll) != nil {
 			return false
 		}
 	}

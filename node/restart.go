@@ -214,7 +214,7 @@ func (p *parts) keepMembership(ctx context.Context) error {
 		if !isSaved || !slices.Equal(now.Addresses, saved.Addresses) || !maps.EqualFunc(now.Hosts, saved.Hosts, slices.Equal) {
 			saved, isSaved = now, p.folder.SaveMembership(now) == nil // A disk that is full or has failed is reported elsewhere.
 		}
-		if loop.Sleep(ctx, membershipInterval) != nil {
+		if loop.Poll(ctx, membershipInterval) != nil {
 			break
 		}
 	}

@@ -45,7 +45,7 @@ func (p *parts) noteCaughtUp() {
 // logStalemates tells the operator what to do while a rollback keeps the cluster from electing a leader, until ctx ends.
 func (p *parts) logStalemates(ctx context.Context) error {
 	var logged time.Time
-	for found := 0; loop.Sleep(ctx, stalemateInterval) == nil; {
+	for found := 0; loop.Poll(ctx, stalemateInterval) == nil; {
 		rolledBack, silent := operator.Stalemate(p.replica, p.members())
 		if found++; len(rolledBack) == 0 {
 			found = 0

@@ -50,7 +50,7 @@ func shortageCapability(s shortages) capability {
 			for _, check := range []func(){s.logSpace.Check, s.files.Check} {
 				go func() { // Nobody waits for it, since a disk may hang.
 					check()
-					for loop.Sleep(ctx, shortageInterval) == nil {
+					for loop.Poll(ctx, shortageInterval) == nil {
 						check()
 					}
 				}()

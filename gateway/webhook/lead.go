@@ -37,7 +37,7 @@ type leader struct {
 func (w *Webhooks) Lead(ctx context.Context) {
 	l := &leader{Webhooks: w, progress: map[uint64]*proto.WebhookProgress{}}
 	defer loop.Start(ctx, func(ctx context.Context) { w.forEach(ctx, l.send) })()
-	for loop.Sleep(ctx, recordInterval) == nil {
+	for loop.Poll(ctx, recordInterval) == nil {
 		if err := l.record(ctx); err != nil && ctx.Err() == nil {
 			w.Log.Warn().Err(err).Msg("cannot record the progress of webhooks, will try again")
 		}

@@ -85,7 +85,7 @@ func (r *Renewal) run(ctx context.Context) error {
 				wait = retries.After(failures)
 			}
 		}
-		if loop.Sleep(ctx, wait) != nil {
+		if loop.Poll(ctx, wait) != nil {
 			return nil
 		}
 	}

@@ -29,7 +29,7 @@ const (
 // Reclaim announces this node whenever the others have for some time looked for it at an address where it is not, as after the
 // restore of a snapshot from before a move. elsewhere returns those addresses. It returns ErrCopy, or nil when ctx ends.
 func (f *Formation) Reclaim(ctx context.Context, elsewhere func() []string) error {
-	for checks := 0; loop.Sleep(ctx, twinInterval) == nil; {
+	for checks := 0; loop.Poll(ctx, twinInterval) == nil; {
 		addresses := elsewhere()
 		if checks++; len(addresses) == 0 || f.Replica.IsLed() {
 			checks = 0

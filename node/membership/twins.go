@@ -93,7 +93,7 @@ func (m *Service) CheckTwin(ctx context.Context) error {
 
 // WatchTwins repeats CheckTwin until it fails or ctx ends. A follower that hears from its leader is the one that has the place.
 func (m *Service) WatchTwins(ctx context.Context) error {
-	for loop.Sleep(ctx, twinInterval) == nil {
+	for loop.Poll(ctx, twinInterval) == nil {
 		if m.Replica.IsLed() && !m.Replica.IsLeader() {
 			continue
 		}

@@ -27,7 +27,7 @@ func (k *Keeper) Evict(ctx context.Context, eviction func(evictable uint64) uint
 	defer k.evictionNote.Store(nil)
 	var paid payoff
 	rested := false
-	for pause := roomInterval; loop.Sleep(ctx, pause) == nil; {
+	for pause := roomInterval; loop.Poll(ctx, pause) == nil; {
 		pause = roomInterval
 		if eviction(anyBytes) == 0 {
 			rested = false

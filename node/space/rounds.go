@@ -41,7 +41,7 @@ func (l look) rest(notice time.Duration) time.Duration {
 // is in the state, so the next leader goes on wherever this one stops.
 func (k *Keeper) ApplyInTime(ctx context.Context) {
 	defer k.fault.Store(nil)
-	for last := time.Now(); loop.Sleep(ctx, roundCheck) == nil; {
+	for last := time.Now(); loop.Poll(ctx, roundCheck) == nil; {
 		if time.Since(last) < k.store.Ages().Interval || k.store.Level() < level || k.store.LocalSettings().GetRetentionPaused() {
 			continue
 		}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/node/identity"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -85,15 +86,13 @@ func NewGate(nodes func() []*atoll.Node, changed chan struct{}, log zerolog.Logg
 
 // Run applies changes of the records until ctx ends.
 func (g *Gate) Run(ctx context.Context) error {
-	ticker := time.NewTicker(gatePoll)
-	defer ticker.Stop()
 	for {
 		g.look()
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-g.changed:
-		case <-ticker.C:
+		case <-loop.Tick(gatePoll):
 		}
 	}
 }

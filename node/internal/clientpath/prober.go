@@ -92,7 +92,7 @@ func (p *Prober) Run(ctx context.Context) error {
 	var workers sync.WaitGroup
 	defer workers.Wait()
 	workers.Go(func() { loop.ForEach(ctx, looked.Next, p.targets, p.watch) })
-	for range loop.Ticks(ctx, reportInterval) {
+	for loop.Poll(ctx, reportInterval) == nil {
 		looked.Raise()
 		report := &atoll.ClientPaths{Tried: p.currentResults()}
 		if own := p.Own(); own != nil {

@@ -36,11 +36,13 @@ var (
 
 // Announce makes events of what each new feed finds in images that are in use. It is a duty of the leader.
 func (f *Finder) Announce(ctx context.Context) {
-	for pause, failures := lookPause, 0; loop.Sleep(ctx, pause) == nil; {
-		state, err := f.Store.LocalAdvisories()
-		if err == nil && state.GetAnnouncing() != "" {
-			err = f.announce(ctx, state, failures >= patience)
-		}
+	var state *proto.Advisories
+	hasNewFeed := func() bool {
+		state, _ = f.Store.LocalAdvisories() // A damaged state ends the node.
+		return state.GetAnnouncing() != ""
+	}
+	for pause, failures := lookPause, 0; f.Store.PollIf(ctx, pause, hasNewFeed) == nil; {
+		err := f.announce(ctx, state, failures >= patience)
 		if err == nil || errors.Is(err, metadata.ErrChanged) || ctx.Err() != nil {
 			pause, failures = lookPause, 0
 			continue

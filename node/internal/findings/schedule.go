@@ -27,12 +27,13 @@ var refreshPauses = loop.Backoff{First: 5 * time.Minute, Max: 4 * time.Hour}
 
 // Refresh loads the feed from the source in the settings whenever that is due. It is a duty of the leader.
 func (f *Finder) Refresh(ctx context.Context) {
-	for pause := lookPause; loop.Sleep(ctx, pause) == nil; {
+	var settings *proto.Settings
+	hasSource := func() bool {
+		settings = f.Store.LocalSettings()
+		return settings.GetAdvisoriesSource() != "" && f.Store.UnfinishedRestore() == nil
+	}
+	for pause := lookPause; f.Store.PollIf(ctx, pause, hasSource) == nil; {
 		pause = lookPause
-		settings := f.Store.LocalSettings()
-		if settings.GetAdvisoriesSource() == "" || f.Store.UnfinishedRestore() != nil {
-			continue
-		}
 		if state, err := f.Store.LocalAdvisories(); err != nil || f.Now().Before(nextRefresh(settings, state.GetRefresh())) {
 			continue
 		}

@@ -218,7 +218,7 @@ func (f *Finder) Survey(ctx context.Context) error {
 	var digest string
 	var place metadata.ChangePlace
 	var next time.Time
-	for loop.Sleep(ctx, lookPause) == nil {
+	for loop.Poll(ctx, lookPause) == nil {
 		state, err := f.Store.LocalAdvisories()
 		if err != nil {
 			continue // The node ends over its state by itself.

@@ -20,11 +20,13 @@ const MoveTimeout = 5 * time.Second
 // Lead assigns the addresses until ctx ends. It writes only changes.
 func (s *Service) Lead(ctx context.Context) {
 	var unfitSince map[[2]string]time.Time
-	for now := range loop.Ticks(ctx, interval) {
-		current, err := s.Store.LocalFloatingAddresses()
-		if err != nil || len(current.Addresses) == 0 { // A damaged state ends the node.
-			continue
-		}
+	var current *proto.FloatingAddresses
+	hasAddresses := func() bool {
+		current, _ = s.Store.LocalFloatingAddresses() // A damaged state ends the node.
+		return len(current.GetAddresses()) > 0
+	}
+	for s.Store.PollIf(ctx, interval, hasAddresses) == nil {
+		now := time.Now()
 		nodes := s.members()
 		if nodes.hearsNobody() {
 			unfitSince = nil

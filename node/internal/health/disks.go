@@ -52,7 +52,7 @@ func reasonsIn(verdicts map[string]verdict, self string) (reasons diskReasons) {
 // run works until ctx ends, or the disk is out of service.
 func (w *diskWatch) run(ctx context.Context, given func() diskReasons) {
 	wasInUse := false
-	for loop.Sleep(ctx, judgeInterval) == nil && w.disk.Retired() == nil {
+	for loop.Poll(ctx, judgeInterval) == nil && w.disk.Retired() == nil {
 		inUse := w.disk.IsInUse()
 		reasons := given()
 		reasons.doubtful = reasons.doubtful || inUse && wasInUse

@@ -83,7 +83,7 @@ func (m *Monitor) Run(ctx context.Context, disks []*disk.Disk) error {
 		m.mu.Unlock()
 		others.Go(func() { watch.run(ctx, reasons) })
 	}
-	for loop.Sleep(ctx, judgeInterval) == nil {
+	for loop.Poll(ctx, judgeInterval) == nil {
 		m.pool.Pacer.Yield(!m.replica.IsLed())
 		m.sampleTraffic()
 		m.publish(judge(m.members()))

@@ -78,7 +78,7 @@ func (m *Monitor) probeDoubtful(ctx context.Context) {
 	defer probes.Wait()
 	var running sync.Map
 	var doubts map[string]int
-	for loop.Sleep(ctx, judgeInterval) == nil {
+	for loop.Poll(ctx, judgeInterval) == nil {
 		former := doubts
 		doubts = map[string]int{}
 		for _, id := range m.dueForProbe(m.members()) {

@@ -30,7 +30,7 @@ var retries = loop.Backoff{First: 10 * time.Second, Max: 10 * time.Minute}
 
 // KeepRecords gives each lost blob a Loss, and drops it afterwards, until ctx ends. It is a duty of the leader.
 func (r *Refiller) KeepRecords(ctx context.Context) {
-	for pause := lookInterval; loop.Sleep(ctx, pause) == nil; {
+	for pause := lookInterval; loop.Poll(ctx, pause) == nil; {
 		if r.Store.Level() < metadata.LossLevel {
 			continue
 		}
@@ -99,7 +99,7 @@ type retry struct {
 // KeepTrying tries all sources for each Loss, with growing pauses, until ctx ends. It is a duty of the leader.
 func (r *Refiller) KeepTrying(ctx context.Context) {
 	known := map[string]*retry{}
-	for pause := lookInterval; loop.Sleep(ctx, pause) == nil; {
+	for pause := lookInterval; loop.Poll(ctx, pause) == nil; {
 		began := time.Now()
 		losses, _ := r.Store.AllLocalLosses() // A damaged state ends the node.
 		pause = max(lookInterval/2, restFactor*time.Since(began))

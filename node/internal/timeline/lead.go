@@ -39,7 +39,7 @@ type recorder struct {
 // Lead writes the timeline until ctx ends, which is when this node no longer leads.
 func (s *Service) Lead(ctx context.Context) {
 	r := &recorder{Service: s, term: s.Replica.Status().Term, elected: time.Now()}
-	for range loop.Ticks(ctx, lookInterval) {
+	for loop.Poll(ctx, lookInterval) == nil {
 		if s.Store.CheckTimeline() != nil || r.awaitsMembers() {
 			continue
 		}

@@ -68,7 +68,7 @@ func New(cfg Config) *Service {
 
 // Run keeps this node's memory up to date until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
-	for range loop.Ticks(ctx, lookInterval) {
+	for loop.Poll(ctx, lookInterval) == nil {
 		s.remember()
 		s.traffic.advance()
 	}
