@@ -5,5 +5,5 @@ import "embed"
 
 // Files has the manual's pages and pictures, without the pages for contributors.
 //
-//go:embed *.md *.webp *.svg
+//go:embed *.md *.webp
 var Files embed.FS

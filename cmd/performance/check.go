@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/atollregistry/atoll/cmd/bench"
 )
 
 // check is one aim, and what came of it.
@@ -42,10 +40,6 @@ func (r *result) checks() (all []check) {
 	}
 	if aims.most > 0 {
 		all = append(all, check{fmt.Sprintf("at most %sx the %s", plain(aims.most), unit.name), short, atMost(ratio, aims.most)})
-	}
-	if aims.p99 > 0 {
-		p99 := r.ours().Summary[bench.P99Seconds].Median
-		all = append(all, check{fmt.Sprintf("p99 at most %d ms", aims.p99.Milliseconds()), "p99 " + figure(r.ours(), bench.P99Seconds), atMost(p99, aims.p99.Seconds())})
 	}
 	if aims.reads > 0 {
 		all = append(all, check{"at most one cache miss per node", fmt.Sprintf("a node had %s cache misses", plain(r.Reads)), atMost(r.Reads, aims.reads)})

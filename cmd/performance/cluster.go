@@ -21,8 +21,6 @@ type cluster struct {
 	at     place
 	nodes  []*node
 	memory memoryWatch
-	// helpers hold the floating addresses.
-	helpers []*process
 }
 
 // node is one of them.
@@ -61,6 +59,7 @@ func (c *cluster) newNode(ctx context.Context, name string, h host) (*node, erro
 	n := &node{name: name, url: h.url(), data: data, operations: "http://" + h.operations, log: data + ".log"}
 	n.argv = []string{
 		c.program, "serve", "--name=" + name, "--data=" + data, "--registry-url=" + n.url,
+		"--registry-listen=" + h.registry, "--registry-tls-cert=" + c.certFile, "--registry-tls-key=" + c.keyFile,
 		"--cluster-listen=" + h.cluster, "--cluster-address=" + h.cluster,
 		"--cluster-ca=" + filepath.Join(certs, name, "ca.crt"),
 		"--cluster-cert=" + filepath.Join(certs, name, "node.crt"), "--cluster-key=" + filepath.Join(certs, name, "node.key"),
@@ -73,7 +72,7 @@ func (c *cluster) newNode(ctx context.Context, name string, h host) (*node, erro
 	for _, other := range c.hosts {
 		n.argv = append(n.argv, "--join="+other.cluster)
 	}
-	n.argv = slices.Concat(h.enter, n.argv, c.registryFlags(h), c.flags)
+	n.argv = slices.Concat(h.enter, n.argv, c.flags)
 	return n, runCommand(exec.CommandContext(ctx, c.program, "certs", "--dir="+certs, name))
 }
 
@@ -119,11 +118,6 @@ func (c *cluster) start(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if founding && c.floating {
-		if err := c.float(ctx); err != nil {
-			return err
-		}
-	}
 	return c.at.writePIDs(c.processes())
 }
 
@@ -132,6 +126,26 @@ func (c *cluster) addUser(ctx context.Context) error {
 	cmd := c.onFirstNode(ctx, "user", "add", userName, "--group=admins", "--password-stdin")
 	cmd.Stdin = strings.NewReader(c.password)
 	return runCommand(cmd)
+}
+
+func (c *cluster) onFirstNode(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, c.program, append(args, "--data="+c.nodes[0].data)...)
+	cmd.Env = environment(cmd.Environ())
+	return cmd
+}
+
+// command runs one of atoll's commands at the first node.
+func (c *cluster) command(ctx context.Context, args ...string) error {
+	return errors.Join(runCommand(c.onFirstNode(ctx, args...)), ctx.Err())
+}
+
+// commandOn is command with a new file as its last argument.
+func (c *cluster) commandOn(ctx context.Context, command, file string, content []byte) error {
+	path := filepath.Join(c.folder, file)
+	if err := os.WriteFile(path, content, 0o600); err != nil {
+		return err
+	}
+	return c.command(ctx, append(strings.Fields(command), path)...)
 }
 
 func (c *cluster) processes() (all []*process) {
@@ -156,9 +170,6 @@ func (c *cluster) living() (living []*node) {
 // stop has all nodes end at once.
 func (c *cluster) stop() error {
 	var group errgroup.Group
-	for _, helper := range c.helpers {
-		group.Go(helper.stop)
-	}
 	for _, n := range c.nodes {
 		if n.process != nil {
 			group.Go(n.process.stop)
@@ -177,11 +188,6 @@ func (c *cluster) killLast() error {
 func (c *cluster) registry() bench.Registry {
 	r := c.anonymous(c.at)
 	r.User, r.Password = userName, c.password
-	if c.floating {
-		for i, address := range c.floatingAddresses() {
-			r.URLs[i] = "https://" + address + floatingPort
-		}
-	}
 	return r
 }
 

@@ -20,74 +20,68 @@ const (
 func (l *lab) compare(ctx context.Context, s *stage, res *result) (err error) {
 	r := res.row
 	config := r.config(l.options)
-	var with client
-	if r.client != nil {
-		if with, err = l.newClient(ctx, r, s); err != nil {
+	if r.byContainerd {
+		if err := l.pushImage(ctx, s); err != nil {
 			return err
 		}
-		config.Operation = with.operation
+		config.Operation = l.image.fetch
 	}
-	if with.close != nil {
-		defer func() { err = errors.Join(err, with.close()) }()
-	}
-	for _, one := range s.servers {
-		registry := l.registryOf(r, one)
-		fresh := r.between == empty && r.client == nil // It needs no emptying for its first turn.
-		registry.BeforeTurn = func(ctx context.Context) error {
-			if fresh {
-				fresh = false
-				return errors.Join(settle.do(ctx, one), s.awaitRest(ctx))
-			}
-			if with.beforeTurn != nil {
-				if err := with.beforeTurn(ctx); err != nil {
-					return err
-				}
-			}
-			return s.beforeTurn(ctx, r, one)
+	meters := map[string]*meter{}
+	defer func() {
+		for _, m := range meters {
+			err = errors.Join(err, m.groups.release())
 		}
+	}()
+	for _, one := range s.servers {
+		m := &meter{server: one}
+		registry := l.registryOf(r, m)
+		registry.BeforeTurn = s.turnPreparer(r, m)
+		meters[registry.Name] = m
 		config.Registries = append(config.Registries, registry)
 	}
-	var readsErr error
+	var turnsErr error
+	res.Costs = map[string][]cost{}
 	config.Progress = func(name string, number int, turn bench.Turn) {
+		spent, err := meters[name].end(turn, res.costMetric())
+		res.Costs[name], turnsErr = append(res.Costs[name], spent), errors.Join(turnsErr, err)
 		fmt.Fprintf(l.progress, "%s: %s, turn %d of %d: %d operations in %.1f s, %d errors%s\n",
 			r.name, name, number, config.Turns, turn.Operations, turn.Seconds, turn.Failed, firstFault(turn))
 		if r.aims.reads > 0 && name == string(atoll) {
 			reads, err := s.ours.mostReads(ctx)
-			res.Reads, readsErr = max(res.Reads, reads), errors.Join(readsErr, err)
+			res.Reads, turnsErr = max(res.Reads, reads), errors.Join(turnsErr, err)
 		}
 	}
 	res.Report, err = bench.Run(ctx, config)
-	return errors.Join(err, readsErr)
+	return errors.Join(err, turnsErr)
 }
 
 // registryOf is how a server takes part in a row.
-func (l *lab) registryOf(r row, one served) bench.Registry {
-	registry := one.registry()
-	c, isCluster := one.(*cluster)
-	if !isCluster {
-		registry.Tags = r.peerTags
-		return registry
-	}
-	if r.dead {
-		registry.URLs = registry.URLs[:r.nodes-1] // as a balancer has it that asks nodes whether they are there
-	}
-	if l.options.profile != "" {
-		registry.Observe = c.profiler(l.options.profile, r.name, l.options.duration)
+func (l *lab) registryOf(r row, m *meter) bench.Registry {
+	registry := m.server.registry()
+	registry.Observe = func(context.Context) error { return m.begin() }
+	if c, isCluster := m.server.(*cluster); isCluster && l.options.profile != "" {
+		profile := c.profiler(l.options.profile, r.name, l.options.duration)
+		registry.Observe = func(ctx context.Context) error { return errors.Join(m.begin(), profile(ctx)) }
 	}
 	return registry
 }
 
-// beforeTurn gets one server ready for its turn.
-func (s *stage) beforeTurn(ctx context.Context, r row, next served) error {
-	if c, isCluster := next.(*cluster); isCluster && r.dead {
-		if err := c.killLast(); err != nil {
+// turnPreparer returns what gets one server ready for each of its turns.
+func (s *stage) turnPreparer(r row, m *meter) func(context.Context) error {
+	next := r.between
+	if next == empty { // It needs no emptying for its first turn.
+		next = settle
+	}
+	return func(ctx context.Context) error {
+		if err := next.do(ctx, m.server); err != nil {
 			return err
 		}
+		next = r.between
+		if err := s.awaitRest(ctx); err != nil {
+			return err
+		}
+		return m.prepare(ctx, r.capPercent)
 	}
-	if err := r.between.do(ctx, next); err != nil {
-		return err
-	}
-	return s.awaitRest(ctx)
 }
 
 // awaitRest waits until no server works in the background, which would take processor time from the turn of another.

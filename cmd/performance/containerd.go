@@ -55,10 +55,6 @@ func (i *image) push(ctx context.Context, r bench.Registry) error {
 	return remotes.PushContent(ctx, pusher, i.manifest, i, nil, platforms.All, nil)
 }
 
-func containerdFetch(_ context.Context, l *lab, _ []bench.Registry) (client, error) {
-	return client{operation: l.image.fetch}, nil
-}
-
 // fetch resolves the image's tag, and reads its manifest and then its blobs in parallel ranges.
 func (i *image) fetch(ctx context.Context, r bench.Registry) (moved int64, err error) {
 	resolver, hangUp := newResolver(r)

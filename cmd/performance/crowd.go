@@ -20,6 +20,10 @@ const (
 	redirectsOff = "--registry-redirect=off"
 )
 
+// remoteShare is how much of a layer a node must get from others, by the number of nodes. It has one shard itself, and
+// needs two of three, or three of five.
+var remoteShare = map[int]float64{3: 1.0 / 2, 5: 2.0 / 3}
+
 // crowdLoad is clients that begin to pull at the same moment, and go on until all pulls have ended.
 type crowdLoad struct {
 	clients, pulls int

@@ -1,52 +1,76 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strconv"
 	"time"
 )
 
-// idling is a trial of what nodes take without clients, in percent of a core.
-func idling(wanted bounds) trial {
-	return func(ctx context.Context, l *lab, c *cluster) ([]finding, error) {
-		leader, err := c.choose(ctx, true)
+// idleTime is the least time of a turn, since nodes do some things only every few seconds.
+const idleTime = 8 * time.Second
+
+// idling is a trial of what nodes take without clients.
+func idling(ctx context.Context, l *lab, c *cluster) (findings []finding, _ error) {
+	leader, leaderErr := c.choose(ctx, true)
+	follower, followerErr := c.choose(ctx, false)
+	if err := errors.Join(leaderErr, followerErr, sleep(ctx, idleTime)); err != nil {
+		return nil, err
+	}
+	watched, span := []*process{leader.process, follower.process}, max(idleTime, l.options.duration)
+	var shares, wakeUps [2][]float64
+	for range l.options.turns {
+		before := []float64{leader.process.wakeUps(), follower.process.wakeUps()}
+		percents, err := coreShares(ctx, watched, span)
 		if err != nil {
 			return nil, err
 		}
-		ofLeader, ofOthers := make([]float64, l.options.turns), make([]float64, l.options.turns)
-		for turn := range l.options.turns {
-			shares, err := coreShares(ctx, c.processes(), l.options.duration)
-			if err != nil {
-				return nil, err
-			}
-			for i, n := range c.nodes {
-				if n == leader {
-					ofLeader[turn] = shares[i]
-				} else {
-					ofOthers[turn] = max(ofOthers[turn], shares[i])
-				}
-			}
+		for i, p := range watched {
+			shares[i] = append(shares[i], percents[i])
+			wakeUps[i] = append(wakeUps[i], (p.wakeUps()-before[i])/span.Seconds())
 		}
-		return []finding{wanted.judge("the leader", "%", ofLeader), wanted.judge("the busiest other node", "%", ofOthers)}, nil
 	}
+	for i, role := range []string{"the leader", "another node"} {
+		findings = append(findings, bounds{median: 0.8}.judge(role, "% of a core", shares[i]), bounds{median: 100}.judge(role, "wake-ups/s", wakeUps[i]))
+	}
+	return findings, nil
+}
+
+// wakeUps returns how often the process's threads have slept so far.
+func (p *process) wakeUps() (sum float64) {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", p.pid())) // The pattern is sound.
+	for _, thread := range threads {
+		text, _ := procValue(thread, "voluntary_ctxt_switches", "") // It may have ended.
+		count, _ := strconv.ParseFloat(text, 64)
+		sum += count
+	}
+	return sum
+}
+
+func cpuTimes(processes []*process) (times []time.Duration, _ error) {
+	for _, p := range processes {
+		taken, err := p.cpuTime()
+		if err != nil {
+			return nil, err
+		}
+		times = append(times, taken)
+	}
+	return times, nil
 }
 
 // coreShares watches processes for a time, and returns how many percent of a core each has taken.
-func coreShares(ctx context.Context, processes []*process, d time.Duration) (shares []float64, err error) {
-	began, before := time.Now(), make([]time.Duration, len(processes))
-	for i, p := range processes {
-		if before[i], err = p.cpuTime(); err != nil {
-			return nil, err
-		}
-	}
-	if err := sleep(ctx, d); err != nil {
+func coreShares(ctx context.Context, processes []*process, d time.Duration) (shares []float64, _ error) {
+	began := time.Now()
+	before, err := cpuTimes(processes)
+	if err := cmp.Or(err, sleep(ctx, d)); err != nil {
 		return nil, err
 	}
-	for i, p := range processes {
-		after, err := p.cpuTime()
-		if err != nil {
-			return nil, err
-		}
-		shares = append(shares, 100*(after-before[i]).Seconds()/time.Since(began).Seconds())
+	after, err := cpuTimes(processes)
+	for i := range after {
+		shares = append(shares, 100*(after[i]-before[i]).Seconds()/time.Since(began).Seconds())
 	}
-	return shares, nil
+	return shares, err
 }

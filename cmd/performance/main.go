@@ -2,8 +2,8 @@
 // and writes docs/performance.md, which says what the figures mean.
 //
 // It starts all servers itself, with TLS: atoll's nodes, and as its peers distribution and zot. Each row of the table (rows.go)
-// has servers of its own on empty folders (setup.go). They take turns (compare.go) at a workload of cmd/bench, or at serving a
-// real client (client.go). Trials (trial.go) have no peers: they kill nodes, leave them idle, or roll out an image.
+// has servers of its own on empty folders (setup.go). They take turns (compare.go) at a workload of cmd/bench, or at serving
+// containerd, with a cap on their CPU time (cost.go). Trials (trial.go) have no peers: they limit disks, time gates, or kill nodes.
 // Strain rows (strain.go) count what fails while links are full or a node half works.
 //
 // With "scale" as its first argument, it measures one cluster that grows to many images (scale.go).

@@ -31,8 +31,6 @@ type options struct {
 	// out is the folder for reports; empty for none.
 	out   string
 	write bool
-	// faultTime is how long elections are counted.
-	faultTime time.Duration
 	// The size of the roll-out.
 	nodes, linkMbit, clients, imageMB int
 	// The size of the rows with and without edges.
@@ -75,24 +73,23 @@ func parseOptions(args []string) (*options, error) {
 	}
 	flags.IntVar(&o.turns, "turns", defaultTurns, "turns of each server in a row")
 	flags.DurationVar(&o.duration, "duration", defaultDuration, "time in which a turn starts operations; strain rows: time for which the pulls would fill the links, 24s unless given")
-	flags.StringVar(&only, "only", "", "rows to measure, separated by commas; main stands for those up to containerd (default: all before elections)")
+	flags.StringVar(&only, "only", "", "rows to measure, separated by commas; main stands for those up to idle (default: all before roll-out)")
 	flags.StringVar(&o.folder, "folder", defaultFolder, "folder on a disk, for a temporary folder with all data")
 	flags.StringVar(&o.program, "program", "", "path of the atoll to measure (default: a build of this tree)")
 	flags.StringVar(&o.baseline, "baseline", "", "path of another atoll, to compare with in place of distribution and zot")
 	flags.StringVar(&o.profile, "profile", "", "folder for a CPU profile of each node in each turn of a comparison; created if missing")
 	flags.IntVar(&o.firstPort, "first-port", defaultFirstPort, "lowest port on loopback that servers may use")
 	flags.StringVar(&o.out, "out", "", "folder for the reports, one JSON file per row; created if missing")
-	flags.BoolVar(&o.write, "write", false, "write docs/performance.md and its plot from all reports in --out, including those of earlier runs")
-	flags.DurationVar(&o.faultTime, "fault-time", time.Hour, "elections: how long faults go on")
+	flags.BoolVar(&o.write, "write", false, "write docs/performance.md from all reports in --out, including those of earlier runs")
 	flags.IntVar(&o.nodes, "nodes", 10, "roll-out: number of nodes; strain rows: 3, or 5 if given")
-	flags.IntVar(&o.linkMbit, "link-mbit", 1000, "roll-out, floating: Mbit/s of each node's link, each way; strain rows: 40 unless given")
+	flags.IntVar(&o.linkMbit, "link-mbit", 1000, "roll-out: Mbit/s of each node's link, each way; strain rows: 40 unless given")
 	flags.IntVar(&o.clients, "clients", 500, "roll-out: number of clients")
 	flags.IntVar(&o.imageMB, "image-mb", 1000, "roll-out: size of the image in MB")
 	flags.IntVar(&o.fleetHosts, "fleet-hosts", 10, "rows with and without edges: number of hosts")
 	flags.IntVar(&o.fleetMbit, "fleet-mbit", 20, "rows with and without edges: Mbit/s of each host's and node's link, each way")
 	flags.IntVar(&o.fleetLayers, "fleet-layers", len(layerPercents), "rows with and without edges: number of layers, whose sizes repeat after six")
 	flags.IntVar(&o.fleetMiB, "fleet-mib", 96, "rows with and without edges: size of the image in MiB")
-	flags.StringVar(&o.distribution, "distribution", "", "strain rows, floating: path of distribution, or none to leave it out (default: a build of "+distributionVersion+")")
+	flags.StringVar(&o.distribution, "distribution", "", "strain rows: path of distribution, or none to leave it out (default: a build of "+distributionVersion+")")
 	o.strain.declare(flags)
 	if err := flags.Parse(args); err != nil {
 		return nil, err
@@ -124,20 +121,14 @@ func (o *options) validate() error {
 	within("fleet-mib", o.fleetMiB, maxImageMB)
 	within("clients", o.clients, bench.MaxClients)
 	within("image-mb", o.imageMB, maxImageMB)
-	if o.faultTime <= 0 || o.faultTime > maxFaultTime {
-		wrong = append(wrong, fmt.Errorf("--fault-time: %s is not between 0 and %s", o.faultTime, maxFaultTime))
-	}
 	if o.write && (o.baseline != "" || o.profile != "") {
 		wrong = append(wrong, errors.New("--write is for undisturbed comparisons with the peers: leave out --baseline and --profile"))
 	}
 	if o.duration <= 0 || o.duration > maxDuration {
 		wrong = append(wrong, fmt.Errorf("--duration: %s is not between 0 and %s", o.duration, maxDuration))
 	}
-	if o.distribution != "" && slices.ContainsFunc(o.rows, func(r row) bool { return r.cases == nil && !r.floating }) {
-		wrong = append(wrong, errors.New("--distribution is for strain rows and floating: leave it out, or name only those with --only"))
-	}
-	if o.distribution == noDistribution && slices.ContainsFunc(o.rows, func(r row) bool { return r.floating }) {
-		wrong = append(wrong, errors.New("--distribution: the row floating needs it: give its path, or leave the flag out"))
+	if o.distribution != "" && slices.ContainsFunc(o.rows, func(r row) bool { return r.cases == nil }) {
+		wrong = append(wrong, errors.New("--distribution is for strain rows: leave it out, or name only those with --only"))
 	}
 	if o.write && o.out == "" {
 		wrong = append(wrong, errors.New("--write needs --out, the folder with the reports of all rows"))

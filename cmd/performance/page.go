@@ -8,11 +8,8 @@ import (
 	"strings"
 )
 
-// The page and its plot, in the module's folder.
-const (
-	pageName = "docs/performance.md"
-	plotName = "docs/performance.svg"
-)
+// pageName is in the module's folder.
+const pageName = "docs/performance.md"
 
 // What stands between these lines of the page is written by this program.
 const (
@@ -20,7 +17,7 @@ const (
 	endMark   = "<!-- results end -->"
 )
 
-// writeDocs writes the page and the plot from the reports that are in the folder for them.
+// writeDocs writes the page from the reports that are in the folder for them.
 func (l *lab) writeDocs() error {
 	results, err := loadResults(l.options.out)
 	if err != nil {
@@ -35,10 +32,7 @@ func (l *lab) writeDocs() error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", pageName, err)
 	}
-	return errors.Join(
-		os.WriteFile(path, []byte(written), 0o644),
-		os.WriteFile(filepath.Join(l.root, plotName), []byte(plot(results)), 0o644),
-	)
+	return os.WriteFile(path, []byte(written), 0o644)
 }
 
 // replaceSection puts a text in the place of what is between the marks, which stay. Each must

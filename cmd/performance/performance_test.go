@@ -2,9 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/xml"
-	"errors"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,7 +18,7 @@ func testReport(name server, by bench.Metric, value float64) bench.RegistryRepor
 	turn.Client = &bench.Usage{}
 	median, _ := turn.Value(by)
 	return bench.RegistryReport{Name: string(name), Turns: []bench.Turn{turn}, Summary: map[bench.Metric]bench.Summary{
-		by: {Median: median}, bench.CPUPerGB: {Median: 3}, bench.P99Seconds: {Median: 0.04},
+		by: {Median: median},
 	}}
 }
 
@@ -56,17 +53,15 @@ func TestVerdict(t *testing.T) {
 		change func(*result)
 		want   string
 	}{
-		{"push-3", 1, nil, "met"},
-		{"push-3", 0.999, nil, "not met: MB/s 1.00x"},
+		{"push-3", 1.5, nil, "met"},
+		{"push-3", 1.499, nil, "not met: MB/s 1.50x"},
 		{"push-3", 1, withZot(200), "not met: MB/s 0.50x"},
 		{"push-3", 0.9, withZot(50), "not met: MB/s 0.90x"},
-		{"docker-pull", 1, withZot(50), "not met: seconds 2.00x"},
-		{"docker-pull", 1.1, withZot(200), "not met: seconds 1.10x"},
-		{"put-tag", 1.5, nil, "met"},
-		{"put-tag", 1.5, func(r *result) { r.ours().Summary[bench.P99Seconds] = bench.Summary{Median: 0.041} }, "not met: p99 41.0 ms"},
+		{"containerd", 1, withZot(50), "not met: seconds 2.00x"},
+		{"containerd", 1.1, withZot(200), "not met: seconds 1.10x"},
 		{"push-5", 0.1, nil, ""},
 		{"push-5", 1, func(r *result) { r.NodeBytes += mib }, "not met: memory 151 MiB"},
-		{"image", 1, func(r *result) { r.others()[0].Name = string(baseline) }, ""},
+		{"head-tag", 1, func(r *result) { r.others()[0].Name = string(baseline) }, ""},
 		{"herd", 1.3, nil, "met"},
 		{"herd", 1.2, func(r *result) { r.Reads = 2 }, "not met: a node had 2.0 cache misses"},
 		{"push-1", 2, func(r *result) { r.ours().Turns[0].Failed = 3 }, "not met: 3 of 303 operations failed"},
@@ -120,7 +115,7 @@ func TestLoadResults(t *testing.T) {
 	if err := other.save(folder); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := loadResults(folder); err == nil || !strings.Contains(err.Error(), "push-3 and herd") {
+	if _, err := loadResults(folder); err == nil || !strings.Contains(err.Error(), "push-1 and herd") {
 		t.Errorf("of two machines: %v", err)
 	}
 	if err := os.Remove(resultPath(folder, "herd")); err != nil {
@@ -165,15 +160,16 @@ func TestPageHasMarks(t *testing.T) {
 }
 
 func TestResultsSection(t *testing.T) {
-	results := []*result{testResult(t, "push-3", 1.5), testResult(t, "push-5", 0.5)}
+	results := []*result{testResult(t, "push-1", 1.5), testResult(t, "push-shared", 0.5)}
+	results[0].Costs = map[string][]cost{"atoll": {{1, 3, 0.9}, {9, 9, 1}, {0, 0, 0}}, "zot": {{2, 2, 1}}}
 	withZot(120)(results[0])
 	results[1].Turns = 3
 	got := resultsSection(results)
 	for _, want := range []string{
 		`A\|B, 2 cores`,
-		"Measured with `--turns 1 --duration 10s`. Not measured: `pull-hot-3`, ", "Measured with `--turns 3 --duration 10s`: `push-5`.",
-		"(`push-3`) | 150 MB/s | distribution: 100 MB/s; zot: 120 MB/s | 1.25 (1.25 to 1.25) | 3.00 s/GB, 3.00 s/GB | 150 MiB |\n",
-		"(`push-5`) | 50.0 MB/s | distribution: 100 MB/s | 0.50 (0.50 to 0.50) | 3.00 s/GB, 3.00 s/GB | 150 MiB |\n",
+		"Measured with `--turns 1 --duration 10s`. Not measured: `push-3`, ", "Measured with `--turns 3 --duration 10s`: `push-shared`.",
+		"(`push-1`) | 150 MB/s | distribution: 100 MB/s; zot: 120 MB/s | 1.25 (1.25 to 1.25) | 1.00, 3.00, 2.00 s/GB | 90 %, 100 % | 150 MiB |\n",
+		"(`push-shared`) | 50.0 MB/s | distribution: 100 MB/s | 0.50 (0.50 to 0.50) | 0.00, 0.00, 0.00 s/GB | no cap | 150 MiB |\n",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is missing in\n%s", want, got)
@@ -187,46 +183,6 @@ func TestResultsSectionCountsFailures(t *testing.T) {
 	got := resultsSection([]*result{r})
 	if !strings.Contains(got, "| 2.00 (2.00 to 2.00); 3 of 303 operations failed |") {
 		t.Errorf("the failed operations are missing in\n%s", got)
-	}
-}
-
-// The plot is well-formed, and has a bar of bounded length for each comparison. More seconds count as slower.
-func TestPlot(t *testing.T) {
-	results := []*result{
-		testResult(t, "push-3", 0.5), testResult(t, "push-5", 1), testResult(t, "head-tag", 600), testResult(t, "herd", 1.3),
-	}
-	results[0].Row = `<push> & "3"`
-	image := plot(results)
-	decoder := xml.NewDecoder(strings.NewReader(image))
-	classes, text := map[string]int{}, ""
-	for {
-		token, err := decoder.Token()
-		if errors.Is(err, io.EOF) {
-			break
-		} else if err != nil {
-			t.Fatalf("%v in %s", err, image)
-		}
-		switch token := token.(type) {
-		case xml.StartElement:
-			for _, attribute := range token.Attr {
-				if attribute.Name.Local == "class" {
-					classes[token.Name.Local+" "+attribute.Value]++
-				}
-			}
-		case xml.CharData:
-			text += string(token) + "\n"
-		}
-	}
-	if classes["rect faster"] != 2 || classes["rect slower"] != 2 || classes["line range"] != 4 || classes["line peer"] != 1 {
-		t.Errorf("elements are %v", classes)
-	}
-	for _, want := range []string{`<push> & "3"`, "0.50x the MB/s", "600.00x the operations/s", "1.30x the seconds"} {
-		if !strings.Contains(text, want) {
-			t.Errorf("%q is missing in %s", want, text)
-		}
-	}
-	if end := plotX(600); end != plotLabel+plotBars {
-		t.Errorf("a long bar ends at %d", end)
 	}
 }
 
@@ -245,12 +201,12 @@ func TestSeriesValue(t *testing.T) {
 func TestOptions(t *testing.T) {
 	folder := "--folder=" + t.TempDir()
 	o, err := parseOptions([]string{folder, "--only=herd,main,image", "--out=x", "--write"})
-	if err != nil || len(o.rows) != len(mainRows())+1 || o.rows[0].name != "push-3" || o.turns != 5 {
+	if err != nil || len(o.rows) != len(mainRows())+1 || o.rows[0].name != "push-1" || o.turns != 5 {
 		t.Errorf("%+v, %v", o, err)
 	}
 	for _, test := range []struct{ arg, want string }{
 		{"--only=herd,hrd", "unknown row hrd"}, {"--turns=0", "--turns: 0"}, {"--duration=-1s", "--duration: -1s"},
-		{"--nodes=0", "--nodes: 0"}, {"--fault-time=0", "--fault-time: 0s"}, {"--write --baseline=old", "leave out --baseline"},
+		{"--nodes=0", "--nodes: 0"}, {"--write --baseline=old", "leave out --baseline"},
 		{"--queue=long", "neither short nor deep"}, {"--congestion=x", "is not cubic"}, {"--only=crowd --nodes=4", "3 or 5 nodes"},
 		{"--only=crowd --cases=leader", "matches no case"}, {"--distribution=none", "is for strain rows"},
 		{"--write", "--write needs --out"}, {"--folder=/nowhere/at/all", "is not a folder"}, {"now", `unexpected argument "now"`},
@@ -273,7 +229,7 @@ func TestRows(t *testing.T) {
 			continue
 		}
 		config := r.config(&options{turns: defaultTurns, duration: defaultDuration})
-		if r.client != nil {
+		if r.byContainerd {
 			config.Operation = (&image{}).fetch
 		}
 		nothing := func(context.Context) error { return nil }

@@ -21,6 +21,8 @@ type result struct {
 	// Turns and Seconds are --turns and --duration.
 	Turns   int     `json:"turns"`
 	Seconds float64 `json:"duration_seconds"`
+	// Costs has those of each turn, by server.
+	Costs map[string][]cost `json:"costs,omitempty"`
 	// Findings are what a trial has in place of a report.
 	Findings []finding `json:"findings,omitempty"`
 	// NodeBytes is the most anonymous memory that a node had at any time in the row.

@@ -11,15 +11,14 @@ import (
 type row struct {
 	// name is what --only and the reports call it; what tells people.
 	name, what string
-	// nodes is how many atoll has, and dead says that the last of them is killed once blobs are there.
+	// nodes is how many atoll has.
 	nodes int
-	dead  bool
 	// linkMbit, unless 0, puts each node and each peer behind a link of that speed.
 	linkMbit int
-	// floating gives the nodes floating addresses and a CA of their own.
-	floating bool
-	// env is added to the environment of all servers.
-	env []string
+	// capPercent, unless 0, is the share of a core that each node and each peer has in its turns.
+	capPercent int
+	// ownDisk puts all data on a device of its own, whose reads can be counted and limited.
+	ownDisk bool
 	// long rows run only if --only names them, and are not written to the page.
 	long bool
 	// cases are those of a strain row, whose trial starts its own servers.
@@ -28,12 +27,10 @@ type row struct {
 	trial trial
 	// load is the workload, with what it goes by. The run adds servers, turns and times.
 	load bench.Config
-	// client, unless nil, does the operations.
-	client clientMaker
+	// byContainerd has containerd's client fetch the lab's image, in place of a workload.
+	byContainerd bool
 	// noWarmUp is for operations that are so long that a warm-up would change nothing.
 	noWarmUp bool
-	// peerTags is how many tags the peers have, if fewer than load.Tags; otherwise 0.
-	peerTags int
 	// between is what is done with a server before each of its turns.
 	between between
 	// by is what the servers are compared by.
@@ -46,8 +43,6 @@ type row struct {
 type aims struct {
 	// least and most are bounds of how many times as much atoll has as the faster peer.
 	least, most float64
-	// p99 bounds the 99th percentile of the time of an operation.
-	p99 time.Duration
 	// reads bounds a node's cache misses in a turn.
 	reads float64
 }
@@ -78,8 +73,8 @@ const (
 )
 
 const (
-	// maxFaultTime bounds --fault-time and, with prepareTimeout, a long row.
-	maxFaultTime = 24 * time.Hour
+	// longRowTime bounds a long row.
+	longRowTime = 24 * time.Hour
 	// operationTimeout is how long one operation may take.
 	operationTimeout = 10 * time.Minute
 	// prepareTimeout and turnMargin bound what a row takes besides the time of its turns: to start,
@@ -92,7 +87,7 @@ const (
 // limit is how long the row may take until it has failed.
 func (r *row) limit(o *options) time.Duration {
 	if r.long {
-		return prepareTimeout + maxFaultTime
+		return longRowTime
 	}
 	return prepareTimeout + time.Duration(3*o.turns)*(o.duration+o.warmUp()+turnMargin)
 }

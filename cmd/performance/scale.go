@@ -20,11 +20,10 @@ type scaleStep struct {
 }
 
 var (
-	referenceStep = scaleStep{name: "reference", what: "fill a cluster of --reference, and weigh its state", take: (*scaleRun).weighReference, fills: true}
-	fillStep      = scaleStep{name: "fill", what: "push images up to the size", take: (*scaleRun).fill, fills: true}
-	settleStep    = scaleStep{name: "settle", what: "wait until all layers are read", take: (*scaleRun).settle}
-	bytesStep     = scaleStep{name: "bytes", what: "weigh the state as it has grown", take: (*scaleRun).weighGrown}
-	deleteStep    = scaleStep{name: "delete", what: "at the last size, delete 90 % for good, and compact", take: (*scaleRun).deleteMost}
+	fillStep   = scaleStep{name: "fill", what: "push images up to the size", take: (*scaleRun).fill, fills: true}
+	settleStep = scaleStep{name: "settle", what: "wait until all layers are read", take: (*scaleRun).settle}
+	bytesStep  = scaleStep{name: "bytes", what: "weigh the state as it has grown", take: (*scaleRun).weighGrown}
+	deleteStep = scaleStep{name: "delete", what: "at the last size, delete 90 % for good, and compact", take: (*scaleRun).deleteMost}
 
 	// sizeSteps are taken at each size. Those that restart nodes come after idle, and those that push more images after bytes.
 	sizeSteps = []scaleStep{
@@ -41,7 +40,7 @@ var (
 		{name: "join", what: "time them while a fourth node joins, and remove it", take: (*scaleRun).loadDuringJoin},
 		{name: "compaction", what: "time them during a compaction, and weigh the state", take: (*scaleRun).loadDuringCompaction},
 	}
-	allScaleSteps = slices.Concat([]scaleStep{referenceStep}, sizeSteps, []scaleStep{deleteStep})
+	allScaleSteps = slices.Concat(sizeSteps, []scaleStep{deleteStep})
 )
 
 // scaleRun measures one cluster at several sizes. Its steps start processes, so they run on the main goroutine.
@@ -90,13 +89,6 @@ func runScale(ctx context.Context, args []string, out io.Writer) (err error) {
 
 func (r *scaleRun) takeAll(ctx context.Context) {
 	o := r.options
-	r.size = o.referenceSize
-	if o.reference != "" {
-		r.take(ctx, referenceStep)
-	}
-	if r.size < o.sizes[0] && r.size >= r.journal.Cluster.Goal {
-		r.take(ctx, fillStep, settleStep, bytesStep)
-	}
 	for _, r.size = range o.sizes {
 		outgrown := r.size < r.journal.Cluster.Goal // by an earlier run in this folder
 		if !outgrown || r.size == slices.Max(o.sizes) {
@@ -128,9 +120,6 @@ func (r *scaleRun) attempt(ctx context.Context, step scaleStep) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	if step.name == referenceStep.name { // It has a site of its own.
-		return step.take(r, ctx)
-	}
 	if err := r.site.open(ctx); err != nil {
 		return err
 	}

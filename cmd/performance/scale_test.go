@@ -36,14 +36,14 @@ func TestScale(t *testing.T) {
 	runtime.LockOSThread() // See startProcess.
 	defer runtime.UnlockOSThread()
 	var out strings.Builder
-	for _, flags := range []string{"--images=20,200 --steps=reference,fill,bytes,start", "--images=20,200 --skip=reference"} {
+	for _, flags := range []string{"--images=20,200 --steps=fill,bytes,start", "--images=20,200"} {
 		args := strings.Fields(flags + " --turns=1 --duration=500ms --timeout=3m --fill-timeout=3m --buckets --first-port=23000")
-		args = append(args, "--program="+program, "--reference="+program, "--keep="+folder)
+		args = append(args, "--program="+program, "--keep="+folder)
 		if err := runScale(t.Context(), args, io.MultiWriter(&out, t.Output())); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for _, figure := range []string{referenceBytes, "cold start until ready", "p99 of pulls as usual", fileBeforeDeletion} {
+	for _, figure := range []string{"cold start until ready", "p99 of pulls as usual", fileBeforeDeletion} {
 		if !strings.Contains(out.String(), `times "`+figure) {
 			t.Errorf("nothing was compared with %q", figure)
 		}
@@ -51,7 +51,7 @@ func TestScale(t *testing.T) {
 }
 
 func TestScaleOptionsAreChecked(t *testing.T) {
-	for _, wrong := range []string{"--program=", "--rate=0", "--steps=reference", "--reference-images=30000", "more"} {
+	for _, wrong := range []string{"--program=", "--rate=0", "more"} {
 		if _, err := parseScaleOptions([]string{"--program=atoll", wrong}); err == nil {
 			t.Errorf("%s was accepted", wrong)
 		}

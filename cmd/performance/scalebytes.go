@@ -18,29 +18,11 @@ import (
 
 // These are the names of figures that later steps compare with.
 const (
-	referenceBytes     = "state for each image in the reference"
 	grownFile          = "file as it has grown"
 	fileBeforeDeletion = "file before the deletion"
 )
 
 func (n *node) stateFile() string { return filepath.Join(n.data, "state", "state.db") }
-
-func (r *scaleRun) weighReference(ctx context.Context) error {
-	s, err := r.newSite(ctx, "reference", r.options.reference, &r.journal.Reference)
-	if err != nil {
-		return err
-	}
-	if err = s.open(ctx); err == nil {
-		err = r.fillSite(ctx, s)
-	}
-	failure := errors.Join(err, s.stop())
-	if s.mark.Images < r.size { // Pushes that had to be repeated don't spoil the figure.
-		return failure
-	}
-	r.say("Nothing waits until the reference has read its layers or admitted its images. That favours it.")
-	_, err = r.weigh(s, s.nodes[0], referenceBytes)
-	return errors.Join(failure, err)
-}
 
 func (r *scaleRun) weighGrown(ctx context.Context) error {
 	if _, err := r.recordFile(grownFile); err != nil {
@@ -55,32 +37,28 @@ func (r *scaleRun) weighFollower(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	perImage, err := r.weigh(r.site, follower, name)
-	if err == nil {
-		r.compare(perImage, r.size, referenceBytes, wantedOfReference)
-	}
+	err = r.weigh(r.site, follower, name)
 	return errors.Join(err, r.site.boot(ctx, follower))
 }
 
 // weigh records the used size of a stopped node's database for each image. That is all pages up to the last that was ever
 // used, including free ones, but not the room by which the file grows in advance.
-func (r *scaleRun) weigh(s *site, n *node, name string) (perImage float64, err error) {
+func (r *scaleRun) weigh(s *site, n *node, name string) error {
 	if s.mark.Images == 0 {
-		return 0, errNotFilled
+		return errNotFilled
 	}
 	db, err := bolt.Open(n.stateFile(), 0, &bolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {
-		return 0, fmt.Errorf("open the state of %s: %w", n.name, err)
+		return fmt.Errorf("open the state of %s: %w", n.name, err)
 	}
 	err = db.View(func(tx *bolt.Tx) error {
-		perImage = float64(tx.Size()) / float64(s.mark.Images)
+		r.record(s, name, float64(tx.Size())/float64(s.mark.Images), "bytes")
 		if r.options.buckets {
 			return r.printBuckets(tx, s.mark.Images)
 		}
 		return nil
 	})
-	r.record(s, name, perImage, "bytes")
-	return perImage, errors.Join(err, db.Close())
+	return errors.Join(err, db.Close())
 }
 
 // printBuckets lists the buckets that have more than one page.
@@ -144,7 +122,7 @@ func (r *scaleRun) deleteMost(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = r.weigh(r.site, follower, "state that is left for each image that was pushed")
+	err = r.weigh(r.site, follower, "state that is left for each image that was pushed")
 	return errors.Join(err, r.site.boot(ctx, follower))
 }
 

@@ -11,7 +11,6 @@ import (
 
 // These are the highest ratios that are wanted.
 const (
-	wantedOfReference   = 0.5
 	wantedGrowth        = 2
 	wantedOfUsual       = 3
 	wantedAfterDeletion = 0.25
@@ -19,9 +18,9 @@ const (
 
 // journal is what a later run in the same folder needs to go on.
 type journal struct {
-	path               string
-	Password           string
-	Cluster, Reference fillMark
+	path     string
+	Password string
+	Cluster  fillMark
 	// Figures are kept by size and name.
 	Figures map[int]map[string]scaleFigure
 }

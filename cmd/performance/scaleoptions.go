@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -19,10 +18,9 @@ Fill three nodes with images, and measure them at each size. See docs/contributi
 
 // scaleOptions are the flags of "performance scale".
 type scaleOptions struct {
-	program, reference, keep string
+	program, keep string
 	// sizes are ascending numbers of images.
 	sizes                           []int
-	referenceSize                   int
 	steps, skip                     []string
 	buckets                         bool
 	workers, rate, turns, firstPort int
@@ -42,8 +40,6 @@ func parseScaleOptions(args []string) (*scaleOptions, error) {
 	}
 	flags.StringVar(&o.program, "program", "", "path of the atoll to measure")
 	flags.Func("images", "ascending `numbers` of images at which to measure (default 20000,200000)", o.setSizes)
-	flags.StringVar(&o.reference, "reference", "", "path of an older atoll, whose bytes for each image are compared")
-	flags.IntVar(&o.referenceSize, "reference-images", 0, "number of images at which they are compared (default: the first of --images)")
 	flags.Func("steps", "`names` of the steps to take, separated by commas (default: all)", stepList(&o.steps))
 	flags.Func("skip", "`names` of steps to leave out", stepList(&o.skip))
 	flags.StringVar(&o.keep, "keep", "", "folder that keeps data, logs and figures, in which a later run goes on (default: a temporary one in "+defaultFolder+")")
@@ -53,23 +49,18 @@ func parseScaleOptions(args []string) (*scaleOptions, error) {
 	flags.IntVar(&o.turns, "turns", 3, "number of starts and changes of leader, and the most checks and backups")
 	flags.DurationVar(&o.duration, "duration", 30*time.Second, "time for idle and usual; checks and backups are repeated until they have taken as long")
 	flags.DurationVar(&o.timeout, "timeout", time.Hour, "time after which a step fails, and the next begins")
-	flags.DurationVar(&o.fillTimeout, "fill-timeout", 12*time.Hour, "the same for fill and reference; later steps measure the images that are there")
+	flags.DurationVar(&o.fillTimeout, "fill-timeout", 12*time.Hour, "the same for fill; later steps measure the images that are there")
 	flags.IntVar(&o.firstPort, "first-port", defaultFirstPort, "lowest port on loopback that nodes may use")
 	if err := flags.Parse(args); err != nil {
 		return nil, err
 	}
-	o.referenceSize = cmp.Or(o.referenceSize, o.sizes[0])
 	switch {
 	case flags.NArg() > 0:
 		return nil, fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	case o.program == "":
 		return nil, errors.New("--program is missing: build one with 'go build ./cmd/atoll'")
-	case o.reference == "" && slices.Contains(o.steps, referenceStep.name):
-		return nil, errors.New("the step reference has no program: name one with --reference")
-	case min(o.referenceSize, o.workers, o.rate, o.turns) < 1 || min(o.duration, o.timeout, o.fillTimeout) <= 0:
+	case min(o.workers, o.rate, o.turns) < 1 || min(o.duration, o.timeout, o.fillTimeout) <= 0:
 		return nil, errors.New("all numbers and times must be above 0")
-	case o.referenceSize > o.sizes[0]:
-		return nil, errors.New("--reference-images must not be above the first of --images")
 	}
 	return o, nil
 }

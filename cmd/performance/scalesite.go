@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -62,21 +61,13 @@ func (s *site) open(ctx context.Context) error {
 }
 
 func (s *site) prepare(ctx context.Context) error {
-	for _, input := range []struct {
-		command, file string
-		content       []byte
-	}{
-		{"signer add " + seeded.Signer + " --key", "cosign.pub", seeded.PublicKey()},
-		{"advisories load", "advisories.zip", seeded.Feed(time.Now())},
-		{"policy set", "policy.yaml", []byte(seeded.Policy)},
-	} {
-		path := filepath.Join(s.folder, input.file)
-		if err := os.WriteFile(path, input.content, 0o600); err != nil {
-			return err
-		}
-		if err := s.command(ctx, append(strings.Fields(input.command), path)...); err != nil {
-			return err
-		}
+	err := errors.Join(
+		s.commandOn(ctx, "signer add "+seeded.Signer+" --key", "cosign.pub", seeded.PublicKey()),
+		s.commandOn(ctx, "advisories load", "advisories.zip", seeded.Feed(time.Now())),
+		s.commandOn(ctx, "policy set", "policy.yaml", []byte(seeded.Policy)),
+	)
+	if err != nil {
+		return err
 	}
 	for _, image := range seeded.BaseImages() {
 		if err := s.client.push(ctx, s.nodes[0], image); err != nil {
@@ -84,16 +75,6 @@ func (s *site) prepare(ctx context.Context) error {
 		}
 	}
 	s.mark.Prepared = true
-	return nil
-}
-
-// command runs one of atoll's commands at the first node.
-func (s *site) command(ctx context.Context, args ...string) error {
-	cmd := exec.CommandContext(ctx, s.program, append(args, "--data="+s.nodes[0].data)...)
-	cmd.Env = environment(cmd.Environ())
-	if err := runCommand(cmd); err != nil {
-		return errors.Join(err, ctx.Err())
-	}
 	return nil
 }
 

@@ -22,8 +22,6 @@ type setup struct {
 	flags []string
 	// links adds further hosts to a row with limited links.
 	links *network
-	// floating is as in row.
-	floating bool
 }
 
 // startServer starts one of the server's processes.
@@ -56,8 +54,7 @@ func (s *stage) open(ctx context.Context, l *lab, r row, folder string) error {
 	s.links = network{folder: folder, mbit: r.linkMbit}
 	free := ports{next: l.options.firstPort}
 	for _, name := range l.programs.serversOf(r) {
-		given := setup{credentials: l.credentials, name: name, program: l.programs[name], folder: filepath.Join(folder, string(name)), env: r.env, links: &s.links}
-		given.floating = r.floating
+		given := setup{credentials: l.credentials, name: name, program: l.programs[name], folder: filepath.Join(folder, string(name)), links: &s.links}
 		err := os.Mkdir(given.folder, 0o700)
 		if err != nil {
 			return err

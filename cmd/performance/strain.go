@@ -44,7 +44,6 @@ func strainRows(o *options) []row {
 		strainRow(o, "crowd-kill", "the same while a follower is killed", killCases()),
 		strainRow(o, "repair", "repair after a node's death, idle and beside pulls", repairCases()),
 		strainRow(o, "spread", "roll-outs of a new layer without and with redirects", spreadCases()),
-		strainRow(o, "cold-bytes", "bytes between nodes in cold pulls", coldCases()),
 		strainRow(o, "half-broken", "clients of the other nodes while one half works", halfBrokenCases()),
 		strainRow(o, "slow-clients", "900 slow or stalled clients at one node", slowCases()),
 		strainRow(o, "engines", "docker and containerd push and pull during a roll-out", engineCases()),

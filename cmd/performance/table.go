@@ -6,16 +6,15 @@ import (
 	"strings"
 )
 
-// resultsSection is what the page says of results: machine, table and plot.
+// resultsSection is what the page says of results: the machine and the tables.
 func resultsSection(results []*result) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n\n%s\n\n", escape(results[0].Machine.String()), turnsText(results))
-	b.WriteString("| what | atoll | peers | ratio to the faster peer (rounds) | CPU: atoll, that peer | largest node |\n")
-	b.WriteString("|-|-|-|-|-|-|\n")
+	b.WriteString("| what | atoll | peers | ratio to the faster peer (rounds) | CPU: busiest node, all nodes, that peer | throttled: nodes, that peer | largest node |\n")
+	b.WriteString("|-|-|-|-|-|-|-|\n")
 	for _, r := range comparisons(results) {
 		writeLine(&b, resultCells(r)...)
 	}
-	fmt.Fprintf(&b, "\n![Speed relative to the faster peer](%s)\n", strings.TrimPrefix(plotName, "docs/"))
 	writeFindings(&b, results)
 	return b.String()
 }
@@ -43,12 +42,18 @@ func resultCells(r *result) []string {
 	if failed > 0 {
 		ratio += fmt.Sprintf("; %d of %d operations failed", failed, done+failed)
 	}
+	ours, theirs := r.costOf(r.ours()), r.costOf(r.reference())
+	throttled := "no cap"
+	if r.row.capPercent > 0 {
+		throttled = fmt.Sprintf("%.0f %%, %.0f %%", 100*ours.Throttled, 100*theirs.Throttled)
+	}
 	return []string{
 		fmt.Sprintf("%s (`%s`)", escape(r.row.what), r.Row),
-		r.speedText(r.ours()),
+		figure(r.ours(), r.row.by),
 		r.othersText(),
 		ratio,
-		figure(r.ours(), r.costMetric()) + ", " + figure(r.reference(), r.costMetric()),
+		fmt.Sprintf("%s, %s, %s %s", three(ours.Busiest), three(ours.All), three(theirs.All), unitOf(r.costMetric()).name),
+		throttled,
 		r.memoryText(),
 	}
 }

@@ -47,7 +47,7 @@ type bounds struct{ median, each float64 }
 func (b bounds) judge(what, unit string, turns []float64) finding {
 	sorted := slices.Sorted(slices.Values(turns))
 	last := len(sorted) - 1
-	median := (sorted[last/2] + sorted[(last+1)/2]) / 2
+	median := medianOf(turns)
 	var wanted []string
 	if b.median > 0 {
 		wanted = append(wanted, fmt.Sprintf("median at most %g %s", b.median, unit))
@@ -59,6 +59,15 @@ func (b bounds) judge(what, unit string, turns []float64) finding {
 		What: what, Measured: fmt.Sprintf("%.2f %s (%.2f to %.2f)", median, unit, sorted[0], sorted[last]), Turns: turns,
 		Wanted: strings.Join(wanted, "; "), Met: (b.median == 0 || median <= b.median) && (b.each == 0 || sorted[last] <= b.each),
 	}
+}
+
+// medianOf returns 0 for no values.
+func medianOf(values []float64) float64 {
+	if len(values) == 0 {
+		return 0
+	}
+	sorted := slices.Sorted(slices.Values(values))
+	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }
 
 // sleep fails if ctx ends first.

@@ -26,8 +26,6 @@ func unitOf(metric bench.Metric) unit {
 		return unit{"operations/s", 1}
 	case bench.MaxSeconds, bench.P50Seconds:
 		return seconds
-	case bench.P99Seconds:
-		return unit{"ms", 1e3}
 	case bench.CPUPerGB:
 		return unit{"s/GB", 1}
 	case bench.CPUPerOperation:
@@ -71,19 +69,11 @@ func (r *result) ratioText() string {
 	return fmt.Sprintf("%.2f (%.2f to %.2f)", ratio.OfMedians, ratio.Min, ratio.Max)
 }
 
-// speedText is what a server has reached, with the 99th percentile if the row has an aim for it.
-func (r *result) speedText(registry *bench.RegistryReport) string {
-	if r.row.aims.p99 > 0 {
-		return fmt.Sprintf("%s, p99 %s", figure(registry, r.row.by), figure(registry, bench.P99Seconds))
-	}
-	return figure(registry, r.row.by)
-}
-
 // othersText is what each of the others has reached.
 func (r *result) othersText() string {
 	var texts []string
 	for _, other := range r.others() {
-		texts = append(texts, other.Name+": "+r.speedText(&other))
+		texts = append(texts, other.Name+": "+figure(&other, r.row.by))
 	}
 	return strings.Join(texts, "; ")
 }

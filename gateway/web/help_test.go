@@ -39,7 +39,7 @@ func TestHelpNeedsNoCluster(t *testing.T) {
 		{"help?words=%22%3Ezzyzx", http.StatusOK, `value="&#34;&gt;zzyzx"`},
 		{"help?page=backups", http.StatusNotFound, `href="help?page=backup`},
 		{"static/style.css", http.StatusOK, ".manual"},
-		{"static/manual/performance.svg", http.StatusOK, "<svg"},
+		{"static/manual/pages-home.webp", http.StatusOK, "WEBP"},
 	} {
 		for _, serve := range []http.HandlerFunc{pages.ServeHTTP, pages.ServeNoQuorum} {
 			answer := httptest.NewRecorder()

@@ -1,4 +1,6 @@
 // Package floor measures, piece by piece, what erasure coding, TLS between nodes and Raft cost at least. It uses none of atoll's code.
+//
+// Deprecated: no benchmark uses it.
 package floor
 
 import (
