@@ -81,6 +81,8 @@ func hardStop(links *LinkServer) {
 type testCluster struct {
 	t     testing.TB
 	nodes []*testNode
+	// roundTrip is what nodes believe it to be, in nanoseconds.
+	roundTrip atomic.Int64
 	*upkeeptest.Records
 }
 
@@ -243,6 +245,7 @@ func (n *testNode) Nodes() []NodeInfo {
 	for _, other := range n.cluster.nodes {
 		other.mu.Lock()
 		info := NodeInfo{ID: other.id, Zone: other.zone, Healthy: !other.sick, Down: other.down, Draining: other.draining, FreeBytes: 1 << 40, CapacityBytes: 1 << 40}
+		info.RoundTrip = time.Duration(n.cluster.roundTrip.Load())
 		info.SetAside = other.setAside.Load()
 		if other.full && !other.stale && other != n { // Its own disk is asked when it writes.
 			info.FreeBytes = 0

@@ -34,6 +34,8 @@ type extentSource struct {
 	id      []byte
 	layout  layout.Layout
 	holders []string
+	// roundTrip is that to the farthest of the holders that a whole stripe would come from.
+	roundTrip time.Duration
 	// hasty is set if the reader does not wait for absent holders, because its caller tries again.
 	hasty bool
 	// repairs is set if the reader restores redundancy, and so does not queue behind clients.
@@ -77,6 +79,10 @@ func (s *Store) newExtentSource(extent *proto.Extent, l layout.Layout) *extentSo
 		default:
 			source.trust[number] = trustDoubtful
 		}
+	}
+	chosen, _ := source.choose(0, l.Data-1)
+	for _, number := range chosen {
+		source.roundTrip = max(source.roundTrip, nodes[source.holders[number]].RoundTrip)
 	}
 	return source
 }

@@ -55,6 +55,8 @@ type hedges struct {
 	running map[*shardRead]struct{}
 	// last has the last read of each node.
 	last map[string]endedRead
+	// delivered has the time of the last good one.
+	delivered map[string]time.Time
 	// debt is how many good reads it takes to pay for the hedges so far.
 	debt int
 }
@@ -71,6 +73,7 @@ func (h *hedges) begin(node string, bytes int) *shardRead {
 	if h.running == nil {
 		h.running = map[*shardRead]struct{}{}
 		h.last = map[string]endedRead{}
+		h.delivered = map[string]time.Time{}
 	}
 	h.running[read] = struct{}{}
 	return read
@@ -82,6 +85,7 @@ func (h *hedges) end(read *shardRead, good bool) {
 	delete(h.running, read)
 	h.last[read.node] = endedRead{at: time.Now(), took: time.Since(read.started)}
 	if good {
+		h.delivered[read.node] = time.Now()
 		h.debt = max(0, h.debt-1)
 	}
 }
@@ -97,6 +101,18 @@ func (h *hedges) expect(node string) (expected time.Duration) {
 		if read.node == node {
 			expected = max(expected, read.pace().projected)
 		}
+	}
+	return expected
+}
+
+// timeToBeat returns the time that a read is compared with, before another node is asked. If it is silent while its holder answers
+// others, it waits in a disk's queue, and the other node must be much faster.
+func (h *hedges) timeToBeat(read *shardRead, other string) time.Duration {
+	expected := h.expect(other)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if read.pace().silent && h.delivered[read.node].After(read.started) {
+		return hedgeFactor * expected
 	}
 	return expected
 }
@@ -154,7 +170,7 @@ func (f *groupFetch) deservesHedge(read *shardRead) bool {
 		if trusted[spare] >= trustDoubtful && !pace.silent {
 			return false
 		}
-		return pace.losesTo(max(f.store.cfg.HedgeDelay, hedges.expect(f.source.holders[spare])))
+		return pace.losesTo(max(f.store.cfg.HedgeDelay, hedges.timeToBeat(read, f.source.holders[spare])))
 	})
 	if faster < 0 || !hedges.allow(read) {
 		return false

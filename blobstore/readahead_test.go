@@ -5,6 +5,7 @@ import (
 	"io"
 	"maps"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
@@ -55,26 +56,41 @@ func TestOneReaderFillsALongLink(t *testing.T) {
 		n := startCluster(t, 3, ofRealSize).nodes[0]
 		b := n.push(size, 1)
 		nettest.Of(t).SetDefaultSpeed(nettest.Speed{Delay: roundTrip / 2})
-		open := func() io.Reader {
+		read := func() time.Duration {
+			began := time.Now()
 			reader, err := n.store.Read(t.Context(), b.extents, 0, size)
 			if err != nil {
 				t.Fatal(err)
 			}
-			t.Cleanup(func() { _ = reader.Close() })
-			return reader
-		}
-		read := func() time.Duration {
-			began := time.Now()
-			if got, err := io.ReadAll(open()); err != nil || !bytes.Equal(got, b.content) {
+			defer reader.Close()
+			if got, err := io.ReadAll(reader); err != nil || !bytes.Equal(got, b.content) {
 				t.Fatalf("got %d bytes, %v", len(got), err)
 			}
 			return time.Since(began)
 		}
-		alone := read()
-		open()
-		open()
-		if amongFour := read(); alone < roundTrip || alone > amongFour*2/3 {
-			t.Errorf("it took %s alone, and %s with a quarter of the readers' memory", alone, amongFour)
+		unaware := read()
+		n.cluster.roundTrip.Store(int64(roundTrip))
+		if aware := read(); aware < roundTrip || aware > unaware*2/3 {
+			t.Errorf("it took %s, and %s without knowing the distance", aware, unaware)
+		}
+	})
+}
+
+func TestReadInADisksQueueIsNotHedged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var h hedges
+		queued, hanging := h.begin("busy", 1), h.begin("hung", 1)
+		others := []*shardRead{h.begin("busy", 1), h.begin("spare", 1)}
+		<-time.After(time.Second)
+		for _, read := range others {
+			h.end(read, true)
+		}
+		h.end(h.begin("hung", 1), false)
+		if got := h.timeToBeat(queued, "spare"); got != hedgeFactor*time.Second {
+			t.Errorf("a holder that answers others has %s", got)
+		}
+		if got := h.timeToBeat(hanging, "spare"); got != time.Second {
+			t.Errorf("a holder that answers nobody has %s", got)
 		}
 	})
 }

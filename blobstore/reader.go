@@ -16,9 +16,8 @@ const (
 	maxGroupBytes = 2 << 20
 	// groupsAhead is how many groups a reader fetches ahead of the current one at least.
 	groupsAhead = 1
-	// distantWait is the wait for a group after which a reader doubles its groups, as far as half of its share allows. Holders in
-	// the same room answer sooner, and more groups would only crowd the processor's cache.
-	distantWait = 5 * time.Millisecond
+	// groupTime is how long the largest group takes at 1 GB/s. A reader fetches one ahead for each such time in a round trip.
+	groupTime = 2 * time.Millisecond
 	// readersShare is the part of the budget, one in so many bytes, that readers may use. This keeps slow pulls from
 	// blocking pushes.
 	readersShare = 2
@@ -49,7 +48,7 @@ func (s *Store) readFrom(ctx context.Context, sources *extentSources, blob blobR
 	}
 	s.readers.Add(1)
 	return &reader{
-		store: s, ctx: ctx, blob: blob, offset: offset, limit: offset + length, parts: parts, end: end, window: 1 + groupsAhead,
+		store: s, ctx: ctx, blob: blob, offset: offset, limit: offset + length, parts: parts, end: end,
 	}, nil
 }
 
@@ -101,8 +100,6 @@ type reader struct {
 	parts         []part
 	// ahead are the groups being fetched or read, in order.
 	ahead []*group
-	// window is how many of them it wants.
-	window int
 	// standIns have not been tried yet for the byte at standInsAt. They are nil before the first search.
 	standIns   []part
 	standInsAt uint64
@@ -168,8 +165,11 @@ func (r *reader) next() ([]byte, error) {
 			break
 		}
 		first := r.ahead[0]
-		if r.err = r.await(first); r.err != nil {
-			break
+		select {
+		case <-first.done:
+		case <-r.ctx.Done():
+			r.err = fmt.Errorf("read blob: %w", context.Cause(r.ctx))
+			continue
 		}
 		if errors.Is(first.err, ErrTooFewShards) && r.relocate(first.source) {
 			continue
@@ -193,24 +193,19 @@ func (r *reader) next() ([]byte, error) {
 	return nil, r.err
 }
 
-// await waits for a group, and adjusts the window.
-func (r *reader) await(g *group) error {
-	began := time.Now()
-	select {
-	case <-g.done:
-	case <-r.ctx.Done():
-		return fmt.Errorf("read blob: %w", context.Cause(r.ctx))
+// wantsGroup reports whether another group should be under way. Distant holders need more, within half of the reader's share.
+func (r *reader) wantsGroup() bool {
+	if len(r.ahead) <= groupsAhead {
+		return true
 	}
-	if time.Since(began) >= distantWait {
-		r.window *= 2
-	}
-	r.window = max(1+groupsAhead, min(r.window, int(r.store.readerBytes()/2/maxGroupBytes)))
-	return nil
+	source := r.parts[0].source
+	needed := source != nil && len(r.ahead) <= int(source.roundTrip/groupTime)
+	return needed && len(r.ahead) < int(r.store.readerBytes()/2/maxGroupBytes)
 }
 
 // fetchAhead begins to fetch groups as far as the budget allows. The next group to read gets memory in any case.
 func (r *reader) fetchAhead() {
-	for len(r.ahead) < r.window && len(r.parts) > 0 {
+	for len(r.parts) > 0 && r.wantsGroup() {
 		if layout.IsInline(r.parts[0].extent) {
 			r.ahead, r.parts = append(r.ahead, inlineGroup(r.parts[0])), r.parts[1:]
 			continue

@@ -16,15 +16,26 @@ const (
 	readAheadPatience = 3 * time.Second
 )
 
-// readAhead has the disk begin to read a run of cells.
-func (s *OpenShard) readAhead(first, cells int) {
+// readAhead has the disk begin to read a run of cells and so many after it. Other reads of the shard wait for that, since they would
+// cut it into pieces.
+func (s *OpenShard) readAhead(first, cells, ahead int) {
+	late := time.After(readAheadPatience)
+	select {
+	case s.announcing <- struct{}{}:
+		defer func() { <-s.announcing }()
+	case <-late:
+		return
+	}
+	if ahead == 0 {
+		return
+	}
 	select {
 	case s.Disk.readAheads <- struct{}{}:
-	case <-time.After(readAheadPatience):
+	case <-late:
 		return
 	}
 	offset := s.Layout.CellOffset(first)
-	length := int64(min(s.Layout.CellsBytes(first, cells), layout.ReadAheadBytes))
+	length := int64(min(s.Layout.CellsBytes(first, cells+ahead), layout.ReadAheadBytes))
 	call := s.Disk.load.begin(length)
 	willRead(s.file, offset, length)
 	go func() { // ends when the disk answers

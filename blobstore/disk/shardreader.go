@@ -55,9 +55,8 @@ func (s *OpenShard) readCells(request *proto.ReadShardRequest, room func(size in
 	if err != nil {
 		return nil, nil, fmt.Errorf("read shard %s: %w", id, err)
 	}
-	if ahead := min(uint64(request.GetCellsAhead()), uint64(len(s.checksums))-first-cells); ahead > 0 {
-		s.readAhead(int(first), int(cells+ahead))
-	}
+	ahead := min(uint64(request.GetCellsAhead()), uint64(len(s.checksums))-first-cells)
+	s.readAhead(int(first), int(cells), int(ahead))
 	if err := s.Disk.read(s.file, data, s.Layout.CellOffset(int(first))); err != nil {
 		s.Forget()
 		return nil, nil, fmt.Errorf("read shard %s: %w", id, err)
@@ -89,6 +88,8 @@ type OpenShard struct {
 	file      *os.File
 	Layout    layout.Layout
 	checksums []uint32
+	// announcing has a token while a read-ahead waits for its turn.
+	announcing chan struct{}
 	// Deprecated: nothing sets Checked, since shards are verified at each read.
 	Checked atomic.Pointer[time.Time]
 	// users counts the reads in progress, and one more while openShards keeps the shard. At 0 the file is closed. It is guarded by
@@ -147,7 +148,7 @@ func openShardFile(path string, id layout.ShardID) (*OpenShard, error) {
 	if err != nil {
 		return nil, openFault(err)
 	}
-	shard := &OpenShard{id: id, file: file}
+	shard := &OpenShard{id: id, file: file, announcing: make(chan struct{}, 1)}
 	if shard.Layout, shard.checksums, err = readShardMeta(file, file, id); err != nil {
 		_ = file.Close() // only read
 		return nil, err

@@ -92,7 +92,7 @@ func dropFromCache(f *os.File, offset, length int64) {
 // willRead tells the kernel to read a range of a file into the page cache. It cuts each such call down to the device's largest request,
 // which is rarely below 256 KiB, so smaller steps follow for what is left.
 func willRead(f *os.File, offset, length int64) {
-	for _, step := range []int64{length, 1 << 20, 256 << 10} {
+	for _, step := range []int64{1 << 20, 256 << 10} {
 		for done := int64(0); done < length; done += step {
 			_ = unix.Fadvise(int(f.Fd()), offset+done, min(step, length-done), unix.FADV_WILLNEED) // advice only
 		}

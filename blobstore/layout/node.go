@@ -1,5 +1,7 @@
 package layout
 
+import "time"
+
 // NodeInfo is what the store knows about a node that may hold shards.
 type NodeInfo struct {
 	// ID is the node's UUID.
@@ -28,6 +30,8 @@ type NodeInfo struct {
 	CapacityBytes uint64
 	// HeldBytes is the size of the shards that the records place on the node. The store fills it in.
 	HeldBytes uint64
+	// RoundTrip is that from this node when no queue is in the way; 0 if it is not known.
+	RoundTrip time.Duration
 }
 
 // takesShards reports whether new shards can be placed on a node.

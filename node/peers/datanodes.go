@@ -39,6 +39,7 @@ func (p *Watcher) Nodes() []blobstore.NodeInfo {
 				FreeBytes: known.stats.FreeBytes, CapacityBytes: known.stats.CapacityBytes,
 				ReturningBytes: known.stats.ReturningBytes, OverdrawnBytes: known.stats.OverdrawnBytes, WritingBytes: known.stats.WritingBytes,
 			})
+			info.RoundTrip = known.roundTrip
 			info.SetAside = p.isSetAside(member.Id)
 		}
 		infos = append(infos, info)
