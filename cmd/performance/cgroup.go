@@ -16,38 +16,17 @@ const (
 	capPeriodMicros = 20_000
 )
 
-// limit has the files that set it and their contents in turn, for both versions of cgroups.
-type limit struct {
-	v1Controller string
-	v1, v2       []string
-}
-
-func cpuLimit(percent int) limit {
-	quota := capPeriodMicros * percent / 100
-	return limit{
-		v1Controller: "cpu",
-		v1:           []string{"cpu.cfs_period_us", fmt.Sprint(capPeriodMicros), "cpu.cfs_quota_us", fmt.Sprint(quota)},
-		v2:           []string{"../cgroup.subtree_control", "+cpu", "cpu.max", fmt.Sprint(quota, capPeriodMicros)},
-	}
-}
-
-// readLimit bounds the reads and bytes of each second.
-func readLimit(device string, reads, bytes int) limit {
-	return limit{
-		v1Controller: "blkio",
-		v1:           []string{"blkio.throttle.read_iops_device", fmt.Sprint(device, " ", reads), "blkio.throttle.read_bps_device", fmt.Sprint(device, " ", bytes)},
-		v2:           []string{"../cgroup.subtree_control", "+io", "io.max", fmt.Sprintf("%s riops=%d rbps=%d", device, reads, bytes)},
-	}
-}
-
 // cgroups are the folders of groups with one server process each.
 type cgroups []string
 
-// confine gives each process the limit for itself. The caller releases them, also after an error.
-func (c *cgroups) confine(processes []*process, l limit) error {
-	parent, files := cgroupRoot, l.v2
-	if _, err := os.Stat(filepath.Join(cgroupRoot, "cgroup.controllers")); err != nil {
-		parent, files = filepath.Join(cgroupRoot, l.v1Controller), l.v1
+// confine gives each process a share of a core for itself. The caller releases them, also after an error.
+func (c *cgroups) confine(processes []*process, percent int) error {
+	quota := capPeriodMicros * percent / 100
+	parent := cgroupRoot
+	files := []string{"../cgroup.subtree_control", "+cpu", "cpu.max", fmt.Sprint(quota, capPeriodMicros)} // names and contents in turn
+	if _, err := os.Stat(filepath.Join(cgroupRoot, "cgroup.controllers")); err != nil {                   // It is version 1.
+		parent = filepath.Join(cgroupRoot, "cpu")
+		files = []string{"cpu.cfs_period_us", fmt.Sprint(capPeriodMicros), "cpu.cfs_quota_us", fmt.Sprint(quota)}
 	}
 	for _, p := range processes {
 		group := filepath.Join(parent, fmt.Sprint("atoll-performance-", p.pid()))

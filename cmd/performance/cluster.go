@@ -55,8 +55,8 @@ func newCluster(ctx context.Context, s setup) (*cluster, error) {
 
 // newNode makes the certificate and the command of a node that joins the cluster's hosts.
 func (c *cluster) newNode(ctx context.Context, name string, h host) (*node, error) {
-	certs, data := filepath.Join(c.folder, "certs"), filepath.Join(c.folder, name)
-	n := &node{name: name, url: h.url(), data: data, operations: "http://" + h.operations, log: data + ".log"}
+	certs, data := filepath.Join(c.folder, "certs"), filepath.Join(c.folder, h.disk, name)
+	n := &node{name: name, url: h.url(), data: data, operations: "http://" + h.operations, log: filepath.Join(c.folder, name+".log")}
 	n.argv = []string{
 		c.program, "serve", "--name=" + name, "--data=" + data, "--registry-url=" + n.url,
 		"--registry-listen=" + h.registry, "--registry-tls-cert=" + c.certFile, "--registry-tls-key=" + c.keyFile,

@@ -43,7 +43,7 @@ func (m *meter) prepare(ctx context.Context, capPercent int) error {
 	if capPercent == 0 {
 		return nil
 	}
-	return m.groups.confine(m.server.processes(), cpuLimit(capPercent))
+	return m.groups.confine(m.server.processes(), capPercent)
 }
 
 func (m *meter) begin() (err error) {

@@ -25,6 +25,8 @@ type host struct {
 	named string
 	// enter stands before a command that is to run there.
 	enter []string
+	// disk is the folder of its data within that of the server, or empty.
+	disk string
 	// keeper is the id of a process in its network namespace, if it has one of its own.
 	keeper int
 }

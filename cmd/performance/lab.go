@@ -10,8 +10,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // lab is what all rows are measured with.
@@ -119,12 +117,6 @@ func (l *lab) measure(ctx context.Context, r row) (_ *result, err error) {
 		return l.measureApart(ctx, r, folder)
 	}
 	fmt.Fprintf(l.progress, "%s: %s\n", r.name, r.what)
-	if r.ownDisk {
-		defer func() { _ = unix.Unmount(folder, unix.MNT_DETACH) }() // Otherwise the folder can't be removed, which is reported.
-		if err := mountDisk(ctx, folder); err != nil {
-			return nil, err
-		}
-	}
 	var s stage
 	defer func() { err = errors.Join(err, s.close()) }()
 	if err := s.open(ctx, l, r, folder); err != nil {

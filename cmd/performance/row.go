@@ -17,8 +17,8 @@ type row struct {
 	linkMbit int
 	// capPercent, unless 0, is the share of a core that each node and each peer has in its turns.
 	capPercent int
-	// ownDisk puts all data on a device of its own, whose reads can be counted and limited.
-	ownDisk bool
+	// modelDisks gives each node a modelDisk.
+	modelDisks bool
 	// long rows run only if --only names them, and are not written to the page.
 	long bool
 	// cases are those of a strain row, whose trial starts its own servers.

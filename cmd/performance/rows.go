@@ -40,7 +40,7 @@ func mainRows() []row {
 		requests("image", "push images with 3 blobs of 16 KiB", 8, empty).capped("image", 3, 0),
 		push().shared("push-shared"),
 		linked("link-pull-3", "pull popular layers of 8 MiB, 3 nodes", 3, 2.7, popular),
-		{name: "cold-crowd", what: "pull 48 cold layers of 16 MiB from modelled disks, 3 nodes", nodes: 3, ownDisk: true, trial: coldCrowd},
+		{name: "cold-crowd", what: "pull 48 cold layers of 16 MiB from modelled disks, 3 nodes", nodes: 3, modelDisks: true, trial: coldCrowd},
 		{name: "admit", what: "push an image of 300 MB behind a gate, 3 nodes", nodes: 3, trial: admitting},
 		{name: "scan", what: "scan a backlog of 24 layers of 40 MB, 1 node", nodes: 1, trial: scanningBacklog},
 		{name: "kill-leader", what: "kill -9 of the leader under load, 3 nodes", nodes: 3, trial: killing(true, bounds{median: 1.5, each: 3.5}, bounds{median: 1.5, each: 2.5})},

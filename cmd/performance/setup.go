@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -22,6 +23,7 @@ type setup struct {
 	flags []string
 	// links adds further hosts to a row with limited links.
 	links *network
+	disks []*modelDisk
 }
 
 // startServer starts one of the server's processes.
@@ -47,6 +49,7 @@ type stage struct {
 	servers []served
 	ours    *cluster
 	links   network
+	disks   []*modelDisk
 }
 
 // open starts the servers of a row in a folder. The caller closes the stage, also after an error.
@@ -64,6 +67,9 @@ func (s *stage) open(ctx context.Context, l *lab, r row, folder string) error {
 		} else {
 			given.hosts, err = free.hosts(r.hostsOf(name))
 		}
+		if err == nil && r.modelDisks {
+			err = s.addDisks(ctx, &given)
+		}
 		if err != nil {
 			return err
 		}
@@ -71,6 +77,18 @@ func (s *stage) open(ctx context.Context, l *lab, r row, folder string) error {
 			return err
 		}
 	}
+	return nil
+}
+
+func (s *stage) addDisks(ctx context.Context, given *setup) error {
+	for i := range given.hosts {
+		given.hosts[i].disk = fmt.Sprint("disk", i+1)
+		s.disks = append(s.disks, &modelDisk{})
+		if err := s.disks[i].mount(ctx, filepath.Join(given.folder, given.hosts[i].disk)); err != nil {
+			return err
+		}
+	}
+	given.disks = s.disks
 	return nil
 }
 
@@ -93,6 +111,9 @@ func (s *stage) add(ctx context.Context, given setup) (err error) {
 func (s *stage) close() (err error) {
 	for _, one := range s.servers {
 		err = errors.Join(err, discard(one))
+	}
+	for _, disk := range s.disks {
+		err = errors.Join(err, disk.close())
 	}
 	return errors.Join(err, s.links.close())
 }

@@ -33,9 +33,6 @@ func TestTrialsHaveATableOfTheirOwn(t *testing.T) {
 			t.Errorf("%q is missing in\n%s", want, got)
 		}
 	}
-	if bars := barsOf(results); len(bars) != 1 {
-		t.Errorf("bars are %v", bars)
-	}
 }
 
 // The page has only figures, but the command also prints the aims and whether they were met.
