@@ -26,16 +26,17 @@ func (s *OpenShard) readAhead(first, cells, ahead int) {
 	case <-late:
 		return
 	}
-	if ahead == 0 {
+	offset := s.Layout.CellOffset(first)
+	length := int64(min(s.Layout.CellsBytes(first, cells+ahead), layout.ReadAheadBytes))
+	if ahead == 0 || !s.cold && isInMemory(s.file, offset) && isInMemory(s.file, offset+length-1) {
 		return
 	}
+	s.cold = true
 	select {
 	case s.Disk.readAheads <- struct{}{}:
 	case <-late:
 		return
 	}
-	offset := s.Layout.CellOffset(first)
-	length := int64(min(s.Layout.CellsBytes(first, cells+ahead), layout.ReadAheadBytes))
 	call := s.Disk.load.begin(length)
 	willRead(s.file, offset, length)
 	go func() { // ends when the disk answers

@@ -90,6 +90,8 @@ type OpenShard struct {
 	checksums []uint32
 	// announcing has a token while a read-ahead waits for its turn.
 	announcing chan struct{}
+	// cold is set once announced cells were not in memory, since each such question costs a seek. That token guards it.
+	cold bool
 	// Deprecated: nothing sets Checked, since shards are verified at each read.
 	Checked atomic.Pointer[time.Time]
 	// users counts the reads in progress, and one more while openShards keeps the shard. At 0 the file is closed. It is guarded by

@@ -99,6 +99,13 @@ func willRead(f *os.File, offset, length int64) {
 	}
 }
 
+// isInMemory reports whether the page cache has a byte of a file. If not, the kernel begins to read it. mincore would not, but
+// systemd's usual filters forbid that.
+func isInMemory(f *os.File, offset int64) bool {
+	n, err := unix.Preadv2(int(f.Fd()), [][]byte{make([]byte, 1)}, offset, unix.RWF_NOWAIT)
+	return err == nil && n == 1
+}
+
 // reservedInodes are kept for other files, such as those of the log and the state. File systems that create inodes on demand report
 // none at all, or more than that.
 const reservedInodes = 1024

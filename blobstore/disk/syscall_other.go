@@ -17,6 +17,7 @@ func readBlocks(*os.File, []byte, int64) (int, error)        { return 0, linux.E
 func endDirect(*os.File) error                               { return linux.ErrNeeded }
 func dropFromCache(*os.File, int64, int64)                   {}
 func willRead(*os.File, int64, int64)                        {}
+func isInMemory(*os.File, int64) bool                        { return false }
 func fileSystemSpace(string) (free, total uint64, err error) { return 0, 0, linux.ErrNeeded }
 
 // CheckInodes knows nothing here.

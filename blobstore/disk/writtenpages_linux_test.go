@@ -5,6 +5,8 @@ import (
 	"math"
 	"os"
 	"testing"
+	"testing/synctest"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -83,6 +85,13 @@ func TestShardsLeaveMemory(t *testing.T) {
 	}
 }
 
+// markCold is for an open shard. A fast disk may bring a byte while the kernel is asked whether it has it.
+func markCold(d *Disk, s *disktest.Shard) {
+	open, _ := d.open.lookup(s.ID())
+	defer open.Release()
+	open.cold = true
+}
+
 func TestAnnouncedCellsEnterMemory(t *testing.T) {
 	const cellBytes = 4 << 10
 	d := openOnDisk(t)
@@ -100,8 +109,29 @@ func TestAnnouncedCellsEnterMemory(t *testing.T) {
 	if bytes := read(100, 0); bytes > layout.ReadAheadBytes/4 {
 		t.Errorf("one cell has brought %d bytes", bytes)
 	}
+	markCold(d, s)
 	if bytes := read(1000, math.MaxUint32); bytes > layout.ReadAheadBytes*3/2 {
 		t.Errorf("an announcement without an end has brought %d bytes", bytes)
 	}
 	disktest.WaitFor(t, "the cells are in memory", func() bool { return resident(t, d.path(s.ID())) >= layout.ReadAheadBytes })
+}
+
+func TestOnlyColdReadsWaitForTheirTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const cellBytes = 5000
+		d := openOnDisk(t)
+		s := disktest.NewShard(1, cellBytes, 100*cellBytes)
+		writeShard(t, d, s)
+		for range maxReadAheads { // These hang.
+			d.readAheads <- struct{}{}
+		}
+		request := &proto.ReadShardRequest{ExtentId: s.Header.GetExtentId(), ShardNumber: s.ID().Number, FirstCell: 1, Cells: 1, CellsAhead: 98}
+		for _, want := range []time.Duration{0, readAheadPatience} {
+			began := time.Now()
+			if _, _, err := d.ReadCells(request, make([]byte, cellBytes)); err != nil || time.Since(began) != want {
+				t.Errorf("the read took %s, want %s: %v", time.Since(began), want, err)
+			}
+			markCold(d, s)
+		}
+	})
 }
