@@ -18,7 +18,7 @@ import (
 //
 // A CommitTimeout short enough to do without this costs more: the leader sends such messages all the time.
 
-// asksPerTimeout is how many times shorter than Config.CommitTimeout a follower waits before it asks.
+// asksPerTimeout is how often a follower asks within Config.CommitTimeout, after which the leader tells it anyway.
 const asksPerTimeout = 10
 
 // askForCommits asks the leader about entries that neither later ones nor a read have shown to be committed, until ctx ends.
@@ -26,7 +26,10 @@ func (r *Replica) askForCommits(ctx context.Context) {
 	for ctx.Err() == nil {
 		appended := r.commitNotices.appended.Next()
 		last, _ := r.storage.LastIndex() // A damaged log ends the replica elsewhere.
-		if r.sleep(ctx, r.cfg.CommitTimeout/asksPerTimeout) && r.raft.CommitIndex() < last && !r.IsLeader() {
+		for range asksPerTimeout {
+			if !r.sleep(ctx, r.cfg.CommitTimeout/asksPerTimeout) || r.raft.CommitIndex() >= last || r.IsLeader() {
+				break
+			}
 			asking, cancel := context.WithTimeout(ctx, r.cfg.ConfirmTimeout)
 			_, _ = r.fetchIndex(asking) // Otherwise the leader tells it in its own time.
 			cancel()

@@ -84,7 +84,7 @@ func (t transport) appendPastBroken(to raft.Server, args *raft.AppendEntriesRequ
 	began := time.Now()
 	for range raftConnPool + 1 {
 		held, err = t.replica.guard.SendEntries(to, args.Term, resp, send)
-		if held || err == nil || len(args.Entries) == 0 || time.Since(began) > t.replica.cfg.CommitTimeout {
+		if held || err == nil || guard.IsHeartbeat(args) || time.Since(began) > t.replica.cfg.CommitTimeout {
 			break
 		}
 	}
