@@ -119,6 +119,9 @@ func (u *Upstreams) watchRepository(ctx context.Context, q question) error {
 		limit = maxAskedTags
 	}
 	reviewErr := repository.Review(ctx, slices.Concat(cached, vanished), listed[max(0, len(listed)-limit):])
+	if errors.Is(reviewErr, errSparing) {
+		return reviewErr
+	}
 	return cmp.Or(reviewErr, u.leaveWithdrawn(ctx, q, cached), err)
 }
 
