@@ -10,8 +10,12 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// maxAwaitingProjects bounds the projects with awaited layers. Each has choices of them at most.
-const maxAwaitingProjects = 256
+const (
+	// maxAwaitingProjects bounds the projects with awaited layers. Each has choices of them at most.
+	maxAwaitingProjects = 256
+	// maxHurried is after how many awaited batches any other has a turn, so that one project's pulls can't starve the others.
+	maxHurried = 8
+)
 
 // awaited has the layers for which clients of this node wait at a gate, until a node claims them. It is safe for concurrent use.
 type awaited struct {

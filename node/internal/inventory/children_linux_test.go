@@ -88,6 +88,10 @@ func TestAwaitedImageGoesFirst(t *testing.T) {
 	if err != nil || len(due) != 1 || due[0].Digest != late.Digest.String() {
 		t.Fatalf("%d layers are due, want only the awaited one: %v", len(due), err)
 	}
+	r.hurried = maxHurried
+	if others, err := r.dueLayers(); err != nil || len(others) != choices {
+		t.Errorf("after many awaited batches, %d layers are due: %v", len(others), err)
+	}
 	registry.Must(r.begin(t.Context(), due))
 	if due, err = r.dueLayers(); err != nil || len(due) != choices || len(r.Inventory.awaited.byProject) > 0 {
 		t.Errorf("afterwards %d are due, and %v awaited: %v", len(due), r.Inventory.awaited.byProject, err)

@@ -24,7 +24,8 @@ const (
 	// maxTries bounds how often nodes begin to read a layer. The pause after a try is firstPause, and four times that after each next.
 	maxTries   = 5
 	firstPause = 30 * time.Second
-	// suspectTries is after how many tries no other layer begins beside one. If it ends the node, they would use up their tries too.
+	// suspectTries is after how many tries no other layer begins beside one whose node has stopped. If it was the cause, they would use
+	// up their tries too.
 	suspectTries = 2
 	// claimTime is the time after which a claim is taken over, even if its node answers.
 	claimTime = readTime + 5*time.Minute
@@ -56,7 +57,9 @@ type Reader struct {
 	Metrics *Metrics
 
 	// Only the goroutine of Run uses these.
-	children  children
+	children children
+	// hurried counts the awaited batches in a row.
+	hurried   int
 	rereading rereading
 	// projects are those of new layers, by their digests.
 	projects map[string]string
@@ -122,7 +125,7 @@ func (r *Reader) begin(ctx context.Context, batch []metadata.QueuedLayer) error 
 	if len(claimed) == 0 {
 		return err
 	}
-	if tries >= suspectTries {
+	if tries >= suspectTries && !isWaiting(batch[0].State) {
 		return r.examine(ctx, r.children.next(), claimed)
 	}
 	r.children.start(claimed, func(c *child) { r.logUnrecorded(ctx, r.examine(ctx, c, claimed)) })
@@ -149,9 +152,11 @@ func (r *Reader) dueLayers() ([]metadata.QueuedLayer, error) {
 	if due, err := r.dueIn(metadata.LayersReading, maxClaims, now); err != nil || len(due) > 0 {
 		return due, err
 	}
-	if due, err := r.awaitedLayers(now); err != nil || len(due) > 0 {
+	if due, err := r.awaitedLayers(now); err != nil || len(due) > 0 && r.hurried < maxHurried {
+		r.hurried++
 		return due, err
 	}
+	r.hurried = 0
 	if due, err := r.newLayers(now); err != nil || len(due) > 0 {
 		return due, err
 	}
