@@ -19,6 +19,9 @@ const (
 // readAhead has the disk begin to read a run of cells and so many after it. Other reads of the shard wait for that, since they would
 // cut it into pieces.
 func (s *OpenShard) readAhead(first, cells, ahead int) {
+	if ahead == 0 && len(s.announcing) == 0 {
+		return
+	}
 	late := time.After(readAheadPatience)
 	select {
 	case s.announcing <- struct{}{}:
