@@ -38,7 +38,7 @@ func TestTrialsHaveATableOfTheirOwn(t *testing.T) {
 // The page has only figures, but the command also prints the aims and whether they were met.
 func TestPrintedResultsHaveVerdicts(t *testing.T) {
 	for _, test := range []struct{ row, want string }{
-		{"push-3", "2.00 (2.00 to 2.00) at least 1.0x the MB/s met"},
+		{"push-3", "2.00 (2.00 to 2.00) at least 1.5x the MB/s met"},
 		{"idle", "the leader 2.00 % (2.00 to 2.00) median at most 1 % not met"},
 		{"idle", "largest node 150 MiB at most 150 MiB met"},
 	} {
