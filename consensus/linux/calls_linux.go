@@ -70,3 +70,6 @@ func Mapped() int64 {
 	_, _ = fmt.Sscan(string(text), &size, &resident, &pages)
 	return pages * int64(os.Getpagesize())
 }
+
+// Unlock ends a lock. Closing the file does not while a child that is being started still has a copy of it.
+func Unlock(file *os.File) error { return unix.Flock(int(file.Fd()), unix.LOCK_UN) }

@@ -32,3 +32,6 @@ func DropMapped(uintptr, int64) {}
 
 // Mapped knows nothing here.
 func Mapped() int64 { return 0 }
+
+// Unlock fails with ErrNeeded.
+func Unlock(*os.File) error { return ErrNeeded }

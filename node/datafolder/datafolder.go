@@ -205,4 +205,4 @@ func (f *Folder) saveIdentity(id Identity) error {
 }
 
 // Close releases the lock on the folder.
-func (f *Folder) Close() error { return f.lock.Close() }
+func (f *Folder) Close() error { return errors.Join(linux.Unlock(f.lock), f.lock.Close()) }
