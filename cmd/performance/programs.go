@@ -96,16 +96,6 @@ func runGo(ctx context.Context, folder string, args ...string) error {
 	return runCommand(cmd)
 }
 
-// installed returns a program's path. Not everybody has the folder of servers in PATH.
-func installed(name string) (string, error) {
-	for _, candidate := range []string{name, "/usr/sbin/" + name} {
-		if path, err := exec.LookPath(candidate); err == nil {
-			return path, nil
-		}
-	}
-	return "", fmt.Errorf("%[1]s is not installed: apt-get install %[1]s", name)
-}
-
 // moduleRoot is the folder of the module that this program is run in.
 func moduleRoot(ctx context.Context) (string, error) {
 	out, err := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
