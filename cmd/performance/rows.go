@@ -103,7 +103,7 @@ func (r row) capped(name string, nodes int, least float64) row {
 	r.name, r.nodes, r.aims.least = name, nodes, least
 	r.capPercent = min(capPercent, 100/nodes)
 	r.load.Clients *= nodes
-	r.noWarmUp = r.by == bench.BytesPerSecond
+	r.noWarmUp = r.by == bench.BytesPerSecond && !r.load.Popular // A warm-up fills the caches.
 	r.what = fmt.Sprintf("%s, %d clients, %d x %d %% of a core", r.what, r.load.Clients, nodes, r.capPercent)
 	return r
 }
