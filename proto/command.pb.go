@@ -595,6 +595,8 @@ type Command struct {
 	//	*Command_NoteFailedRefill
 	//	*Command_AwaitNames
 	//	*Command_SetFreeze
+	//	*Command_Reseal
+	//	*Command_RenewSession
 	//	*Command_AddTraffic
 	//	*Command_ReportRunning
 	//	*Command_DeleteReporter
@@ -1603,6 +1605,24 @@ func (x *Command) GetSetFreeze() *SetFreeze {
 	return nil
 }
 
+func (x *Command) GetReseal() *Reseal {
+	if x != nil {
+		if x, ok := x.Body.(*Command_Reseal); ok {
+			return x.Reseal
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetRenewSession() *RenewSession {
+	if x != nil {
+		if x, ok := x.Body.(*Command_RenewSession); ok {
+			return x.RenewSession
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetAddTraffic() *AddTraffic {
 	if x != nil {
 		if x, ok := x.Body.(*Command_AddTraffic); ok {
@@ -2027,6 +2047,14 @@ type Command_SetFreeze struct {
 	SetFreeze *SetFreeze `protobuf:"bytes,440,opt,name=set_freeze,json=setFreeze,proto3,oneof"`
 }
 
+type Command_Reseal struct {
+	Reseal *Reseal `protobuf:"bytes,470,opt,name=reseal,proto3,oneof"`
+}
+
+type Command_RenewSession struct {
+	RenewSession *RenewSession `protobuf:"bytes,471,opt,name=renew_session,json=renewSession,proto3,oneof"`
+}
+
 type Command_AddTraffic struct {
 	AddTraffic *AddTraffic `protobuf:"bytes,441,opt,name=add_traffic,json=addTraffic,proto3,oneof"`
 }
@@ -2235,6 +2263,10 @@ func (*Command_AwaitNames) isCommand_Body() {}
 
 func (*Command_SetFreeze) isCommand_Body() {}
 
+func (*Command_Reseal) isCommand_Body() {}
+
+func (*Command_RenewSession) isCommand_Body() {}
+
 func (*Command_AddTraffic) isCommand_Body() {}
 
 func (*Command_ReportRunning) isCommand_Body() {}
@@ -2253,7 +2285,9 @@ type InitCluster struct {
 	// Settings.inventory_by_default.
 	Inventory bool `protobuf:"varint,200,opt,name=inventory,proto3" json:"inventory,omitempty"`
 	// Level 5: the policy that it starts with, of revision 0.
-	Policy        *Policy `protobuf:"bytes,210,opt,name=policy,proto3" json:"policy,omitempty"`
+	Policy *Policy `protobuf:"bytes,210,opt,name=policy,proto3" json:"policy,omitempty"`
+	// Level 6: the key that seals its secrets; empty for none.
+	SealKeyId     string `protobuf:"bytes,220,opt,name=seal_key_id,json=sealKeyId,proto3" json:"seal_key_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2314,6 +2348,13 @@ func (x *InitCluster) GetPolicy() *Policy {
 		return x.Policy
 	}
 	return nil
+}
+
+func (x *InitCluster) GetSealKeyId() string {
+	if x != nil {
+		return x.SealKeyId
+	}
+	return ""
 }
 
 // RaiseLevel begins the next level (metadata/apply_level.go). It is refused while an operator holds it back. Nodes that do
@@ -7028,6 +7069,51 @@ func (x *AdoptRecords) GetProgress() *StandbyProgress {
 	return nil
 }
 
+// RenewSession starts the idle time of a session anew, unless that is gone. From level 6 on.
+type RenewSession struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Sha256        []byte                 `protobuf:"bytes,1,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RenewSession) Reset() {
+	*x = RenewSession{}
+	mi := &file_command_proto_msgTypes[70]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RenewSession) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RenewSession) ProtoMessage() {}
+
+func (x *RenewSession) ProtoReflect() protoreflect.Message {
+	mi := &file_command_proto_msgTypes[70]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RenewSession.ProtoReflect.Descriptor instead.
+func (*RenewSession) Descriptor() ([]byte, []int) {
+	return file_command_proto_rawDescGZIP(), []int{70}
+}
+
+func (x *RenewSession) GetSha256() []byte {
+	if x != nil {
+		return x.Sha256
+	}
+	return nil
+}
+
 var File_command_proto protoreflect.FileDescriptor
 
 const file_command_proto_rawDesc = "" +
@@ -7036,7 +7122,8 @@ const file_command_proto_rawDesc = "" +
 	"edge.proto\x1a\vflood.proto\x1a\ffreeze.proto\x1a\n" +
 	"gate.proto\x1a\rrunning.proto\x1a\rlisting.proto\x1a\n" +
 	"days.proto\x1a\x0finventory.proto\x1a\fissuer.proto\x1a\n" +
-	"loss.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\x10provenance.proto\x1a\rrecords.proto\x1a\x0esighting.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0estranded.proto\x1a\x0etimeline.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xd75\n" +
+	"loss.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\x10provenance.proto\x1a\rrecords.proto\x1a\n" +
+	"seal.proto\x1a\x0esighting.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0estranded.proto\x1a\x0etimeline.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xc46\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\fR\trequestId\x12 \n" +
@@ -7178,19 +7265,22 @@ const file_command_proto_rawDesc = "" +
 	"\vawait_names\x18\xae\x03 \x01(\v2\x14.atoll.v1.AwaitNamesH\x00R\n" +
 	"awaitNames\x125\n" +
 	"\n" +
-	"set_freeze\x18\xb8\x03 \x01(\v2\x13.atoll.v1.SetFreezeH\x00R\tsetFreeze\x128\n" +
+	"set_freeze\x18\xb8\x03 \x01(\v2\x13.atoll.v1.SetFreezeH\x00R\tsetFreeze\x12+\n" +
+	"\x06reseal\x18\xd6\x03 \x01(\v2\x10.atoll.v1.ResealH\x00R\x06reseal\x12>\n" +
+	"\rrenew_session\x18\xd7\x03 \x01(\v2\x16.atoll.v1.RenewSessionH\x00R\frenewSession\x128\n" +
 	"\vadd_traffic\x18\xb9\x03 \x01(\v2\x14.atoll.v1.AddTrafficH\x00R\n" +
 	"addTraffic\x12A\n" +
 	"\x0ereport_running\x18\xc2\x03 \x01(\v2\x17.atoll.v1.ReportRunningH\x00R\rreportRunning\x12D\n" +
 	"\x0fdelete_reporter\x18\xc3\x03 \x01(\v2\x18.atoll.v1.DeleteReporterH\x00R\x0edeleteReporter\x12A\n" +
 	"\x0enote_sightings\x18\xcc\x03 \x01(\v2\x17.atoll.v1.NoteSightingsH\x00R\rnoteSightingsB\x06\n" +
-	"\x04bodyJ\x04\b\x14\x10\x15\"\x8c\x01\n" +
+	"\x04bodyJ\x04\b\x14\x10\x15\"\xad\x01\n" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x14\n" +
 	"\x05level\x18\x02 \x01(\rR\x05level\x12\x1d\n" +
 	"\tinventory\x18\xc8\x01 \x01(\bR\tinventory\x12)\n" +
-	"\x06policy\x18\xd2\x01 \x01(\v2\x10.atoll.v1.PolicyR\x06policy\"<\n" +
+	"\x06policy\x18\xd2\x01 \x01(\v2\x10.atoll.v1.PolicyR\x06policy\x12\x1f\n" +
+	"\vseal_key_id\x18\xdc\x01 \x01(\tR\tsealKeyId\"<\n" +
 	"\n" +
 	"RaiseLevel\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\rR\x05level\x12\x18\n" +
@@ -7597,7 +7687,9 @@ const file_command_proto_rawDesc = "" +
 	"\rsite_revision\x18\x01 \x01(\x04R\fsiteRevision\x122\n" +
 	"\arecords\x18\x02 \x03(\v2\x18.atoll.v1.FollowedRecordR\arecords\x12&\n" +
 	"\x05trail\x18\x03 \x03(\v2\x10.atoll.v1.ChangeR\x05trail\x125\n" +
-	"\bprogress\x18\x04 \x01(\v2\x19.atoll.v1.StandbyProgressR\bprogress*\xbc\a\n" +
+	"\bprogress\x18\x04 \x01(\v2\x19.atoll.v1.StandbyProgressR\bprogress\"&\n" +
+	"\fRenewSession\x12\x16\n" +
+	"\x06sha256\x18\x01 \x01(\fR\x06sha256*\xbc\a\n" +
 	"\aRefusal\x12\x17\n" +
 	"\x13REFUSAL_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aREFUSAL_REPOSITORY_UNKNOWN\x10\x01\x12\x18\n" +
@@ -7706,7 +7798,7 @@ func file_command_proto_rawDescGZIP() []byte {
 }
 
 var file_command_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_command_proto_msgTypes = make([]protoimpl.MessageInfo, 70)
+var file_command_proto_msgTypes = make([]protoimpl.MessageInfo, 71)
 var file_command_proto_goTypes = []any{
 	(Refusal)(0),                   // 0: atoll.v1.Refusal
 	(ChangeAction)(0),              // 1: atoll.v1.ChangeAction
@@ -7781,92 +7873,94 @@ var file_command_proto_goTypes = []any{
 	(*RefusedEvent)(nil),           // 70: atoll.v1.RefusedEvent
 	(*SetEventAside)(nil),          // 71: atoll.v1.SetEventAside
 	(*AdoptRecords)(nil),           // 72: atoll.v1.AdoptRecords
-	(*ClientRequest)(nil),          // 73: atoll.v1.ClientRequest
-	(*Unchanged)(nil),              // 74: atoll.v1.Unchanged
-	(*DescribeRepository)(nil),     // 75: atoll.v1.DescribeRepository
-	(*PutSummaries)(nil),           // 76: atoll.v1.PutSummaries
-	(*PutLayerState)(nil),          // 77: atoll.v1.PutLayerState
-	(*PutLayerStates)(nil),         // 78: atoll.v1.PutLayerStates
-	(*RetryLayers)(nil),            // 79: atoll.v1.RetryLayers
-	(*QueueOldLayers)(nil),         // 80: atoll.v1.QueueOldLayers
-	(*PutSigner)(nil),              // 81: atoll.v1.PutSigner
-	(*DeleteSigner)(nil),           // 82: atoll.v1.DeleteSigner
-	(*PutEdgeGroup)(nil),           // 83: atoll.v1.PutEdgeGroup
-	(*DeleteEdgeGroup)(nil),        // 84: atoll.v1.DeleteEdgeGroup
-	(*ActivateFeed)(nil),           // 85: atoll.v1.ActivateFeed
-	(*NoteFeedRefresh)(nil),        // 86: atoll.v1.NoteFeedRefresh
-	(*AnnounceFindings)(nil),       // 87: atoll.v1.AnnounceFindings
-	(*Admit)(nil),                  // 88: atoll.v1.Admit
-	(*NoteExemptRead)(nil),         // 89: atoll.v1.NoteExemptRead
-	(*PutRuling)(nil),              // 90: atoll.v1.PutRuling
-	(*DeleteRuling)(nil),           // 91: atoll.v1.DeleteRuling
-	(*PutMirror)(nil),              // 92: atoll.v1.PutMirror
-	(*DeleteMirror)(nil),           // 93: atoll.v1.DeleteMirror
-	(*AdvanceMirror)(nil),          // 94: atoll.v1.AdvanceMirror
-	(*PutWebhook)(nil),             // 95: atoll.v1.PutWebhook
-	(*DeleteWebhook)(nil),          // 96: atoll.v1.DeleteWebhook
-	(*AdvanceWebhooks)(nil),        // 97: atoll.v1.AdvanceWebhooks
-	(*PutUpstream)(nil),            // 98: atoll.v1.PutUpstream
-	(*DeleteUpstream)(nil),         // 99: atoll.v1.DeleteUpstream
-	(*PutProject)(nil),             // 100: atoll.v1.PutProject
-	(*DeleteProject)(nil),          // 101: atoll.v1.DeleteProject
-	(*PutFloatingAddresses)(nil),   // 102: atoll.v1.PutFloatingAddresses
-	(*PutSite)(nil),                // 103: atoll.v1.PutSite
-	(*PutStandbyToken)(nil),        // 104: atoll.v1.PutStandbyToken
-	(*DeleteStandbyToken)(nil),     // 105: atoll.v1.DeleteStandbyToken
-	(*PutStandbyReport)(nil),       // 106: atoll.v1.PutStandbyReport
-	(*PutStranded)(nil),            // 107: atoll.v1.PutStranded
-	(*ForgetSite)(nil),             // 108: atoll.v1.ForgetSite
-	(*PutProvenance)(nil),          // 109: atoll.v1.PutProvenance
-	(*PutTimeline)(nil),            // 110: atoll.v1.PutTimeline
-	(*EvictChanges)(nil),           // 111: atoll.v1.EvictChanges
-	(*PutIssuer)(nil),              // 112: atoll.v1.PutIssuer
-	(*DeleteIssuer)(nil),           // 113: atoll.v1.DeleteIssuer
-	(*ReviewLosses)(nil),           // 114: atoll.v1.ReviewLosses
-	(*NoteFailedRefill)(nil),       // 115: atoll.v1.NoteFailedRefill
-	(*SetFreeze)(nil),              // 116: atoll.v1.SetFreeze
-	(*AddTraffic)(nil),             // 117: atoll.v1.AddTraffic
-	(*ReportRunning)(nil),          // 118: atoll.v1.ReportRunning
-	(*DeleteReporter)(nil),         // 119: atoll.v1.DeleteReporter
-	(*NoteSightings)(nil),          // 120: atoll.v1.NoteSightings
-	(*Policy)(nil),                 // 121: atoll.v1.Policy
-	(*Recovery)(nil),               // 122: atoll.v1.Recovery
-	(*Node)(nil),                   // 123: atoll.v1.Node
-	(NodeState)(0),                 // 124: atoll.v1.NodeState
-	(*Extent)(nil),                 // 125: atoll.v1.Extent
-	(*HashState)(nil),              // 126: atoll.v1.HashState
-	(*Manifest)(nil),               // 127: atoll.v1.Manifest
-	(*TagOrigin)(nil),              // 128: atoll.v1.TagOrigin
-	(*NameCheck)(nil),              // 129: atoll.v1.NameCheck
-	(*Tag)(nil),                    // 130: atoll.v1.Tag
-	(*Settings)(nil),               // 131: atoll.v1.Settings
-	(*ImportedDescription)(nil),    // 132: atoll.v1.ImportedDescription
-	(*ImportedDay)(nil),            // 133: atoll.v1.ImportedDay
-	(*Outage)(nil),                 // 134: atoll.v1.Outage
-	(*Activity)(nil),               // 135: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 136: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 137: atoll.v1.Usage
-	(*SigningKey)(nil),             // 138: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 139: atoll.v1.ShardRef
-	(Liveness)(0),                  // 140: atoll.v1.Liveness
-	(*Account)(nil),                // 141: atoll.v1.Account
-	(*AccountUse)(nil),             // 142: atoll.v1.AccountUse
-	(*Session)(nil),                // 143: atoll.v1.Session
-	(*LoginRecord)(nil),            // 144: atoll.v1.LoginRecord
-	(*TokenKey)(nil),               // 145: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),       // 146: atoll.v1.ClusterAuthority
-	(*JoinToken)(nil),              // 147: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),           // 148: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),    // 149: atoll.v1.RegistryCertificate
-	(*NewFindings)(nil),            // 150: atoll.v1.NewFindings
-	(*Ruling)(nil),                 // 151: atoll.v1.Ruling
-	(*WebhookAnswer)(nil),          // 152: atoll.v1.WebhookAnswer
-	(*FollowedRecord)(nil),         // 153: atoll.v1.FollowedRecord
-	(*StandbyProgress)(nil),        // 154: atoll.v1.StandbyProgress
+	(*RenewSession)(nil),           // 73: atoll.v1.RenewSession
+	(*ClientRequest)(nil),          // 74: atoll.v1.ClientRequest
+	(*Unchanged)(nil),              // 75: atoll.v1.Unchanged
+	(*DescribeRepository)(nil),     // 76: atoll.v1.DescribeRepository
+	(*PutSummaries)(nil),           // 77: atoll.v1.PutSummaries
+	(*PutLayerState)(nil),          // 78: atoll.v1.PutLayerState
+	(*PutLayerStates)(nil),         // 79: atoll.v1.PutLayerStates
+	(*RetryLayers)(nil),            // 80: atoll.v1.RetryLayers
+	(*QueueOldLayers)(nil),         // 81: atoll.v1.QueueOldLayers
+	(*PutSigner)(nil),              // 82: atoll.v1.PutSigner
+	(*DeleteSigner)(nil),           // 83: atoll.v1.DeleteSigner
+	(*PutEdgeGroup)(nil),           // 84: atoll.v1.PutEdgeGroup
+	(*DeleteEdgeGroup)(nil),        // 85: atoll.v1.DeleteEdgeGroup
+	(*ActivateFeed)(nil),           // 86: atoll.v1.ActivateFeed
+	(*NoteFeedRefresh)(nil),        // 87: atoll.v1.NoteFeedRefresh
+	(*AnnounceFindings)(nil),       // 88: atoll.v1.AnnounceFindings
+	(*Admit)(nil),                  // 89: atoll.v1.Admit
+	(*NoteExemptRead)(nil),         // 90: atoll.v1.NoteExemptRead
+	(*PutRuling)(nil),              // 91: atoll.v1.PutRuling
+	(*DeleteRuling)(nil),           // 92: atoll.v1.DeleteRuling
+	(*PutMirror)(nil),              // 93: atoll.v1.PutMirror
+	(*DeleteMirror)(nil),           // 94: atoll.v1.DeleteMirror
+	(*AdvanceMirror)(nil),          // 95: atoll.v1.AdvanceMirror
+	(*PutWebhook)(nil),             // 96: atoll.v1.PutWebhook
+	(*DeleteWebhook)(nil),          // 97: atoll.v1.DeleteWebhook
+	(*AdvanceWebhooks)(nil),        // 98: atoll.v1.AdvanceWebhooks
+	(*PutUpstream)(nil),            // 99: atoll.v1.PutUpstream
+	(*DeleteUpstream)(nil),         // 100: atoll.v1.DeleteUpstream
+	(*PutProject)(nil),             // 101: atoll.v1.PutProject
+	(*DeleteProject)(nil),          // 102: atoll.v1.DeleteProject
+	(*PutFloatingAddresses)(nil),   // 103: atoll.v1.PutFloatingAddresses
+	(*PutSite)(nil),                // 104: atoll.v1.PutSite
+	(*PutStandbyToken)(nil),        // 105: atoll.v1.PutStandbyToken
+	(*DeleteStandbyToken)(nil),     // 106: atoll.v1.DeleteStandbyToken
+	(*PutStandbyReport)(nil),       // 107: atoll.v1.PutStandbyReport
+	(*PutStranded)(nil),            // 108: atoll.v1.PutStranded
+	(*ForgetSite)(nil),             // 109: atoll.v1.ForgetSite
+	(*PutProvenance)(nil),          // 110: atoll.v1.PutProvenance
+	(*PutTimeline)(nil),            // 111: atoll.v1.PutTimeline
+	(*EvictChanges)(nil),           // 112: atoll.v1.EvictChanges
+	(*PutIssuer)(nil),              // 113: atoll.v1.PutIssuer
+	(*DeleteIssuer)(nil),           // 114: atoll.v1.DeleteIssuer
+	(*ReviewLosses)(nil),           // 115: atoll.v1.ReviewLosses
+	(*NoteFailedRefill)(nil),       // 116: atoll.v1.NoteFailedRefill
+	(*SetFreeze)(nil),              // 117: atoll.v1.SetFreeze
+	(*Reseal)(nil),                 // 118: atoll.v1.Reseal
+	(*AddTraffic)(nil),             // 119: atoll.v1.AddTraffic
+	(*ReportRunning)(nil),          // 120: atoll.v1.ReportRunning
+	(*DeleteReporter)(nil),         // 121: atoll.v1.DeleteReporter
+	(*NoteSightings)(nil),          // 122: atoll.v1.NoteSightings
+	(*Policy)(nil),                 // 123: atoll.v1.Policy
+	(*Recovery)(nil),               // 124: atoll.v1.Recovery
+	(*Node)(nil),                   // 125: atoll.v1.Node
+	(NodeState)(0),                 // 126: atoll.v1.NodeState
+	(*Extent)(nil),                 // 127: atoll.v1.Extent
+	(*HashState)(nil),              // 128: atoll.v1.HashState
+	(*Manifest)(nil),               // 129: atoll.v1.Manifest
+	(*TagOrigin)(nil),              // 130: atoll.v1.TagOrigin
+	(*NameCheck)(nil),              // 131: atoll.v1.NameCheck
+	(*Tag)(nil),                    // 132: atoll.v1.Tag
+	(*Settings)(nil),               // 133: atoll.v1.Settings
+	(*ImportedDescription)(nil),    // 134: atoll.v1.ImportedDescription
+	(*ImportedDay)(nil),            // 135: atoll.v1.ImportedDay
+	(*Outage)(nil),                 // 136: atoll.v1.Outage
+	(*Activity)(nil),               // 137: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 138: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 139: atoll.v1.Usage
+	(*SigningKey)(nil),             // 140: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 141: atoll.v1.ShardRef
+	(Liveness)(0),                  // 142: atoll.v1.Liveness
+	(*Account)(nil),                // 143: atoll.v1.Account
+	(*AccountUse)(nil),             // 144: atoll.v1.AccountUse
+	(*Session)(nil),                // 145: atoll.v1.Session
+	(*LoginRecord)(nil),            // 146: atoll.v1.LoginRecord
+	(*TokenKey)(nil),               // 147: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),       // 148: atoll.v1.ClusterAuthority
+	(*JoinToken)(nil),              // 149: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),           // 150: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),    // 151: atoll.v1.RegistryCertificate
+	(*NewFindings)(nil),            // 152: atoll.v1.NewFindings
+	(*Ruling)(nil),                 // 153: atoll.v1.Ruling
+	(*WebhookAnswer)(nil),          // 154: atoll.v1.WebhookAnswer
+	(*FollowedRecord)(nil),         // 155: atoll.v1.FollowedRecord
+	(*StandbyProgress)(nil),        // 156: atoll.v1.StandbyProgress
 }
 var file_command_proto_depIdxs = []int32{
-	73,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
-	74,  // 1: atoll.v1.Command.unchanged:type_name -> atoll.v1.Unchanged
+	74,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
+	75,  // 1: atoll.v1.Command.unchanged:type_name -> atoll.v1.Unchanged
 	4,   // 2: atoll.v1.Command.init_cluster:type_name -> atoll.v1.InitCluster
 	7,   // 3: atoll.v1.Command.put_node:type_name -> atoll.v1.PutNode
 	8,   // 4: atoll.v1.Command.set_node_state:type_name -> atoll.v1.SetNodeState
@@ -7883,8 +7977,8 @@ var file_command_proto_depIdxs = []int32{
 	25,  // 15: atoll.v1.Command.renew_manifest:type_name -> atoll.v1.RenewManifest
 	22,  // 16: atoll.v1.Command.delete_tags_of:type_name -> atoll.v1.DeleteTagsOf
 	23,  // 17: atoll.v1.Command.delete_repository:type_name -> atoll.v1.DeleteRepository
-	75,  // 18: atoll.v1.Command.describe_repository:type_name -> atoll.v1.DescribeRepository
-	76,  // 19: atoll.v1.Command.put_summaries:type_name -> atoll.v1.PutSummaries
+	76,  // 18: atoll.v1.Command.describe_repository:type_name -> atoll.v1.DescribeRepository
+	77,  // 19: atoll.v1.Command.put_summaries:type_name -> atoll.v1.PutSummaries
 	26,  // 20: atoll.v1.Command.restore_tag:type_name -> atoll.v1.RestoreTag
 	28,  // 21: atoll.v1.Command.restore_missing:type_name -> atoll.v1.RestoreMissing
 	29,  // 22: atoll.v1.Command.prune:type_name -> atoll.v1.Prune
@@ -7905,10 +7999,10 @@ var file_command_proto_depIdxs = []int32{
 	51,  // 37: atoll.v1.Command.advance_era:type_name -> atoll.v1.AdvanceEra
 	48,  // 38: atoll.v1.Command.set_lost_writes:type_name -> atoll.v1.SetLostWrites
 	49,  // 39: atoll.v1.Command.set_maintenance:type_name -> atoll.v1.SetMaintenance
-	77,  // 40: atoll.v1.Command.put_layer_state:type_name -> atoll.v1.PutLayerState
-	78,  // 41: atoll.v1.Command.put_layer_states:type_name -> atoll.v1.PutLayerStates
-	79,  // 42: atoll.v1.Command.retry_layers:type_name -> atoll.v1.RetryLayers
-	80,  // 43: atoll.v1.Command.queue_old_layers:type_name -> atoll.v1.QueueOldLayers
+	78,  // 40: atoll.v1.Command.put_layer_state:type_name -> atoll.v1.PutLayerState
+	79,  // 41: atoll.v1.Command.put_layer_states:type_name -> atoll.v1.PutLayerStates
+	80,  // 42: atoll.v1.Command.retry_layers:type_name -> atoll.v1.RetryLayers
+	81,  // 43: atoll.v1.Command.queue_old_layers:type_name -> atoll.v1.QueueOldLayers
 	52,  // 44: atoll.v1.Command.put_account:type_name -> atoll.v1.PutAccount
 	53,  // 45: atoll.v1.Command.delete_account:type_name -> atoll.v1.DeleteAccount
 	55,  // 46: atoll.v1.Command.put_policy:type_name -> atoll.v1.PutPolicy
@@ -7916,135 +8010,137 @@ var file_command_proto_depIdxs = []int32{
 	56,  // 48: atoll.v1.Command.put_session:type_name -> atoll.v1.PutSession
 	57,  // 49: atoll.v1.Command.delete_session:type_name -> atoll.v1.DeleteSession
 	58,  // 50: atoll.v1.Command.put_login:type_name -> atoll.v1.PutLogin
-	81,  // 51: atoll.v1.Command.put_signer:type_name -> atoll.v1.PutSigner
-	82,  // 52: atoll.v1.Command.delete_signer:type_name -> atoll.v1.DeleteSigner
-	83,  // 53: atoll.v1.Command.put_edge_group:type_name -> atoll.v1.PutEdgeGroup
-	84,  // 54: atoll.v1.Command.delete_edge_group:type_name -> atoll.v1.DeleteEdgeGroup
+	82,  // 51: atoll.v1.Command.put_signer:type_name -> atoll.v1.PutSigner
+	83,  // 52: atoll.v1.Command.delete_signer:type_name -> atoll.v1.DeleteSigner
+	84,  // 53: atoll.v1.Command.put_edge_group:type_name -> atoll.v1.PutEdgeGroup
+	85,  // 54: atoll.v1.Command.delete_edge_group:type_name -> atoll.v1.DeleteEdgeGroup
 	60,  // 55: atoll.v1.Command.put_authority:type_name -> atoll.v1.PutAuthority
 	61,  // 56: atoll.v1.Command.put_join_token:type_name -> atoll.v1.PutJoinToken
 	62,  // 57: atoll.v1.Command.redeem_join_token:type_name -> atoll.v1.RedeemJoinToken
 	63,  // 58: atoll.v1.Command.delete_join_token:type_name -> atoll.v1.DeleteJoinToken
 	64,  // 59: atoll.v1.Command.put_registry_certificate:type_name -> atoll.v1.PutRegistryCertificate
 	5,   // 60: atoll.v1.Command.raise_level:type_name -> atoll.v1.RaiseLevel
-	85,  // 61: atoll.v1.Command.activate_feed:type_name -> atoll.v1.ActivateFeed
-	86,  // 62: atoll.v1.Command.note_feed_refresh:type_name -> atoll.v1.NoteFeedRefresh
-	87,  // 63: atoll.v1.Command.announce_findings:type_name -> atoll.v1.AnnounceFindings
-	88,  // 64: atoll.v1.Command.admit:type_name -> atoll.v1.Admit
-	89,  // 65: atoll.v1.Command.note_exempt_read:type_name -> atoll.v1.NoteExemptRead
-	90,  // 66: atoll.v1.Command.put_ruling:type_name -> atoll.v1.PutRuling
-	91,  // 67: atoll.v1.Command.delete_ruling:type_name -> atoll.v1.DeleteRuling
-	92,  // 68: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
-	93,  // 69: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
-	94,  // 70: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
-	95,  // 71: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
-	96,  // 72: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
-	97,  // 73: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
+	86,  // 61: atoll.v1.Command.activate_feed:type_name -> atoll.v1.ActivateFeed
+	87,  // 62: atoll.v1.Command.note_feed_refresh:type_name -> atoll.v1.NoteFeedRefresh
+	88,  // 63: atoll.v1.Command.announce_findings:type_name -> atoll.v1.AnnounceFindings
+	89,  // 64: atoll.v1.Command.admit:type_name -> atoll.v1.Admit
+	90,  // 65: atoll.v1.Command.note_exempt_read:type_name -> atoll.v1.NoteExemptRead
+	91,  // 66: atoll.v1.Command.put_ruling:type_name -> atoll.v1.PutRuling
+	92,  // 67: atoll.v1.Command.delete_ruling:type_name -> atoll.v1.DeleteRuling
+	93,  // 68: atoll.v1.Command.put_mirror:type_name -> atoll.v1.PutMirror
+	94,  // 69: atoll.v1.Command.delete_mirror:type_name -> atoll.v1.DeleteMirror
+	95,  // 70: atoll.v1.Command.advance_mirror:type_name -> atoll.v1.AdvanceMirror
+	96,  // 71: atoll.v1.Command.put_webhook:type_name -> atoll.v1.PutWebhook
+	97,  // 72: atoll.v1.Command.delete_webhook:type_name -> atoll.v1.DeleteWebhook
+	98,  // 73: atoll.v1.Command.advance_webhooks:type_name -> atoll.v1.AdvanceWebhooks
 	71,  // 74: atoll.v1.Command.set_event_aside:type_name -> atoll.v1.SetEventAside
-	98,  // 75: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
-	99,  // 76: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
+	99,  // 75: atoll.v1.Command.put_upstream:type_name -> atoll.v1.PutUpstream
+	100, // 76: atoll.v1.Command.delete_upstream:type_name -> atoll.v1.DeleteUpstream
 	19,  // 77: atoll.v1.Command.put_name_check:type_name -> atoll.v1.PutNameCheck
-	100, // 78: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
-	101, // 79: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
+	101, // 78: atoll.v1.Command.put_project:type_name -> atoll.v1.PutProject
+	102, // 79: atoll.v1.Command.delete_project:type_name -> atoll.v1.DeleteProject
 	54,  // 80: atoll.v1.Command.record_account_use:type_name -> atoll.v1.RecordAccountUse
-	102, // 81: atoll.v1.Command.put_floating_addresses:type_name -> atoll.v1.PutFloatingAddresses
-	103, // 82: atoll.v1.Command.put_site:type_name -> atoll.v1.PutSite
-	104, // 83: atoll.v1.Command.put_standby_token:type_name -> atoll.v1.PutStandbyToken
-	105, // 84: atoll.v1.Command.delete_standby_token:type_name -> atoll.v1.DeleteStandbyToken
-	106, // 85: atoll.v1.Command.put_standby_report:type_name -> atoll.v1.PutStandbyReport
+	103, // 81: atoll.v1.Command.put_floating_addresses:type_name -> atoll.v1.PutFloatingAddresses
+	104, // 82: atoll.v1.Command.put_site:type_name -> atoll.v1.PutSite
+	105, // 83: atoll.v1.Command.put_standby_token:type_name -> atoll.v1.PutStandbyToken
+	106, // 84: atoll.v1.Command.delete_standby_token:type_name -> atoll.v1.DeleteStandbyToken
+	107, // 85: atoll.v1.Command.put_standby_report:type_name -> atoll.v1.PutStandbyReport
 	72,  // 86: atoll.v1.Command.adopt_records:type_name -> atoll.v1.AdoptRecords
-	107, // 87: atoll.v1.Command.put_stranded:type_name -> atoll.v1.PutStranded
-	108, // 88: atoll.v1.Command.forget_site:type_name -> atoll.v1.ForgetSite
-	109, // 89: atoll.v1.Command.put_provenance:type_name -> atoll.v1.PutProvenance
-	110, // 90: atoll.v1.Command.put_timeline:type_name -> atoll.v1.PutTimeline
-	111, // 91: atoll.v1.Command.evict_changes:type_name -> atoll.v1.EvictChanges
-	112, // 92: atoll.v1.Command.put_issuer:type_name -> atoll.v1.PutIssuer
-	113, // 93: atoll.v1.Command.delete_issuer:type_name -> atoll.v1.DeleteIssuer
-	114, // 94: atoll.v1.Command.review_losses:type_name -> atoll.v1.ReviewLosses
-	115, // 95: atoll.v1.Command.note_failed_refill:type_name -> atoll.v1.NoteFailedRefill
+	108, // 87: atoll.v1.Command.put_stranded:type_name -> atoll.v1.PutStranded
+	109, // 88: atoll.v1.Command.forget_site:type_name -> atoll.v1.ForgetSite
+	110, // 89: atoll.v1.Command.put_provenance:type_name -> atoll.v1.PutProvenance
+	111, // 90: atoll.v1.Command.put_timeline:type_name -> atoll.v1.PutTimeline
+	112, // 91: atoll.v1.Command.evict_changes:type_name -> atoll.v1.EvictChanges
+	113, // 92: atoll.v1.Command.put_issuer:type_name -> atoll.v1.PutIssuer
+	114, // 93: atoll.v1.Command.delete_issuer:type_name -> atoll.v1.DeleteIssuer
+	115, // 94: atoll.v1.Command.review_losses:type_name -> atoll.v1.ReviewLosses
+	116, // 95: atoll.v1.Command.note_failed_refill:type_name -> atoll.v1.NoteFailedRefill
 	40,  // 96: atoll.v1.Command.await_names:type_name -> atoll.v1.AwaitNames
-	116, // 97: atoll.v1.Command.set_freeze:type_name -> atoll.v1.SetFreeze
-	117, // 98: atoll.v1.Command.add_traffic:type_name -> atoll.v1.AddTraffic
-	118, // 99: atoll.v1.Command.report_running:type_name -> atoll.v1.ReportRunning
-	119, // 100: atoll.v1.Command.delete_reporter:type_name -> atoll.v1.DeleteReporter
-	120, // 101: atoll.v1.Command.note_sightings:type_name -> atoll.v1.NoteSightings
-	121, // 102: atoll.v1.InitCluster.policy:type_name -> atoll.v1.Policy
-	122, // 103: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
-	123, // 104: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
-	124, // 105: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
-	125, // 106: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
-	126, // 107: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
-	9,   // 108: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
-	125, // 109: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
-	9,   // 110: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
-	127, // 111: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
-	125, // 112: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
-	16,  // 113: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
-	20,  // 114: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
-	128, // 115: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
-	18,  // 116: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
-	129, // 117: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
-	16,  // 118: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
-	16,  // 119: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
-	16,  // 120: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
-	16,  // 121: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
-	130, // 122: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
-	130, // 123: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
-	27,  // 124: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
-	27,  // 125: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
-	30,  // 126: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
-	36,  // 127: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
-	69,  // 128: atoll.v1.Import.changes:type_name -> atoll.v1.Change
-	38,  // 129: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
-	41,  // 130: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
-	131, // 131: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
-	132, // 132: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
-	133, // 133: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
-	134, // 134: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
-	27,  // 135: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	135, // 136: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	136, // 137: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	39,  // 138: atoll.v1.AwaitNames.add:type_name -> atoll.v1.AwaitedName
-	39,  // 139: atoll.v1.AwaitNames.drop:type_name -> atoll.v1.AwaitedName
-	137, // 140: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	138, // 141: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	44,  // 142: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	125, // 143: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	139, // 144: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	140, // 145: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	131, // 146: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	131, // 147: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	141, // 148: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	141, // 149: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	141, // 150: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	142, // 151: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	121, // 152: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	143, // 153: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	144, // 154: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	145, // 155: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	146, // 156: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	147, // 157: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	148, // 158: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	149, // 159: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
-	134, // 160: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
-	0,   // 161: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	67,  // 162: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	1,   // 163: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
-	2,   // 164: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
-	130, // 165: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
-	150, // 166: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
-	73,  // 167: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
-	151, // 168: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
-	69,  // 169: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
-	152, // 170: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
-	70,  // 171: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
-	153, // 172: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
-	69,  // 173: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
-	154, // 174: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
-	175, // [175:175] is the sub-list for method output_type
-	175, // [175:175] is the sub-list for method input_type
-	175, // [175:175] is the sub-list for extension type_name
-	175, // [175:175] is the sub-list for extension extendee
-	0,   // [0:175] is the sub-list for field type_name
+	117, // 97: atoll.v1.Command.set_freeze:type_name -> atoll.v1.SetFreeze
+	118, // 98: atoll.v1.Command.reseal:type_name -> atoll.v1.Reseal
+	73,  // 99: atoll.v1.Command.renew_session:type_name -> atoll.v1.RenewSession
+	119, // 100: atoll.v1.Command.add_traffic:type_name -> atoll.v1.AddTraffic
+	120, // 101: atoll.v1.Command.report_running:type_name -> atoll.v1.ReportRunning
+	121, // 102: atoll.v1.Command.delete_reporter:type_name -> atoll.v1.DeleteReporter
+	122, // 103: atoll.v1.Command.note_sightings:type_name -> atoll.v1.NoteSightings
+	123, // 104: atoll.v1.InitCluster.policy:type_name -> atoll.v1.Policy
+	124, // 105: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
+	125, // 106: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
+	126, // 107: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
+	127, // 108: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
+	128, // 109: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
+	9,   // 110: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
+	127, // 111: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
+	9,   // 112: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
+	129, // 113: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
+	127, // 114: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
+	16,  // 115: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
+	20,  // 116: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
+	130, // 117: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
+	18,  // 118: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
+	131, // 119: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
+	16,  // 120: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
+	16,  // 121: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
+	16,  // 122: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
+	16,  // 123: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
+	132, // 124: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
+	132, // 125: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
+	27,  // 126: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
+	27,  // 127: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
+	30,  // 128: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
+	36,  // 129: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
+	69,  // 130: atoll.v1.Import.changes:type_name -> atoll.v1.Change
+	38,  // 131: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
+	41,  // 132: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
+	133, // 133: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
+	134, // 134: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
+	135, // 135: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
+	136, // 136: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
+	27,  // 137: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	137, // 138: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	138, // 139: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	39,  // 140: atoll.v1.AwaitNames.add:type_name -> atoll.v1.AwaitedName
+	39,  // 141: atoll.v1.AwaitNames.drop:type_name -> atoll.v1.AwaitedName
+	139, // 142: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	140, // 143: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	44,  // 144: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	127, // 145: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	141, // 146: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	142, // 147: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	133, // 148: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	133, // 149: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	143, // 150: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	143, // 151: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	143, // 152: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	144, // 153: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	123, // 154: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	145, // 155: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	146, // 156: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	147, // 157: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	148, // 158: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	149, // 159: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	150, // 160: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	151, // 161: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	136, // 162: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
+	0,   // 163: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
+	67,  // 164: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	1,   // 165: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
+	2,   // 166: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
+	132, // 167: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
+	152, // 168: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
+	74,  // 169: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
+	153, // 170: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
+	69,  // 171: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
+	154, // 172: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
+	70,  // 173: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
+	155, // 174: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
+	69,  // 175: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
+	156, // 176: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
+	177, // [177:177] is the sub-list for method output_type
+	177, // [177:177] is the sub-list for method input_type
+	177, // [177:177] is the sub-list for extension type_name
+	177, // [177:177] is the sub-list for extension extendee
+	0,   // [0:177] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -8069,6 +8165,7 @@ func file_command_proto_init() {
 	file_project_proto_init()
 	file_provenance_proto_init()
 	file_records_proto_init()
+	file_seal_proto_init()
 	file_sighting_proto_init()
 	file_signer_proto_init()
 	file_standby_proto_init()
@@ -8173,6 +8270,8 @@ func file_command_proto_init() {
 		(*Command_NoteFailedRefill)(nil),
 		(*Command_AwaitNames)(nil),
 		(*Command_SetFreeze)(nil),
+		(*Command_Reseal)(nil),
+		(*Command_RenewSession)(nil),
 		(*Command_AddTraffic)(nil),
 		(*Command_ReportRunning)(nil),
 		(*Command_DeleteReporter)(nil),
@@ -8188,7 +8287,7 @@ func file_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_command_proto_rawDesc), len(file_command_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   70,
+			NumMessages:   71,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -49,6 +49,7 @@ type EdgeGroup struct {
 	KeyCreatedUnixMs int64 `protobuf:"varint,13,opt,name=key_created_unix_ms,json=keyCreatedUnixMs,proto3" json:"key_created_unix_ms,omitempty"`
 	// The keys that it had before, newest first. From level 4 on.
 	RetiredKeys   []*RetiredEdgeKey `protobuf:"bytes,14,rep,name=retired_keys,json=retiredKeys,proto3" json:"retired_keys,omitempty"`
+	Sealed        *Sealed           `protobuf:"bytes,500,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -177,6 +178,13 @@ func (x *EdgeGroup) GetKeyCreatedUnixMs() int64 {
 func (x *EdgeGroup) GetRetiredKeys() []*RetiredEdgeKey {
 	if x != nil {
 		return x.RetiredKeys
+	}
+	return nil
+}
+
+func (x *EdgeGroup) GetSealed() *Sealed {
+	if x != nil {
+		return x.Sealed
 	}
 	return nil
 }
@@ -708,7 +716,8 @@ var File_edge_proto protoreflect.FileDescriptor
 const file_edge_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"edge.proto\x12\batoll.v1\"\xf4\x03\n" +
+	"edge.proto\x12\batoll.v1\x1a\n" +
+	"seal.proto\"\x9f\x04\n" +
 	"\tEdgeGroup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x12\n" +
@@ -726,7 +735,8 @@ const file_edge_proto_rawDesc = "" +
 	"\bremovals\x18\v \x03(\v2\x15.atoll.v1.EdgeRemovalR\bremovals\x12\x14\n" +
 	"\x05epoch\x18\f \x01(\x04R\x05epoch\x12-\n" +
 	"\x13key_created_unix_ms\x18\r \x01(\x03R\x10keyCreatedUnixMs\x12;\n" +
-	"\fretired_keys\x18\x0e \x03(\v2\x18.atoll.v1.RetiredEdgeKeyR\vretiredKeys\"H\n" +
+	"\fretired_keys\x18\x0e \x03(\v2\x18.atoll.v1.RetiredEdgeKeyR\vretiredKeys\x12)\n" +
+	"\x06sealed\x18\xf4\x03 \x01(\v2\x10.atoll.v1.SealedR\x06sealed\"H\n" +
 	"\x0eRetiredEdgeKey\x12\x12\n" +
 	"\x04seed\x18\x01 \x01(\fR\x04seed\x12\"\n" +
 	"\runtil_unix_ms\x18\x02 \x01(\x03R\vuntilUnixMs\"Z\n" +
@@ -789,21 +799,23 @@ var file_edge_proto_goTypes = []any{
 	(*DeleteEdgeGroup)(nil),  // 7: atoll.v1.DeleteEdgeGroup
 	(*AskEdgesRequest)(nil),  // 8: atoll.v1.AskEdgesRequest
 	(*AskEdgesResponse)(nil), // 9: atoll.v1.AskEdgesResponse
+	(*Sealed)(nil),           // 10: atoll.v1.Sealed
 }
 var file_edge_proto_depIdxs = []int32{
-	2, // 0: atoll.v1.EdgeGroup.rules:type_name -> atoll.v1.WarmRule
-	3, // 1: atoll.v1.EdgeGroup.images:type_name -> atoll.v1.WarmImage
-	4, // 2: atoll.v1.EdgeGroup.tokens:type_name -> atoll.v1.EdgeToken
-	5, // 3: atoll.v1.EdgeGroup.removals:type_name -> atoll.v1.EdgeRemoval
-	1, // 4: atoll.v1.EdgeGroup.retired_keys:type_name -> atoll.v1.RetiredEdgeKey
-	0, // 5: atoll.v1.PutEdgeGroup.group:type_name -> atoll.v1.EdgeGroup
-	8, // 6: atoll.v1.Edges.Ask:input_type -> atoll.v1.AskEdgesRequest
-	9, // 7: atoll.v1.Edges.Ask:output_type -> atoll.v1.AskEdgesResponse
-	7, // [7:8] is the sub-list for method output_type
-	6, // [6:7] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	2,  // 0: atoll.v1.EdgeGroup.rules:type_name -> atoll.v1.WarmRule
+	3,  // 1: atoll.v1.EdgeGroup.images:type_name -> atoll.v1.WarmImage
+	4,  // 2: atoll.v1.EdgeGroup.tokens:type_name -> atoll.v1.EdgeToken
+	5,  // 3: atoll.v1.EdgeGroup.removals:type_name -> atoll.v1.EdgeRemoval
+	1,  // 4: atoll.v1.EdgeGroup.retired_keys:type_name -> atoll.v1.RetiredEdgeKey
+	10, // 5: atoll.v1.EdgeGroup.sealed:type_name -> atoll.v1.Sealed
+	0,  // 6: atoll.v1.PutEdgeGroup.group:type_name -> atoll.v1.EdgeGroup
+	8,  // 7: atoll.v1.Edges.Ask:input_type -> atoll.v1.AskEdgesRequest
+	9,  // 8: atoll.v1.Edges.Ask:output_type -> atoll.v1.AskEdgesResponse
+	8,  // [8:9] is the sub-list for method output_type
+	7,  // [7:8] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_edge_proto_init() }
@@ -811,6 +823,7 @@ func file_edge_proto_init() {
 	if File_edge_proto != nil {
 		return
 	}
+	file_seal_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -42,6 +42,7 @@ type Issuer struct {
 	Token string `protobuf:"bytes,9,opt,name=token,proto3" json:"token,omitempty"`
 	// Sorted. With a URL, they are those that were fetched last.
 	Keys          []*IssuerKey `protobuf:"bytes,10,rep,name=keys,proto3" json:"keys,omitempty"`
+	Sealed        *Sealed      `protobuf:"bytes,500,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -142,6 +143,13 @@ func (x *Issuer) GetToken() string {
 func (x *Issuer) GetKeys() []*IssuerKey {
 	if x != nil {
 		return x.Keys
+	}
+	return nil
+}
+
+func (x *Issuer) GetSealed() *Sealed {
+	if x != nil {
+		return x.Sealed
 	}
 	return nil
 }
@@ -303,7 +311,8 @@ var File_issuer_proto protoreflect.FileDescriptor
 
 const file_issuer_proto_rawDesc = "" +
 	"\n" +
-	"\fissuer.proto\x12\batoll.v1\"\x89\x02\n" +
+	"\fissuer.proto\x12\batoll.v1\x1a\n" +
+	"seal.proto\"\xb4\x02\n" +
 	"\x06Issuer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x12\n" +
@@ -315,7 +324,8 @@ const file_issuer_proto_rawDesc = "" +
 	"\x02ca\x18\b \x01(\tR\x02ca\x12\x14\n" +
 	"\x05token\x18\t \x01(\tR\x05token\x12'\n" +
 	"\x04keys\x18\n" +
-	" \x03(\v2\x13.atoll.v1.IssuerKeyR\x04keys\"3\n" +
+	" \x03(\v2\x13.atoll.v1.IssuerKeyR\x04keys\x12)\n" +
+	"\x06sealed\x18\xf4\x03 \x01(\v2\x10.atoll.v1.SealedR\x06sealed\"3\n" +
 	"\tIssuerKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06public\x18\x02 \x01(\fR\x06public\"5\n" +
@@ -343,15 +353,17 @@ var file_issuer_proto_goTypes = []any{
 	(*IssuerKey)(nil),    // 1: atoll.v1.IssuerKey
 	(*PutIssuer)(nil),    // 2: atoll.v1.PutIssuer
 	(*DeleteIssuer)(nil), // 3: atoll.v1.DeleteIssuer
+	(*Sealed)(nil),       // 4: atoll.v1.Sealed
 }
 var file_issuer_proto_depIdxs = []int32{
 	1, // 0: atoll.v1.Issuer.keys:type_name -> atoll.v1.IssuerKey
-	0, // 1: atoll.v1.PutIssuer.issuer:type_name -> atoll.v1.Issuer
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	4, // 1: atoll.v1.Issuer.sealed:type_name -> atoll.v1.Sealed
+	0, // 2: atoll.v1.PutIssuer.issuer:type_name -> atoll.v1.Issuer
+	3, // [3:3] is the sub-list for method output_type
+	3, // [3:3] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_issuer_proto_init() }
@@ -359,6 +371,7 @@ func file_issuer_proto_init() {
 	if File_issuer_proto != nil {
 		return
 	}
+	file_seal_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -56,6 +56,7 @@ type Mirror struct {
 	Strip int32 `protobuf:"varint,19,opt,name=strip,proto3" json:"strip,omitempty"`
 	// Level 6.
 	MinAge        *MinAge `protobuf:"bytes,20,opt,name=min_age,json=minAge,proto3" json:"min_age,omitempty"`
+	Sealed        *Sealed `protobuf:"bytes,500,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -226,6 +227,13 @@ func (x *Mirror) GetStrip() int32 {
 func (x *Mirror) GetMinAge() *MinAge {
 	if x != nil {
 		return x.MinAge
+	}
+	return nil
+}
+
+func (x *Mirror) GetSealed() *Sealed {
+	if x != nil {
+		return x.Sealed
 	}
 	return nil
 }
@@ -794,7 +802,8 @@ var File_mirror_proto protoreflect.FileDescriptor
 
 const file_mirror_proto_rawDesc = "" +
 	"\n" +
-	"\fmirror.proto\x12\batoll.v1\x1a\x0esighting.proto\"\x8e\x04\n" +
+	"\fmirror.proto\x12\batoll.v1\x1a\n" +
+	"seal.proto\x1a\x0esighting.proto\"\xb9\x04\n" +
 	"\x06Mirror\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1a\n" +
@@ -816,7 +825,8 @@ const file_mirror_proto_rawDesc = "" +
 	"\rpassword_file\x18\x11 \x01(\tR\fpasswordFile\x12\x1c\n" +
 	"\tplatforms\x18\x12 \x03(\tR\tplatforms\x12\x14\n" +
 	"\x05strip\x18\x13 \x01(\x05R\x05strip\x12)\n" +
-	"\amin_age\x18\x14 \x01(\v2\x10.atoll.v1.MinAgeR\x06minAge\"\xa7\x04\n" +
+	"\amin_age\x18\x14 \x01(\v2\x10.atoll.v1.MinAgeR\x06minAge\x12)\n" +
+	"\x06sealed\x18\xf4\x03 \x01(\v2\x10.atoll.v1.SealedR\x06sealed\"\xa7\x04\n" +
 	"\x0eMirrorProgress\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1f\n" +
@@ -891,19 +901,21 @@ var file_mirror_proto_goTypes = []any{
 	(*DeleteMirror)(nil),   // 5: atoll.v1.DeleteMirror
 	(*AdvanceMirror)(nil),  // 6: atoll.v1.AdvanceMirror
 	(*MinAge)(nil),         // 7: atoll.v1.MinAge
+	(*Sealed)(nil),         // 8: atoll.v1.Sealed
 }
 var file_mirror_proto_depIdxs = []int32{
 	7, // 0: atoll.v1.Mirror.min_age:type_name -> atoll.v1.MinAge
-	2, // 1: atoll.v1.MirrorProgress.running:type_name -> atoll.v1.MirrorRun
-	2, // 2: atoll.v1.MirrorProgress.last:type_name -> atoll.v1.MirrorRun
-	3, // 3: atoll.v1.MirrorProgress.hold:type_name -> atoll.v1.MirrorHold
-	0, // 4: atoll.v1.PutMirror.mirror:type_name -> atoll.v1.Mirror
-	1, // 5: atoll.v1.AdvanceMirror.progress:type_name -> atoll.v1.MirrorProgress
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	8, // 1: atoll.v1.Mirror.sealed:type_name -> atoll.v1.Sealed
+	2, // 2: atoll.v1.MirrorProgress.running:type_name -> atoll.v1.MirrorRun
+	2, // 3: atoll.v1.MirrorProgress.last:type_name -> atoll.v1.MirrorRun
+	3, // 4: atoll.v1.MirrorProgress.hold:type_name -> atoll.v1.MirrorHold
+	0, // 5: atoll.v1.PutMirror.mirror:type_name -> atoll.v1.Mirror
+	1, // 6: atoll.v1.AdvanceMirror.progress:type_name -> atoll.v1.MirrorProgress
+	7, // [7:7] is the sub-list for method output_type
+	7, // [7:7] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_mirror_proto_init() }
@@ -911,6 +923,7 @@ func file_mirror_proto_init() {
 	if File_mirror_proto != nil {
 		return
 	}
+	file_seal_proto_init()
 	file_sighting_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

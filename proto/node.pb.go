@@ -328,7 +328,9 @@ type JoinRequest struct {
 	// True if a member passes the request on. The caller's certificate is then not the node's.
 	Forwarded bool `protobuf:"varint,3,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
 	// HeartbeatResponse.levels.
-	Levels        []uint32 `protobuf:"varint,4,rep,packed,name=levels,proto3" json:"levels,omitempty"`
+	Levels []uint32 `protobuf:"varint,4,rep,packed,name=levels,proto3" json:"levels,omitempty"`
+	// SealReport.key_ids.
+	SealKeyIds    []string `protobuf:"bytes,5,rep,name=seal_key_ids,json=sealKeyIds,proto3" json:"seal_key_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -387,6 +389,13 @@ func (x *JoinRequest) GetForwarded() bool {
 func (x *JoinRequest) GetLevels() []uint32 {
 	if x != nil {
 		return x.Levels
+	}
+	return nil
+}
+
+func (x *JoinRequest) GetSealKeyIds() []string {
+	if x != nil {
+		return x.SealKeyIds
 	}
 	return nil
 }
@@ -572,7 +581,11 @@ type HeartbeatResponse struct {
 	// Bytes of the shards that are being written. Missing from 0.5.0 and before.
 	WritingBytes uint64 `protobuf:"varint,420,opt,name=writing_bytes,json=writingBytes,proto3" json:"writing_bytes,omitempty"`
 	// The lowest SiteGreeting.level of the standbys that have lately asked this node for records; 0 for none.
-	StandbyLevel  uint32 `protobuf:"varint,430,opt,name=standby_level,json=standbyLevel,proto3" json:"standby_level,omitempty"`
+	StandbyLevel uint32 `protobuf:"varint,430,opt,name=standby_level,json=standbyLevel,proto3" json:"standby_level,omitempty"`
+	// Missing from 0.5.0 and before.
+	Seal *SealReport `protobuf:"bytes,440,opt,name=seal,proto3" json:"seal,omitempty"`
+	// The settings for passwords and sessions, as text for people. Missing from 0.5.0 and before.
+	LoginRules    string `protobuf:"bytes,441,opt,name=login_rules,json=loginRules,proto3" json:"login_rules,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -899,6 +912,20 @@ func (x *HeartbeatResponse) GetStandbyLevel() uint32 {
 		return x.StandbyLevel
 	}
 	return 0
+}
+
+func (x *HeartbeatResponse) GetSeal() *SealReport {
+	if x != nil {
+		return x.Seal
+	}
+	return nil
+}
+
+func (x *HeartbeatResponse) GetLoginRules() string {
+	if x != nil {
+		return x.LoginRules
+	}
+	return ""
 }
 
 // Links says which members a node does not reach. All others have answered it a moment ago.
@@ -2156,8 +2183,10 @@ type Preflight struct {
 	Unreachable map[string]string `protobuf:"bytes,6,rep,name=unreachable,proto3" json:"unreachable,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The domains that the registry's CA covers, if there is one.
 	RegistryDomains []string `protobuf:"bytes,7,rep,name=registry_domains,json=registryDomains,proto3" json:"registry_domains,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Sealing.key_id.
+	SealKeyId     string `protobuf:"bytes,8,opt,name=seal_key_id,json=sealKeyId,proto3" json:"seal_key_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Preflight) Reset() {
@@ -2237,6 +2266,13 @@ func (x *Preflight) GetRegistryDomains() []string {
 		return x.RegistryDomains
 	}
 	return nil
+}
+
+func (x *Preflight) GetSealKeyId() string {
+	if x != nil {
+		return x.SealKeyId
+	}
+	return ""
 }
 
 // EnrollResponse answers an EnrollRequest, in the same form.
@@ -3187,7 +3223,8 @@ const file_node_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
 	"node.proto\x12\batoll.v1\x1a\raddress.proto\x1a\x0fconsensus.proto\x1a\n" +
-	"halt.proto\x1a\rrecords.proto\x1a\x0fstatefile.proto\"\x8f\x01\n" +
+	"halt.proto\x1a\rrecords.proto\x1a\n" +
+	"seal.proto\x1a\x0fstatefile.proto\"\x8f\x01\n" +
 	"\x0fIdentifyRequest\x12\x14\n" +
 	"\x05nonce\x18\x01 \x01(\x06R\x05nonce\x12\x18\n" +
 	"\aconfirm\x18\x02 \x01(\bR\aconfirm\x12\x17\n" +
@@ -3209,20 +3246,22 @@ const file_node_proto_rawDesc = "" +
 	"\x05apply\x18\f \x01(\v2\x15.atoll.v1.ApplyReportR\x05apply\x12\x1c\n" +
 	"\tconfirmed\x18\r \x01(\bR\tconfirmed\x12\x1f\n" +
 	"\vlost_writes\x18\x0e \x01(\bR\n" +
-	"lostWrites\"\x86\x01\n" +
+	"lostWrites\"\xa8\x01\n" +
 	"\vJoinRequest\x12\"\n" +
 	"\x04node\x18\x01 \x01(\v2\x0e.atoll.v1.NodeR\x04node\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x02 \x01(\tR\tclusterId\x12\x1c\n" +
 	"\tforwarded\x18\x03 \x01(\bR\tforwarded\x12\x16\n" +
-	"\x06levels\x18\x04 \x03(\rR\x06levels\"-\n" +
+	"\x06levels\x18\x04 \x03(\rR\x06levels\x12 \n" +
+	"\fseal_key_ids\x18\x05 \x03(\tR\n" +
+	"sealKeyIds\"-\n" +
 	"\fJoinResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\"l\n" +
 	"\x10HeartbeatRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12%\n" +
 	"\x05links\x18\x02 \x01(\v2\x0f.atoll.v1.LinksR\x05links\x12\x18\n" +
-	"\apadding\x18\x03 \x01(\fR\apadding\"\xef\f\n" +
+	"\apadding\x18\x03 \x01(\fR\apadding\"\xbc\r\n" +
 	"\x11HeartbeatResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -3270,7 +3309,10 @@ const file_node_proto_rawDesc = "" +
 	"\x0foverdrawn_bytes\x18\xc1\x02 \x01(\x04R\x0eoverdrawnBytes\x12\x19\n" +
 	"\apushing\x18\xc2\x02 \x01(\bR\apushing\x12$\n" +
 	"\rwriting_bytes\x18\xa4\x03 \x01(\x04R\fwritingBytes\x12$\n" +
-	"\rstandby_level\x18\xae\x03 \x01(\rR\fstandbyLevel\"\xd7\x04\n" +
+	"\rstandby_level\x18\xae\x03 \x01(\rR\fstandbyLevel\x12)\n" +
+	"\x04seal\x18\xb8\x03 \x01(\v2\x14.atoll.v1.SealReportR\x04seal\x12 \n" +
+	"\vlogin_rules\x18\xb9\x03 \x01(\tR\n" +
+	"loginRules\"\xd7\x04\n" +
 	"\x05Links\x12:\n" +
 	"\tsilent_ms\x18\x01 \x03(\v2\x1d.atoll.v1.Links.SilentMsEntryR\bsilentMs\x123\n" +
 	"\x06faults\x18\x02 \x03(\v2\x1b.atoll.v1.Links.FaultsEntryR\x06faults\x12\x1c\n" +
@@ -3382,7 +3424,7 @@ const file_node_proto_rawDesc = "" +
 	"\n" +
 	"cluster_id\x18\x06 \x01(\tR\tclusterId\x12\x1c\n" +
 	"\tpreflight\x18\a \x01(\bR\tpreflight\x12\x1b\n" +
-	"\tcall_back\x18\b \x03(\tR\bcallBack\"\xc0\x03\n" +
+	"\tcall_back\x18\b \x03(\tR\bcallBack\"\xe0\x03\n" +
 	"\tPreflight\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1f\n" +
@@ -3392,7 +3434,8 @@ const file_node_proto_rawDesc = "" +
 	"\bsettings\x18\x04 \x03(\v2!.atoll.v1.Preflight.SettingsEntryR\bsettings\x12$\n" +
 	"\x05nodes\x18\x05 \x03(\v2\x0e.atoll.v1.NodeR\x05nodes\x12F\n" +
 	"\vunreachable\x18\x06 \x03(\v2$.atoll.v1.Preflight.UnreachableEntryR\vunreachable\x12)\n" +
-	"\x10registry_domains\x18\a \x03(\tR\x0fregistryDomains\x1a;\n" +
+	"\x10registry_domains\x18\a \x03(\tR\x0fregistryDomains\x12\x1e\n" +
+	"\vseal_key_id\x18\b \x01(\tR\tsealKeyId\x1a;\n" +
 	"\rSettingsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
@@ -3559,6 +3602,7 @@ var file_node_proto_goTypes = []any{
 	(*Node)(nil),                   // 51: atoll.v1.Node
 	(*StateFileReport)(nil),        // 52: atoll.v1.StateFileReport
 	(*AddressReport)(nil),          // 53: atoll.v1.AddressReport
+	(*SealReport)(nil),             // 54: atoll.v1.SealReport
 }
 var file_node_proto_depIdxs = []int32{
 	48, // 0: atoll.v1.IdentifyRequest.committed:type_name -> atoll.v1.LogPosition
@@ -3575,53 +3619,54 @@ var file_node_proto_depIdxs = []int32{
 	19, // 11: atoll.v1.HeartbeatResponse.backup:type_name -> atoll.v1.BackupReport
 	52, // 12: atoll.v1.HeartbeatResponse.state_file:type_name -> atoll.v1.StateFileReport
 	53, // 13: atoll.v1.HeartbeatResponse.addresses:type_name -> atoll.v1.AddressReport
-	42, // 14: atoll.v1.Links.silent_ms:type_name -> atoll.v1.Links.SilentMsEntry
-	43, // 15: atoll.v1.Links.faults:type_name -> atoll.v1.Links.FaultsEntry
-	12, // 16: atoll.v1.Links.slow_disk:type_name -> atoll.v1.SlowDisk
-	9,  // 17: atoll.v1.Links.client_paths:type_name -> atoll.v1.ClientPaths
-	10, // 18: atoll.v1.ClientPaths.own:type_name -> atoll.v1.ClientPath
-	11, // 19: atoll.v1.ClientPaths.tried:type_name -> atoll.v1.PathResult
-	0,  // 20: atoll.v1.ClientPath.kind:type_name -> atoll.v1.ClientPath.Kind
-	0,  // 21: atoll.v1.PathResult.kind:type_name -> atoll.v1.ClientPath.Kind
-	1,  // 22: atoll.v1.LinkFault.kind:type_name -> atoll.v1.LinkFault.Kind
-	24, // 23: atoll.v1.RenewResponse.issued:type_name -> atoll.v1.IssuedCertificate
-	44, // 24: atoll.v1.Preflight.settings:type_name -> atoll.v1.Preflight.SettingsEntry
-	51, // 25: atoll.v1.Preflight.nodes:type_name -> atoll.v1.Node
-	45, // 26: atoll.v1.Preflight.unreachable:type_name -> atoll.v1.Preflight.UnreachableEntry
-	24, // 27: atoll.v1.EnrollResponse.issued:type_name -> atoll.v1.IssuedCertificate
-	26, // 28: atoll.v1.EnrollResponse.preflight:type_name -> atoll.v1.Preflight
-	46, // 29: atoll.v1.RepairProgress.running:type_name -> atoll.v1.RepairProgress.RunningEntry
-	47, // 30: atoll.v1.RepairProgress.waiting:type_name -> atoll.v1.RepairProgress.WaitingEntry
-	38, // 31: atoll.v1.ListTasksResponse.tasks:type_name -> atoll.v1.Task
-	39, // 32: atoll.v1.ListTaskFaultsResponse.faults:type_name -> atoll.v1.TaskFault
-	13, // 33: atoll.v1.Links.FaultsEntry.value:type_name -> atoll.v1.LinkFault
-	2,  // 34: atoll.v1.Membership.Identify:input_type -> atoll.v1.IdentifyRequest
-	4,  // 35: atoll.v1.Membership.Join:input_type -> atoll.v1.JoinRequest
-	6,  // 36: atoll.v1.Membership.Heartbeat:input_type -> atoll.v1.HeartbeatRequest
-	22, // 37: atoll.v1.Membership.Renew:input_type -> atoll.v1.RenewRequest
-	30, // 38: atoll.v1.Operations.CheckStop:input_type -> atoll.v1.CheckStopRequest
-	32, // 39: atoll.v1.Operations.ListTasks:input_type -> atoll.v1.ListTasksRequest
-	34, // 40: atoll.v1.Operations.ListTaskFaults:input_type -> atoll.v1.ListTaskFaultsRequest
-	36, // 41: atoll.v1.Operations.EndTask:input_type -> atoll.v1.EndTaskRequest
-	14, // 42: atoll.v1.Network.Echo:input_type -> atoll.v1.EchoMessage
-	15, // 43: atoll.v1.Network.OfferPull:input_type -> atoll.v1.OfferPullRequest
-	17, // 44: atoll.v1.Network.MeasureLink:input_type -> atoll.v1.MeasureLinkRequest
-	3,  // 45: atoll.v1.Membership.Identify:output_type -> atoll.v1.IdentifyResponse
-	5,  // 46: atoll.v1.Membership.Join:output_type -> atoll.v1.JoinResponse
-	7,  // 47: atoll.v1.Membership.Heartbeat:output_type -> atoll.v1.HeartbeatResponse
-	23, // 48: atoll.v1.Membership.Renew:output_type -> atoll.v1.RenewResponse
-	31, // 49: atoll.v1.Operations.CheckStop:output_type -> atoll.v1.CheckStopResponse
-	33, // 50: atoll.v1.Operations.ListTasks:output_type -> atoll.v1.ListTasksResponse
-	35, // 51: atoll.v1.Operations.ListTaskFaults:output_type -> atoll.v1.ListTaskFaultsResponse
-	37, // 52: atoll.v1.Operations.EndTask:output_type -> atoll.v1.EndTaskResponse
-	14, // 53: atoll.v1.Network.Echo:output_type -> atoll.v1.EchoMessage
-	16, // 54: atoll.v1.Network.OfferPull:output_type -> atoll.v1.OfferPullResponse
-	18, // 55: atoll.v1.Network.MeasureLink:output_type -> atoll.v1.MeasureLinkResponse
-	45, // [45:56] is the sub-list for method output_type
-	34, // [34:45] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	54, // 14: atoll.v1.HeartbeatResponse.seal:type_name -> atoll.v1.SealReport
+	42, // 15: atoll.v1.Links.silent_ms:type_name -> atoll.v1.Links.SilentMsEntry
+	43, // 16: atoll.v1.Links.faults:type_name -> atoll.v1.Links.FaultsEntry
+	12, // 17: atoll.v1.Links.slow_disk:type_name -> atoll.v1.SlowDisk
+	9,  // 18: atoll.v1.Links.client_paths:type_name -> atoll.v1.ClientPaths
+	10, // 19: atoll.v1.ClientPaths.own:type_name -> atoll.v1.ClientPath
+	11, // 20: atoll.v1.ClientPaths.tried:type_name -> atoll.v1.PathResult
+	0,  // 21: atoll.v1.ClientPath.kind:type_name -> atoll.v1.ClientPath.Kind
+	0,  // 22: atoll.v1.PathResult.kind:type_name -> atoll.v1.ClientPath.Kind
+	1,  // 23: atoll.v1.LinkFault.kind:type_name -> atoll.v1.LinkFault.Kind
+	24, // 24: atoll.v1.RenewResponse.issued:type_name -> atoll.v1.IssuedCertificate
+	44, // 25: atoll.v1.Preflight.settings:type_name -> atoll.v1.Preflight.SettingsEntry
+	51, // 26: atoll.v1.Preflight.nodes:type_name -> atoll.v1.Node
+	45, // 27: atoll.v1.Preflight.unreachable:type_name -> atoll.v1.Preflight.UnreachableEntry
+	24, // 28: atoll.v1.EnrollResponse.issued:type_name -> atoll.v1.IssuedCertificate
+	26, // 29: atoll.v1.EnrollResponse.preflight:type_name -> atoll.v1.Preflight
+	46, // 30: atoll.v1.RepairProgress.running:type_name -> atoll.v1.RepairProgress.RunningEntry
+	47, // 31: atoll.v1.RepairProgress.waiting:type_name -> atoll.v1.RepairProgress.WaitingEntry
+	38, // 32: atoll.v1.ListTasksResponse.tasks:type_name -> atoll.v1.Task
+	39, // 33: atoll.v1.ListTaskFaultsResponse.faults:type_name -> atoll.v1.TaskFault
+	13, // 34: atoll.v1.Links.FaultsEntry.value:type_name -> atoll.v1.LinkFault
+	2,  // 35: atoll.v1.Membership.Identify:input_type -> atoll.v1.IdentifyRequest
+	4,  // 36: atoll.v1.Membership.Join:input_type -> atoll.v1.JoinRequest
+	6,  // 37: atoll.v1.Membership.Heartbeat:input_type -> atoll.v1.HeartbeatRequest
+	22, // 38: atoll.v1.Membership.Renew:input_type -> atoll.v1.RenewRequest
+	30, // 39: atoll.v1.Operations.CheckStop:input_type -> atoll.v1.CheckStopRequest
+	32, // 40: atoll.v1.Operations.ListTasks:input_type -> atoll.v1.ListTasksRequest
+	34, // 41: atoll.v1.Operations.ListTaskFaults:input_type -> atoll.v1.ListTaskFaultsRequest
+	36, // 42: atoll.v1.Operations.EndTask:input_type -> atoll.v1.EndTaskRequest
+	14, // 43: atoll.v1.Network.Echo:input_type -> atoll.v1.EchoMessage
+	15, // 44: atoll.v1.Network.OfferPull:input_type -> atoll.v1.OfferPullRequest
+	17, // 45: atoll.v1.Network.MeasureLink:input_type -> atoll.v1.MeasureLinkRequest
+	3,  // 46: atoll.v1.Membership.Identify:output_type -> atoll.v1.IdentifyResponse
+	5,  // 47: atoll.v1.Membership.Join:output_type -> atoll.v1.JoinResponse
+	7,  // 48: atoll.v1.Membership.Heartbeat:output_type -> atoll.v1.HeartbeatResponse
+	23, // 49: atoll.v1.Membership.Renew:output_type -> atoll.v1.RenewResponse
+	31, // 50: atoll.v1.Operations.CheckStop:output_type -> atoll.v1.CheckStopResponse
+	33, // 51: atoll.v1.Operations.ListTasks:output_type -> atoll.v1.ListTasksResponse
+	35, // 52: atoll.v1.Operations.ListTaskFaults:output_type -> atoll.v1.ListTaskFaultsResponse
+	37, // 53: atoll.v1.Operations.EndTask:output_type -> atoll.v1.EndTaskResponse
+	14, // 54: atoll.v1.Network.Echo:output_type -> atoll.v1.EchoMessage
+	16, // 55: atoll.v1.Network.OfferPull:output_type -> atoll.v1.OfferPullResponse
+	18, // 56: atoll.v1.Network.MeasureLink:output_type -> atoll.v1.MeasureLinkResponse
+	46, // [46:57] is the sub-list for method output_type
+	35, // [35:46] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }
@@ -3633,6 +3678,7 @@ func file_node_proto_init() {
 	file_consensus_proto_init()
 	file_halt_proto_init()
 	file_records_proto_init()
+	file_seal_proto_init()
 	file_statefile_proto_init()
 	file_node_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}

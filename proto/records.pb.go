@@ -2889,8 +2889,9 @@ type SigningKey struct {
 	// 1 for the first key, and one more for each successor.
 	Id uint32 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	// 32 random bytes.
-	Secret        []byte `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
-	CreatedUnixMs int64  `protobuf:"varint,3,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
+	Secret        []byte  `protobuf:"bytes,2,opt,name=secret,proto3" json:"secret,omitempty"`
+	CreatedUnixMs int64   `protobuf:"varint,3,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
+	Sealed        *Sealed `protobuf:"bytes,500,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2944,6 +2945,13 @@ func (x *SigningKey) GetCreatedUnixMs() int64 {
 		return x.CreatedUnixMs
 	}
 	return 0
+}
+
+func (x *SigningKey) GetSealed() *Sealed {
+	if x != nil {
+		return x.Sealed
+	}
+	return nil
 }
 
 // Account is a user or robot that can log in. Both share one set of names.
@@ -3358,7 +3366,10 @@ type Session struct {
 	CreatedUnixMs int64  `protobuf:"varint,8,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
 	ExpiresUnixMs int64  `protobuf:"varint,9,opt,name=expires_unix_ms,json=expiresUnixMs,proto3" json:"expires_unix_ms,omitempty"`
 	// LoginRecord.id, if the groups are in that record and not here. From level 3 on.
-	LoginId       string `protobuf:"bytes,10,opt,name=login_id,json=loginId,proto3" json:"login_id,omitempty"`
+	LoginId string `protobuf:"bytes,10,opt,name=login_id,json=loginId,proto3" json:"login_id,omitempty"`
+	// If set, it expires so long after its last use, and at latest_unix_ms in any case. From level 6 on.
+	IdleMs        int64 `protobuf:"varint,11,opt,name=idle_ms,json=idleMs,proto3" json:"idle_ms,omitempty"`
+	LatestUnixMs  int64 `protobuf:"varint,12,opt,name=latest_unix_ms,json=latestUnixMs,proto3" json:"latest_unix_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3461,6 +3472,20 @@ func (x *Session) GetLoginId() string {
 		return x.LoginId
 	}
 	return ""
+}
+
+func (x *Session) GetIdleMs() int64 {
+	if x != nil {
+		return x.IdleMs
+	}
+	return 0
+}
+
+func (x *Session) GetLatestUnixMs() int64 {
+	if x != nil {
+		return x.LatestUnixMs
+	}
+	return 0
 }
 
 // LoginRecord is what an issuer or a directory said of a person at a login. Tokens and sessions refer to it if the groups
@@ -4269,8 +4294,9 @@ type TokenKey struct {
 	// 1 for the first key, and one more for each successor.
 	Id uint32 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	// The seed of an Ed25519 key, 32 random bytes.
-	Seed          []byte `protobuf:"bytes,2,opt,name=seed,proto3" json:"seed,omitempty"`
-	CreatedUnixMs int64  `protobuf:"varint,3,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
+	Seed          []byte  `protobuf:"bytes,2,opt,name=seed,proto3" json:"seed,omitempty"`
+	CreatedUnixMs int64   `protobuf:"varint,3,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
+	Sealed        *Sealed `protobuf:"bytes,500,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4324,6 +4350,13 @@ func (x *TokenKey) GetCreatedUnixMs() int64 {
 		return x.CreatedUnixMs
 	}
 	return 0
+}
+
+func (x *TokenKey) GetSealed() *Sealed {
+	if x != nil {
+		return x.Sealed
+	}
+	return nil
 }
 
 // ClusterAuthority is the certificate authority that signs nodes' certificates. Secret.
@@ -4386,8 +4419,9 @@ type AuthorityCertificate struct {
 	// The X.509 certificate.
 	Der []byte `protobuf:"bytes,1,opt,name=der,proto3" json:"der,omitempty"`
 	// Its key, PKCS #8; empty if it no longer signs.
-	Key           []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
-	CreatedUnixMs int64  `protobuf:"varint,3,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
+	Key           []byte  `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	CreatedUnixMs int64   `protobuf:"varint,3,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
+	Sealed        *Sealed `protobuf:"bytes,500,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4441,6 +4475,13 @@ func (x *AuthorityCertificate) GetCreatedUnixMs() int64 {
 		return x.CreatedUnixMs
 	}
 	return 0
+}
+
+func (x *AuthorityCertificate) GetSealed() *Sealed {
+	if x != nil {
+		return x.Sealed
+	}
+	return nil
 }
 
 // JoinToken admits nodes that have no certificate yet.
@@ -4651,7 +4692,8 @@ type RegistryCertificate struct {
 	// That CA as signed by its predecessor, X.509; empty for none. From level 4 on.
 	CaCrossCertificate []byte `protobuf:"bytes,312,opt,name=ca_cross_certificate,json=caCrossCertificate,proto3" json:"ca_cross_certificate,omitempty"`
 	// When account_key was stored; 0 if that was below level 4. Apply sets it.
-	AccountCreatedUnixMs int64 `protobuf:"varint,313,opt,name=account_created_unix_ms,json=accountCreatedUnixMs,proto3" json:"account_created_unix_ms,omitempty"`
+	AccountCreatedUnixMs int64   `protobuf:"varint,313,opt,name=account_created_unix_ms,json=accountCreatedUnixMs,proto3" json:"account_created_unix_ms,omitempty"`
+	Sealed               *Sealed `protobuf:"bytes,500,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
 }
@@ -4777,6 +4819,13 @@ func (x *RegistryCertificate) GetAccountCreatedUnixMs() int64 {
 	return 0
 }
 
+func (x *RegistryCertificate) GetSealed() *Sealed {
+	if x != nil {
+		return x.Sealed
+	}
+	return nil
+}
+
 // ACMEChallenge is a TLS-ALPN-01 challenge (RFC 8737), which any node can answer.
 type ACMEChallenge struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4834,7 +4883,8 @@ var File_records_proto protoreflect.FileDescriptor
 
 const file_records_proto_rawDesc = "" +
 	"\n" +
-	"\rrecords.proto\x12\batoll.v1\"m\n" +
+	"\rrecords.proto\x12\batoll.v1\x1a\n" +
+	"seal.proto\"m\n" +
 	"\x06Layout\x12\x1f\n" +
 	"\vdata_shards\x18\x01 \x01(\rR\n" +
 	"dataShards\x12#\n" +
@@ -5096,12 +5146,13 @@ const file_records_proto_rawDesc = "" +
 	"Recoveries\x122\n" +
 	"\n" +
 	"recoveries\x18\x01 \x03(\v2\x12.atoll.v1.RecoveryR\n" +
-	"recoveries\"\\\n" +
+	"recoveries\"\x87\x01\n" +
 	"\n" +
 	"SigningKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\x12&\n" +
-	"\x0fcreated_unix_ms\x18\x03 \x01(\x03R\rcreatedUnixMs\"\xb0\x04\n" +
+	"\x0fcreated_unix_ms\x18\x03 \x01(\x03R\rcreatedUnixMs\x12)\n" +
+	"\x06sealed\x18\xf4\x03 \x01(\v2\x10.atoll.v1.SealedR\x06sealed\"\xb0\x04\n" +
 	"\aAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.atoll.v1.AccountKindR\x04kind\x12\x16\n" +
@@ -5142,7 +5193,7 @@ const file_records_proto_rawDesc = "" +
 	"\aseen_by\x18\x06 \x03(\tR\x06seenBy\x12$\n" +
 	"\x0eseen_by_others\x18\a \x01(\bR\fseenByOthers\x12-\n" +
 	"\x12import_fingerprint\x18\x14 \x01(\fR\x11importFingerprint\x12\x1b\n" +
-	"\tslow_hash\x18\x15 \x01(\fR\bslowHash\"\xab\x02\n" +
+	"\tslow_hash\x18\x15 \x01(\fR\bslowHash\"\xea\x02\n" +
 	"\aSession\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x16\n" +
@@ -5156,7 +5207,9 @@ const file_records_proto_rawDesc = "" +
 	"\x0fcreated_unix_ms\x18\b \x01(\x03R\rcreatedUnixMs\x12&\n" +
 	"\x0fexpires_unix_ms\x18\t \x01(\x03R\rexpiresUnixMs\x12\x19\n" +
 	"\blogin_id\x18\n" +
-	" \x01(\tR\aloginId\"\xcd\x01\n" +
+	" \x01(\tR\aloginId\x12\x17\n" +
+	"\aidle_ms\x18\v \x01(\x03R\x06idleMs\x12$\n" +
+	"\x0elatest_unix_ms\x18\f \x01(\x03R\flatestUnixMs\"\xcd\x01\n" +
 	"\vLoginRecord\x12\x18\n" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x12\n" +
@@ -5218,18 +5271,20 @@ const file_records_proto_rawDesc = "" +
 	"\frepositories\x18\x01 \x03(\tR\frepositories\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x12\n" +
 	"\x04tags\x18\x03 \x01(\x04R\x04tags\x12!\n" +
-	"\fwarn_percent\x18\x04 \x01(\rR\vwarnPercent\"V\n" +
+	"\fwarn_percent\x18\x04 \x01(\rR\vwarnPercent\"\x81\x01\n" +
 	"\bTokenKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x12\n" +
 	"\x04seed\x18\x02 \x01(\fR\x04seed\x12&\n" +
-	"\x0fcreated_unix_ms\x18\x03 \x01(\x03R\rcreatedUnixMs\"r\n" +
+	"\x0fcreated_unix_ms\x18\x03 \x01(\x03R\rcreatedUnixMs\x12)\n" +
+	"\x06sealed\x18\xf4\x03 \x01(\v2\x10.atoll.v1.SealedR\x06sealed\"r\n" +
 	"\x10ClusterAuthority\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12B\n" +
-	"\fcertificates\x18\x02 \x03(\v2\x1e.atoll.v1.AuthorityCertificateR\fcertificates\"b\n" +
+	"\fcertificates\x18\x02 \x03(\v2\x1e.atoll.v1.AuthorityCertificateR\fcertificates\"\x8d\x01\n" +
 	"\x14AuthorityCertificate\x12\x10\n" +
 	"\x03der\x18\x01 \x01(\fR\x03der\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12&\n" +
-	"\x0fcreated_unix_ms\x18\x03 \x01(\x03R\rcreatedUnixMs\"\x9c\x02\n" +
+	"\x0fcreated_unix_ms\x18\x03 \x01(\x03R\rcreatedUnixMs\x12)\n" +
+	"\x06sealed\x18\xf4\x03 \x01(\v2\x10.atoll.v1.SealedR\x06sealed\"\x9c\x02\n" +
 	"\tJoinToken\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06sha256\x18\x02 \x01(\fR\x06sha256\x12&\n" +
@@ -5247,7 +5302,7 @@ const file_records_proto_rawDesc = "" +
 	"\n" +
 	"key_sha256\x18\x03 \x01(\fR\tkeySha256\x12 \n" +
 	"\fused_unix_ms\x18\x04 \x01(\x03R\n" +
-	"usedUnixMs\"\xc7\x03\n" +
+	"usedUnixMs\"\xf2\x03\n" +
 	"\x13RegistryCertificate\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12\x1f\n" +
@@ -5264,7 +5319,8 @@ const file_records_proto_rawDesc = "" +
 	"\x02ca\x18\xb6\x02 \x01(\fR\x02ca\x12\x16\n" +
 	"\x06ca_key\x18\xb7\x02 \x01(\fR\x05caKey\x121\n" +
 	"\x14ca_cross_certificate\x18\xb8\x02 \x01(\fR\x12caCrossCertificate\x126\n" +
-	"\x17account_created_unix_ms\x18\xb9\x02 \x01(\x03R\x14accountCreatedUnixMs\"=\n" +
+	"\x17account_created_unix_ms\x18\xb9\x02 \x01(\x03R\x14accountCreatedUnixMs\x12)\n" +
+	"\x06sealed\x18\xf4\x03 \x01(\v2\x10.atoll.v1.SealedR\x06sealed\"=\n" +
 	"\rACMEChallenge\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\tR\x05token*o\n" +
@@ -5360,6 +5416,7 @@ var file_records_proto_goTypes = []any{
 	(*ACMEChallenge)(nil),        // 55: atoll.v1.ACMEChallenge
 	nil,                          // 56: atoll.v1.Manifest.AnnotationsEntry
 	nil,                          // 57: atoll.v1.ProjectLimit.ProjectsEntry
+	(*Sealed)(nil),               // 58: atoll.v1.Sealed
 }
 var file_records_proto_depIdxs = []int32{
 	4,  // 0: atoll.v1.Extent.layout:type_name -> atoll.v1.Layout
@@ -5386,26 +5443,30 @@ var file_records_proto_depIdxs = []int32{
 	0,  // 21: atoll.v1.Node.state:type_name -> atoll.v1.NodeState
 	1,  // 22: atoll.v1.Node.liveness:type_name -> atoll.v1.Liveness
 	31, // 23: atoll.v1.Recoveries.recoveries:type_name -> atoll.v1.Recovery
-	3,  // 24: atoll.v1.Account.kind:type_name -> atoll.v1.AccountKind
-	37, // 25: atoll.v1.Account.secrets:type_name -> atoll.v1.AccountSecret
-	41, // 26: atoll.v1.Account.rules:type_name -> atoll.v1.PolicyRule
-	35, // 27: atoll.v1.Account.invitation:type_name -> atoll.v1.Invitation
-	41, // 28: atoll.v1.Policy.rules:type_name -> atoll.v1.PolicyRule
-	44, // 29: atoll.v1.Policy.immutable:type_name -> atoll.v1.ImmutableTags
-	45, // 30: atoll.v1.Policy.retention:type_name -> atoll.v1.RetentionRule
-	48, // 31: atoll.v1.Policy.quotas:type_name -> atoll.v1.Quota
-	42, // 32: atoll.v1.Policy.gates:type_name -> atoll.v1.Gate
-	43, // 33: atoll.v1.Gate.vulnerabilities:type_name -> atoll.v1.VulnerabilityLimit
-	46, // 34: atoll.v1.RetentionRule.keep:type_name -> atoll.v1.KeepTags
-	47, // 35: atoll.v1.KeepTags.newest_of:type_name -> atoll.v1.NewestOf
-	51, // 36: atoll.v1.ClusterAuthority.certificates:type_name -> atoll.v1.AuthorityCertificate
-	53, // 37: atoll.v1.JoinToken.used:type_name -> atoll.v1.JoinTokenUse
-	55, // 38: atoll.v1.RegistryCertificate.challenges:type_name -> atoll.v1.ACMEChallenge
-	39, // [39:39] is the sub-list for method output_type
-	39, // [39:39] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	58, // 24: atoll.v1.SigningKey.sealed:type_name -> atoll.v1.Sealed
+	3,  // 25: atoll.v1.Account.kind:type_name -> atoll.v1.AccountKind
+	37, // 26: atoll.v1.Account.secrets:type_name -> atoll.v1.AccountSecret
+	41, // 27: atoll.v1.Account.rules:type_name -> atoll.v1.PolicyRule
+	35, // 28: atoll.v1.Account.invitation:type_name -> atoll.v1.Invitation
+	41, // 29: atoll.v1.Policy.rules:type_name -> atoll.v1.PolicyRule
+	44, // 30: atoll.v1.Policy.immutable:type_name -> atoll.v1.ImmutableTags
+	45, // 31: atoll.v1.Policy.retention:type_name -> atoll.v1.RetentionRule
+	48, // 32: atoll.v1.Policy.quotas:type_name -> atoll.v1.Quota
+	42, // 33: atoll.v1.Policy.gates:type_name -> atoll.v1.Gate
+	43, // 34: atoll.v1.Gate.vulnerabilities:type_name -> atoll.v1.VulnerabilityLimit
+	46, // 35: atoll.v1.RetentionRule.keep:type_name -> atoll.v1.KeepTags
+	47, // 36: atoll.v1.KeepTags.newest_of:type_name -> atoll.v1.NewestOf
+	58, // 37: atoll.v1.TokenKey.sealed:type_name -> atoll.v1.Sealed
+	51, // 38: atoll.v1.ClusterAuthority.certificates:type_name -> atoll.v1.AuthorityCertificate
+	58, // 39: atoll.v1.AuthorityCertificate.sealed:type_name -> atoll.v1.Sealed
+	53, // 40: atoll.v1.JoinToken.used:type_name -> atoll.v1.JoinTokenUse
+	55, // 41: atoll.v1.RegistryCertificate.challenges:type_name -> atoll.v1.ACMEChallenge
+	58, // 42: atoll.v1.RegistryCertificate.sealed:type_name -> atoll.v1.Sealed
+	43, // [43:43] is the sub-list for method output_type
+	43, // [43:43] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_records_proto_init() }
@@ -5413,6 +5474,7 @@ func file_records_proto_init() {
 	if File_records_proto != nil {
 		return
 	}
+	file_seal_proto_init()
 	file_records_proto_msgTypes[6].OneofWrappers = []any{
 		(*ExtentRecord_BlobDigest)(nil),
 		(*ExtentRecord_UploadId)(nil),

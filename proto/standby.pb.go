@@ -248,8 +248,9 @@ type SitePartner struct {
 	Cluster string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	Url     string                 `protobuf:"bytes,2,opt,name=url,proto3" json:"url,omitempty"`
 	// Certificates in PEM.
-	Ca            string `protobuf:"bytes,3,opt,name=ca,proto3" json:"ca,omitempty"`
-	Token         string `protobuf:"bytes,4,opt,name=token,proto3" json:"token,omitempty"`
+	Ca            string  `protobuf:"bytes,3,opt,name=ca,proto3" json:"ca,omitempty"`
+	Token         string  `protobuf:"bytes,4,opt,name=token,proto3" json:"token,omitempty"`
+	Sealed        *Sealed `protobuf:"bytes,500,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -310,6 +311,13 @@ func (x *SitePartner) GetToken() string {
 		return x.Token
 	}
 	return ""
+}
+
+func (x *SitePartner) GetSealed() *Sealed {
+	if x != nil {
+		return x.Sealed
+	}
+	return nil
 }
 
 // SitePromotion says where the history of a promoted cluster leaves that of its old primary.
@@ -1207,7 +1215,8 @@ var File_standby_proto protoreflect.FileDescriptor
 
 const file_standby_proto_rawDesc = "" +
 	"\n" +
-	"\rstandby.proto\x12\batoll.v1\"\x89\x04\n" +
+	"\rstandby.proto\x12\batoll.v1\x1a\n" +
+	"seal.proto\"\x89\x04\n" +
 	"\x04Site\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12&\n" +
@@ -1227,12 +1236,13 @@ const file_standby_proto_rawDesc = "" +
 	"\vpredecessor\x18\x0e \x01(\v2\x15.atoll.v1.SitePartnerR\vpredecessor\x12\x1e\n" +
 	"\n" +
 	"uncompared\x18\x0f \x01(\bR\n" +
-	"uncompared\"_\n" +
+	"uncompared\"\x8a\x01\n" +
 	"\vSitePartner\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x0e\n" +
 	"\x02ca\x18\x03 \x01(\tR\x02ca\x12\x14\n" +
-	"\x05token\x18\x04 \x01(\tR\x05token\"\xc3\x01\n" +
+	"\x05token\x18\x04 \x01(\tR\x05token\x12)\n" +
+	"\x06sealed\x18\xf4\x03 \x01(\v2\x10.atoll.v1.SealedR\x06sealed\"\xc3\x01\n" +
 	"\rSitePromotion\x12\x1f\n" +
 	"\vold_cluster\x18\x01 \x01(\tR\n" +
 	"oldCluster\x12\x1b\n" +
@@ -1348,26 +1358,28 @@ var file_standby_proto_goTypes = []any{
 	(*PutStandbyReport)(nil),   // 13: atoll.v1.PutStandbyReport
 	(*ForgetSite)(nil),         // 14: atoll.v1.ForgetSite
 	nil,                        // 15: atoll.v1.FollowedRecord.BlobsEntry
+	(*Sealed)(nil),             // 16: atoll.v1.Sealed
 }
 var file_standby_proto_depIdxs = []int32{
 	0,  // 0: atoll.v1.Site.role:type_name -> atoll.v1.SiteRole
 	2,  // 1: atoll.v1.Site.partner:type_name -> atoll.v1.SitePartner
 	3,  // 2: atoll.v1.Site.promotion:type_name -> atoll.v1.SitePromotion
 	2,  // 3: atoll.v1.Site.predecessor:type_name -> atoll.v1.SitePartner
-	6,  // 4: atoll.v1.StandbyToken.sites:type_name -> atoll.v1.KnownSite
-	4,  // 5: atoll.v1.StandbyReport.progress:type_name -> atoll.v1.StandbyProgress
-	6,  // 6: atoll.v1.StandbyReport.primary:type_name -> atoll.v1.KnownSite
-	8,  // 7: atoll.v1.FollowedRecord.key:type_name -> atoll.v1.FollowedKey
-	8,  // 8: atoll.v1.FollowedRecord.needs:type_name -> atoll.v1.FollowedKey
-	15, // 9: atoll.v1.FollowedRecord.blobs:type_name -> atoll.v1.FollowedRecord.BlobsEntry
-	1,  // 10: atoll.v1.PutSite.site:type_name -> atoll.v1.Site
-	5,  // 11: atoll.v1.PutStandbyToken.token:type_name -> atoll.v1.StandbyToken
-	7,  // 12: atoll.v1.PutStandbyReport.report:type_name -> atoll.v1.StandbyReport
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	16, // 4: atoll.v1.SitePartner.sealed:type_name -> atoll.v1.Sealed
+	6,  // 5: atoll.v1.StandbyToken.sites:type_name -> atoll.v1.KnownSite
+	4,  // 6: atoll.v1.StandbyReport.progress:type_name -> atoll.v1.StandbyProgress
+	6,  // 7: atoll.v1.StandbyReport.primary:type_name -> atoll.v1.KnownSite
+	8,  // 8: atoll.v1.FollowedRecord.key:type_name -> atoll.v1.FollowedKey
+	8,  // 9: atoll.v1.FollowedRecord.needs:type_name -> atoll.v1.FollowedKey
+	15, // 10: atoll.v1.FollowedRecord.blobs:type_name -> atoll.v1.FollowedRecord.BlobsEntry
+	1,  // 11: atoll.v1.PutSite.site:type_name -> atoll.v1.Site
+	5,  // 12: atoll.v1.PutStandbyToken.token:type_name -> atoll.v1.StandbyToken
+	7,  // 13: atoll.v1.PutStandbyReport.report:type_name -> atoll.v1.StandbyReport
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_standby_proto_init() }
@@ -1375,6 +1387,7 @@ func file_standby_proto_init() {
 	if File_standby_proto != nil {
 		return
 	}
+	file_seal_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

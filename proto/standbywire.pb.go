@@ -43,7 +43,9 @@ type SiteGreeting struct {
 	BytesPerSecond uint64 `protobuf:"varint,11,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
 	PartnerCluster string `protobuf:"bytes,12,opt,name=partner_cluster,json=partnerCluster,proto3" json:"partner_cluster,omitempty"`
 	// Its release knows only_compares, fates and rescues.
-	Compares      bool `protobuf:"varint,13,opt,name=compares,proto3" json:"compares,omitempty"`
+	Compares bool `protobuf:"varint,13,opt,name=compares,proto3" json:"compares,omitempty"`
+	// It seals its secrets.
+	Seals         bool `protobuf:"varint,14,opt,name=seals,proto3" json:"seals,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -165,6 +167,13 @@ func (x *SiteGreeting) GetPartnerCluster() string {
 func (x *SiteGreeting) GetCompares() bool {
 	if x != nil {
 		return x.Compares
+	}
+	return false
+}
+
+func (x *SiteGreeting) GetSeals() bool {
+	if x != nil {
+		return x.Seals
 	}
 	return false
 }
@@ -1054,7 +1063,7 @@ var File_standbywire_proto protoreflect.FileDescriptor
 
 const file_standbywire_proto_rawDesc = "" +
 	"\n" +
-	"\x11standbywire.proto\x12\batoll.v1\x1a\rcommand.proto\x1a\rrecords.proto\x1a\rstandby.proto\x1a\x0estranded.proto\"\xa2\x03\n" +
+	"\x11standbywire.proto\x12\batoll.v1\x1a\rcommand.proto\x1a\rrecords.proto\x1a\rstandby.proto\x1a\x0estranded.proto\"\xb8\x03\n" +
 	"\fSiteGreeting\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x16\n" +
 	"\x06family\x18\x02 \x01(\tR\x06family\x12\x14\n" +
@@ -1070,7 +1079,8 @@ const file_standbywire_proto_rawDesc = "" +
 	"partnerUrl\x12(\n" +
 	"\x10bytes_per_second\x18\v \x01(\x04R\x0ebytesPerSecond\x12'\n" +
 	"\x0fpartner_cluster\x18\f \x01(\tR\x0epartnerCluster\x12\x1a\n" +
-	"\bcompares\x18\r \x01(\bR\bcompares\"\x9d\x03\n" +
+	"\bcompares\x18\r \x01(\bR\bcompares\x12\x14\n" +
+	"\x05seals\x18\x0e \x01(\bR\x05seals\"\x9d\x03\n" +
 	"\vSiteRequest\x12*\n" +
 	"\x04from\x18\x01 \x01(\v2\x16.atoll.v1.SiteGreetingR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x120\n" +

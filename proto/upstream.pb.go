@@ -101,6 +101,7 @@ type Upstream struct {
 	KeepRunning bool `protobuf:"varint,12,opt,name=keep_running,json=keepRunning,proto3" json:"keep_running,omitempty"`
 	// From level 6 on.
 	MinAge        *MinAge `protobuf:"bytes,13,opt,name=min_age,json=minAge,proto3" json:"min_age,omitempty"`
+	Sealed        *Sealed `protobuf:"bytes,500,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -222,6 +223,13 @@ func (x *Upstream) GetKeepRunning() bool {
 func (x *Upstream) GetMinAge() *MinAge {
 	if x != nil {
 		return x.MinAge
+	}
+	return nil
+}
+
+func (x *Upstream) GetSealed() *Sealed {
+	if x != nil {
+		return x.Sealed
 	}
 	return nil
 }
@@ -783,7 +791,8 @@ var File_upstream_proto protoreflect.FileDescriptor
 
 const file_upstream_proto_rawDesc = "" +
 	"\n" +
-	"\x0eupstream.proto\x12\batoll.v1\x1a\x0esighting.proto\"\xf0\x02\n" +
+	"\x0eupstream.proto\x12\batoll.v1\x1a\n" +
+	"seal.proto\x1a\x0esighting.proto\"\x9b\x03\n" +
 	"\bUpstream\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x12\n" +
@@ -798,7 +807,8 @@ const file_upstream_proto_rawDesc = "" +
 	" \x01(\x04R\brevision\x12#\n" +
 	"\rpassword_file\x18\v \x01(\tR\fpasswordFile\x12!\n" +
 	"\fkeep_running\x18\f \x01(\bR\vkeepRunning\x12)\n" +
-	"\amin_age\x18\r \x01(\v2\x10.atoll.v1.MinAgeR\x06minAge\"=\n" +
+	"\amin_age\x18\r \x01(\v2\x10.atoll.v1.MinAgeR\x06minAge\x12)\n" +
+	"\x06sealed\x18\xf4\x03 \x01(\v2\x10.atoll.v1.SealedR\x06sealed\"=\n" +
 	"\vPutUpstream\x12.\n" +
 	"\bupstream\x18\x01 \x01(\v2\x12.atoll.v1.UpstreamR\bupstream\"$\n" +
 	"\x0eDeleteUpstream\x12\x12\n" +
@@ -881,25 +891,27 @@ var file_upstream_proto_goTypes = []any{
 	(*UpstreamHealth)(nil),        // 10: atoll.v1.UpstreamHealth
 	nil,                           // 11: atoll.v1.UpstreamReport.HealthEntry
 	(*MinAge)(nil),                // 12: atoll.v1.MinAge
+	(*Sealed)(nil),                // 13: atoll.v1.Sealed
 }
 var file_upstream_proto_depIdxs = []int32{
 	12, // 0: atoll.v1.Upstream.min_age:type_name -> atoll.v1.MinAge
-	1,  // 1: atoll.v1.PutUpstream.upstream:type_name -> atoll.v1.Upstream
-	0,  // 2: atoll.v1.UpstreamQuestion.kind:type_name -> atoll.v1.UpstreamQuestion.Kind
-	7,  // 3: atoll.v1.UpstreamAnswer.failure:type_name -> atoll.v1.UpstreamFailure
-	11, // 4: atoll.v1.UpstreamReport.health:type_name -> atoll.v1.UpstreamReport.HealthEntry
-	10, // 5: atoll.v1.UpstreamReport.HealthEntry.value:type_name -> atoll.v1.UpstreamHealth
-	4,  // 6: atoll.v1.Upstreams.Ask:input_type -> atoll.v1.UpstreamQuestion
-	5,  // 7: atoll.v1.Upstreams.Fetch:input_type -> atoll.v1.UpstreamFetch
-	8,  // 8: atoll.v1.Upstreams.Report:input_type -> atoll.v1.UpstreamReportRequest
-	6,  // 9: atoll.v1.Upstreams.Ask:output_type -> atoll.v1.UpstreamAnswer
-	6,  // 10: atoll.v1.Upstreams.Fetch:output_type -> atoll.v1.UpstreamAnswer
-	9,  // 11: atoll.v1.Upstreams.Report:output_type -> atoll.v1.UpstreamReport
-	9,  // [9:12] is the sub-list for method output_type
-	6,  // [6:9] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	13, // 1: atoll.v1.Upstream.sealed:type_name -> atoll.v1.Sealed
+	1,  // 2: atoll.v1.PutUpstream.upstream:type_name -> atoll.v1.Upstream
+	0,  // 3: atoll.v1.UpstreamQuestion.kind:type_name -> atoll.v1.UpstreamQuestion.Kind
+	7,  // 4: atoll.v1.UpstreamAnswer.failure:type_name -> atoll.v1.UpstreamFailure
+	11, // 5: atoll.v1.UpstreamReport.health:type_name -> atoll.v1.UpstreamReport.HealthEntry
+	10, // 6: atoll.v1.UpstreamReport.HealthEntry.value:type_name -> atoll.v1.UpstreamHealth
+	4,  // 7: atoll.v1.Upstreams.Ask:input_type -> atoll.v1.UpstreamQuestion
+	5,  // 8: atoll.v1.Upstreams.Fetch:input_type -> atoll.v1.UpstreamFetch
+	8,  // 9: atoll.v1.Upstreams.Report:input_type -> atoll.v1.UpstreamReportRequest
+	6,  // 10: atoll.v1.Upstreams.Ask:output_type -> atoll.v1.UpstreamAnswer
+	6,  // 11: atoll.v1.Upstreams.Fetch:output_type -> atoll.v1.UpstreamAnswer
+	9,  // 12: atoll.v1.Upstreams.Report:output_type -> atoll.v1.UpstreamReport
+	10, // [10:13] is the sub-list for method output_type
+	7,  // [7:10] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_upstream_proto_init() }
@@ -907,6 +919,7 @@ func file_upstream_proto_init() {
 	if File_upstream_proto != nil {
 		return
 	}
+	file_seal_proto_init()
 	file_sighting_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -46,7 +46,8 @@ type Webhook struct {
 	// Command.account of the command that set the URL. Apply sets it.
 	Account string `protobuf:"bytes,13,opt,name=account,proto3" json:"account,omitempty"`
 	// The project that it belongs to; empty for none. From level 3 on.
-	Project       string `protobuf:"bytes,14,opt,name=project,proto3" json:"project,omitempty"`
+	Project       string  `protobuf:"bytes,14,opt,name=project,proto3" json:"project,omitempty"`
+	Sealed        *Sealed `protobuf:"bytes,500,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -177,6 +178,13 @@ func (x *Webhook) GetProject() string {
 		return x.Project
 	}
 	return ""
+}
+
+func (x *Webhook) GetSealed() *Sealed {
+	if x != nil {
+		return x.Sealed
+	}
+	return nil
 }
 
 // WebhookProgress is how far a webhook has come in the record of changes.
@@ -423,8 +431,10 @@ type PutWebhook struct {
 	// The revision of the webhook's project by which the proposer may do this; 0 for one who may do it by any. The command is
 	// refused if the project was created later, in the place of that one. From level 3 on.
 	ProjectRevision uint64 `protobuf:"varint,4,opt,name=project_revision,json=projectRevision,proto3" json:"project_revision,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The URL is new, which Apply can't see in a sealed record. From level 6 on.
+	NewUrl        bool `protobuf:"varint,5,opt,name=new_url,json=newUrl,proto3" json:"new_url,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PutWebhook) Reset() {
@@ -483,6 +493,13 @@ func (x *PutWebhook) GetProjectRevision() uint64 {
 		return x.ProjectRevision
 	}
 	return 0
+}
+
+func (x *PutWebhook) GetNewUrl() bool {
+	if x != nil {
+		return x.NewUrl
+	}
+	return false
 }
 
 // DeleteWebhook is refused unless the revision is the current one.
@@ -587,7 +604,8 @@ var File_webhook_proto protoreflect.FileDescriptor
 
 const file_webhook_proto_rawDesc = "" +
 	"\n" +
-	"\rwebhook.proto\x12\batoll.v1\"\xbc\x03\n" +
+	"\rwebhook.proto\x12\batoll.v1\x1a\n" +
+	"seal.proto\"\xe7\x03\n" +
 	"\aWebhook\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1a\n" +
@@ -604,7 +622,8 @@ const file_webhook_proto_rawDesc = "" +
 	"\x02ca\x18\v \x01(\tR\x02ca\x12\x16\n" +
 	"\x06paused\x18\f \x01(\bR\x06paused\x12\x18\n" +
 	"\aaccount\x18\r \x01(\tR\aaccount\x12\x18\n" +
-	"\aproject\x18\x0e \x01(\tR\aproject\x1a:\n" +
+	"\aproject\x18\x0e \x01(\tR\aproject\x12)\n" +
+	"\x06sealed\x18\xf4\x03 \x01(\v2\x10.atoll.v1.SealedR\x06sealed\x1a:\n" +
 	"\fHeadersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb8\x02\n" +
@@ -632,13 +651,14 @@ const file_webhook_proto_rawDesc = "" +
 	"\x03tag\x18\x06 \x01(\tR\x03tag\x12\x16\n" +
 	"\x06digest\x18\a \x01(\tR\x06digest\x12\x16\n" +
 	"\x06status\x18\b \x01(\rR\x06status\x12\x14\n" +
-	"\x05error\x18\t \x01(\tR\x05error\"\x94\x01\n" +
+	"\x05error\x18\t \x01(\tR\x05error\"\xad\x01\n" +
 	"\n" +
 	"PutWebhook\x12+\n" +
 	"\awebhook\x18\x01 \x01(\v2\x11.atoll.v1.WebhookR\awebhook\x12\x14\n" +
 	"\x05retry\x18\x02 \x01(\bR\x05retry\x12\x18\n" +
 	"\adiscard\x18\x03 \x01(\bR\adiscard\x12)\n" +
-	"\x10project_revision\x18\x04 \x01(\x04R\x0fprojectRevision\"?\n" +
+	"\x10project_revision\x18\x04 \x01(\x04R\x0fprojectRevision\x12\x17\n" +
+	"\anew_url\x18\x05 \x01(\bR\x06newUrl\"?\n" +
 	"\rDeleteWebhook\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\"H\n" +
@@ -666,17 +686,19 @@ var file_webhook_proto_goTypes = []any{
 	(*DeleteWebhook)(nil),   // 4: atoll.v1.DeleteWebhook
 	(*AdvanceWebhooks)(nil), // 5: atoll.v1.AdvanceWebhooks
 	nil,                     // 6: atoll.v1.Webhook.HeadersEntry
+	(*Sealed)(nil),          // 7: atoll.v1.Sealed
 }
 var file_webhook_proto_depIdxs = []int32{
 	6, // 0: atoll.v1.Webhook.headers:type_name -> atoll.v1.Webhook.HeadersEntry
-	2, // 1: atoll.v1.WebhookProgress.answers:type_name -> atoll.v1.WebhookAnswer
-	0, // 2: atoll.v1.PutWebhook.webhook:type_name -> atoll.v1.Webhook
-	1, // 3: atoll.v1.AdvanceWebhooks.progress:type_name -> atoll.v1.WebhookProgress
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	7, // 1: atoll.v1.Webhook.sealed:type_name -> atoll.v1.Sealed
+	2, // 2: atoll.v1.WebhookProgress.answers:type_name -> atoll.v1.WebhookAnswer
+	0, // 3: atoll.v1.PutWebhook.webhook:type_name -> atoll.v1.Webhook
+	1, // 4: atoll.v1.AdvanceWebhooks.progress:type_name -> atoll.v1.WebhookProgress
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_webhook_proto_init() }
@@ -684,6 +706,7 @@ func file_webhook_proto_init() {
 	if File_webhook_proto != nil {
 		return
 	}
+	file_seal_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
