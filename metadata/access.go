@@ -46,7 +46,7 @@ func (a *access) publish(v view, settings *proto.Settings, after *commandTx) err
 		compiled, a.compiled = policy.Compile(current), bytes.Clone(record)
 	}
 	a.policy.Store(compiled.WithUpstreams(upstreams).WithProjects(projects).WithPublicForbidden(settings.GetPublicProjectsForbidden()))
-	a.tokenKeys.Store(&keys)
+	a.tokenKeys.Store(new(allOpened(v.keys, keys)))
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/metadata/internal/slowhash"
 	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
@@ -82,6 +83,8 @@ func accountLevel(command *proto.Command) uint32 {
 	account := command.GetPutAccount().GetAccount()
 	isNew := func(name string) bool { return !firstAccountName.MatchString(name) }
 	switch {
+	case slices.ContainsFunc(slowHashes(account), slowhash.IsApproved):
+		return approvedHashLevel
 	case account.GetKind() == proto.AccountKind_ACCOUNT_KIND_USER && len(account.GetSecrets()) > 0:
 		return personalSecretsLevel
 	case isNew(account.GetName()) || slices.ContainsFunc(account.GetGroups(), isNew):

@@ -9,11 +9,10 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"strings"
 	"sync"
 	"time"
-
-	"golang.org/x/crypto/bcrypt"
 
 	"github.com/atollregistry/atoll/metadata/internal/slowhash"
 	"github.com/atollregistry/atoll/proto"
@@ -31,6 +30,8 @@ const (
 	// PasswordCost is the bcrypt cost for accounts' passwords, and for checks of unknown names. One check takes about
 	// 50 ms of a core, for nodes as for attackers.
 	PasswordCost = 10
+	// approvedHashLevel is the level from which all nodes can check the hashes of FIPS mode.
+	approvedHashLevel = 6
 )
 
 const (
@@ -63,6 +64,19 @@ func HashPassword(password string) ([]byte, error) {
 		return nil, err
 	}
 	return OwnHash(password)
+}
+
+// HasUnapprovedHash reports whether an account has a slow hash that was not made in FIPS mode.
+func HasUnapprovedHash(account *proto.Account) bool {
+	return slices.ContainsFunc(slowHashes(account), func(hash []byte) bool { return len(hash) > 0 && !slowhash.IsApproved(hash) })
+}
+
+func slowHashes(account *proto.Account) [][]byte {
+	hashes := [][]byte{account.GetPasswordHash()}
+	for _, secret := range account.GetSecrets() {
+		hashes = append(hashes, secret.GetSlowHash())
+	}
+	return hashes
 }
 
 // NewPassword returns a random password of 26 letters and digits.
@@ -130,7 +144,7 @@ func checkRobotSecret(account *proto.Account, secret string, now time.Time) (id 
 
 // nobodysHash is checked in place of the hash of an account that has none. Nobody knows its password.
 var nobodysHash = sync.OnceValue(func() []byte {
-	hash, err := bcrypt.GenerateFromPassword([]byte(NewPassword()), PasswordCost)
+	hash, err := OwnHash(NewPassword())
 	if err != nil {
 		panic("hash a password of 26 bytes: " + err.Error()) // the cost is ours, the length is right
 	}
@@ -142,8 +156,8 @@ func checkPassword(account *proto.Account, password string) bool {
 	if len(hash) == 0 {
 		hash, known = nobodysHash(), false
 	}
-	if slowhash.IsImported(hash) {
-		slowhash.Matches(nobodysHash(), password) // Few iterations must not make guesses faster, or reveal the account.
+	if !slowhash.IsUsual(hash) {
+		slowhash.Matches(nobodysHash(), password) // A cheaper hash must not make guesses faster, or reveal the account.
 	}
 	return slowhash.Matches(hash, password) && known
 }

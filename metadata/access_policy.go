@@ -67,7 +67,7 @@ func (c *commandTx) savePolicy(next *proto.Policy) error {
 // policyLevel returns the level that the names, permissions and patterns of a new policy require. The highest comes first.
 func policyLevel(command *proto.Command) uint32 {
 	switch next := command.GetPutPolicy().GetPolicy(); {
-	case policy.HasReport(next):
+	case policy.HasReport(next), policy.HasAudit(next):
 		return RunningLevel
 	case policy.HasBypass(next):
 		return GatesLevel

@@ -19,6 +19,8 @@ import (
 const (
 	// sessionsLevel is the level from which there are sessions.
 	sessionsLevel = 2
+	// idleSessionsLevel is the level from which they can have an idle time.
+	idleSessionsLevel = 6
 	// maxSessions is how many sessions a subject has at a time.
 	maxSessions = 50
 	// maxSessionText bounds each text of a session.

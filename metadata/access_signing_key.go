@@ -2,7 +2,6 @@ package metadata
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -27,7 +26,7 @@ func init() { declareCommand((*commandTx).putSigningKey, commandKind{atStandby: 
 // putSigningKey adds the successor of the newest key.
 func (c *commandTx) putSigningKey(command *proto.PutSigningKey) error {
 	key := command.GetKey()
-	if len(key.GetSecret()) != signingKeyBytes {
+	if len(key.GetSecret()) != signingKeyBytes && key.GetSealed() == nil {
 		return invalid("signing key has %d bytes", len(key.GetSecret()))
 	}
 	keys, err := c.signingKeys()
@@ -38,7 +37,7 @@ func (c *commandTx) putSigningKey(command *proto.PutSigningKey) error {
 		return err
 	}
 	return c.put(bucketSigningKeys, signingKeyKey(key.GetId()), &proto.SigningKey{
-		Id: key.GetId(), Secret: key.GetSecret(), CreatedUnixMs: c.now,
+		Id: key.GetId(), Secret: key.GetSecret(), Sealed: key.GetSealed(), CreatedUnixMs: c.now,
 	})
 }
 
@@ -78,7 +77,8 @@ func (v view) signingKeys() (keys []*proto.SigningKey, err error) {
 // SigningKeys returns the keys in this node's state, newest first, without asking other nodes. To look for a missing
 // key, call CatchUp and try again. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) SigningKeys() ([]*proto.SigningKey, error) {
-	return readLocal(s, view.signingKeys)
+	keys, err := readLocal(s, view.signingKeys)
+	return allOpened(s.SealKeys(), keys), err
 }
 
 // renewSigningKey adds a signing key if there is none, or the newest is old.
@@ -99,8 +99,7 @@ func (s *Store) addSigningKey(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	next := &proto.SigningKey{Id: newestKeyID(keys) + 1, Secret: make([]byte, signingKeyBytes)}
-	_, _ = rand.Read(next.Secret) // never fails, by its documentation
+	next := &proto.SigningKey{Id: newestKeyID(keys) + 1, Secret: newSeed()}
 	err = s.submit(ctx, &proto.PutSigningKey{Key: next})
 	if err != nil && !errors.Is(err, errKeyKnown) {
 		return fmt.Errorf("make signing key %d: %w", next.GetId(), err)

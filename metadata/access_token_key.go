@@ -3,7 +3,6 @@ package metadata
 import (
 	"context"
 	"crypto/ed25519"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -29,7 +28,7 @@ func init() { declareCommand((*commandTx).putTokenKey, commandKind{atStandby: tr
 // putTokenKey adds the successor of the newest key.
 func (c *commandTx) putTokenKey(command *proto.PutTokenKey) error {
 	key := command.GetKey()
-	if len(key.GetSeed()) != ed25519.SeedSize {
+	if len(key.GetSeed()) != ed25519.SeedSize && key.GetSealed() == nil {
 		return invalid("token key's seed has %d bytes, not %d", len(key.GetSeed()), ed25519.SeedSize)
 	}
 	keys, err := c.tokenKeys()
@@ -41,7 +40,7 @@ func (c *commandTx) putTokenKey(command *proto.PutTokenKey) error {
 	}
 	c.republish = true
 	return c.put(bucketTokenKeys, signingKeyKey(key.GetId()), &proto.TokenKey{
-		Id: key.GetId(), Seed: key.GetSeed(), CreatedUnixMs: c.now,
+		Id: key.GetId(), Seed: key.GetSeed(), Sealed: key.GetSealed(), CreatedUnixMs: c.now,
 	})
 }
 
@@ -67,8 +66,7 @@ func (s *Store) renewTokenKey(ctx context.Context) error {
 
 // addTokenKey adds the successor of the newest key, unless another node does.
 func (s *Store) addTokenKey(ctx context.Context) error {
-	next := &proto.TokenKey{Id: newestKeyID(s.TokenKeys()) + 1, Seed: make([]byte, ed25519.SeedSize)}
-	_, _ = rand.Read(next.Seed) // never fails, by its documentation
+	next := &proto.TokenKey{Id: newestKeyID(s.TokenKeys()) + 1, Seed: newSeed()}
 	err := s.submit(ctx, &proto.PutTokenKey{Key: next})
 	if err != nil && !errors.Is(err, errKeyKnown) {
 		return fmt.Errorf("make token key %d: %w", next.GetId(), err)

@@ -29,6 +29,22 @@ const (
 // raise_level and those fields of InitCluster that begin a level. What is inside a listed field needs no entry of its own.
 // declareCommand adds the commands and their actions.
 var fieldLevels = map[protoreflect.FullName]uint32{
+	"atoll.v1.AuthorityCertificate.sealed": SealLevel,
+	"atoll.v1.EdgeGroup.sealed":            SealLevel,
+	"atoll.v1.Issuer.sealed":               SealLevel,
+	"atoll.v1.Mirror.sealed":               SealLevel,
+	"atoll.v1.RegistryCertificate.sealed":  SealLevel,
+	"atoll.v1.SigningKey.sealed":           SealLevel,
+	"atoll.v1.SitePartner.sealed":          SealLevel,
+	"atoll.v1.TokenKey.sealed":             SealLevel,
+	"atoll.v1.Upstream.sealed":             SealLevel,
+	"atoll.v1.Webhook.sealed":              SealLevel,
+	"atoll.v1.InitCluster.seal_key_id":     SealLevel,
+	"atoll.v1.PutWebhook.new_url":          SealLevel,
+
+	"atoll.v1.Session.idle_ms":        idleSessionsLevel,
+	"atoll.v1.Session.latest_unix_ms": idleSessionsLevel,
+
 	"atoll.v1.Command.refill_source":      LossLevel,
 	"atoll.v1.CHANGE_ACTION_IMAGE_BROKEN": LossLevel,
 

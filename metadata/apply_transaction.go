@@ -57,7 +57,7 @@ type commandTx struct {
 	names []nameChange
 	// policy is the one in force for the current command.
 	policy *policy.Compiled
-	// site is the cluster's role for the current command.
+	// site is the cluster's role for the current command. Its secrets may be open, so no command may store it.
 	site *proto.Site
 	// feed gets each write. It is nil while the cluster has no standby token.
 	feed *writtenKeys

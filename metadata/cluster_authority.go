@@ -33,7 +33,7 @@ func (c *commandTx) putAuthority(command *proto.PutAuthority) error {
 				len(certificate.GetDer()), len(certificate.GetKey()), maxAuthorityBytes)
 		}
 	}
-	if len(certificates[0].GetKey()) == 0 {
+	if len(certificates[0].GetKey()) == 0 && certificates[0].GetSealed() == nil {
 		return invalid("the authority's first certificate has no signing key")
 	}
 	current, err := c.authority()

@@ -45,6 +45,11 @@ func (c *commandTx) initCluster(command *proto.InitCluster) error {
 			return err
 		}
 	}
+	if key := command.GetSealKeyId(); key != "" {
+		if err := c.putSealing(&proto.Sealing{KeyId: key, KeySinceUnixMs: c.now}); err != nil {
+			return err
+		}
+	}
 	return c.foundSettings(command)
 }
 
@@ -272,7 +277,9 @@ func (s *Store) ClusterID() string { return s.machine.ClusterID() }
 // InitCluster gives a new cluster its id, its policy and the newest level. Errors: ErrClusterID, ErrInvalid, ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) InitCluster(ctx context.Context, clusterID string) error {
-	return s.submit(ctx, &proto.InitCluster{ClusterId: clusterID, Level: NewestLevel, Inventory: s.cfg.FoundsWithInventory, Policy: policy.Initial()})
+	return s.submit(ctx, &proto.InitCluster{
+		ClusterId: clusterID, Level: NewestLevel, Inventory: s.cfg.FoundsWithInventory, Policy: policy.Initial(), SealKeyId: s.SealKeys().Newest(),
+	})
 }
 
 // PutNode adds a node, or updates its name, addresses, zone and capacity. If replacesID is not empty, the node takes

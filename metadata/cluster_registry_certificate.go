@@ -26,7 +26,7 @@ func (c *commandTx) putRegistryCertificate(command *proto.PutRegistryCertificate
 	if size := pb.Size(command.GetCertificate()); size > maxRegistryCertificateBytes {
 		return invalid("registry's certificate has %d bytes, more than %d", size, maxRegistryCertificateBytes)
 	}
-	if next := command.GetCertificate(); len(next.GetChain()) > 0 && len(next.GetKey()) == 0 {
+	if next := command.GetCertificate(); len(next.GetChain()) > 0 && len(next.GetKey()) == 0 && next.GetSealed() == nil {
 		return invalid("registry's certificate has no key")
 	}
 	current, err := c.registryCertificate()
@@ -39,7 +39,7 @@ func (c *commandTx) putRegistryCertificate(command *proto.PutRegistryCertificate
 	next := &proto.RegistryCertificate{}
 	pb.Merge(next, command.GetCertificate())
 	next.Revision = current.GetRevision() + 1
-	if c.level >= accountKeyAgeLevel && !bytes.Equal(next.GetAccountKey(), current.GetAccountKey()) {
+	if c.level >= accountKeyAgeLevel && next.GetSealed() == nil && !bytes.Equal(next.GetAccountKey(), current.GetAccountKey()) {
 		next.AccountCreatedUnixMs = c.now
 	}
 	return c.put(bucketCluster, []byte(keyRegistryCertificate), next)
@@ -53,13 +53,21 @@ func (v view) registryCertificate() (*proto.RegistryCertificate, error) {
 // does not ask other nodes, since clients are served without a quorum, too. It is secret. Errors: ErrCorrupt,
 // ErrClosed.
 func (s *Store) RegistryCertificate() (*proto.RegistryCertificate, error) {
-	return readLocal(s, view.registryCertificate)
+	record, err := readLocal(s, view.registryCertificate)
+	return opened(s.SealKeys(), record), err
 }
 
 // PutRegistryCertificate replaces the record whose revision the certificate has (0 for none), and increments its
 // revision. Errors: ErrChanged, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutRegistryCertificate(ctx context.Context, certificate *proto.RegistryCertificate) error {
-	err := s.submit(ctx, &proto.PutRegistryCertificate{
+	current, err := s.RegistryCertificate()
+	if err != nil {
+		return err
+	}
+	if s.LocalSealing() != nil && !bytes.Equal(certificate.GetAccountKey(), current.GetAccountKey()) { // Apply can't compare them.
+		certificate.AccountCreatedUnixMs = s.cfg.Now().UnixMilli()
+	}
+	err = s.submit(ctx, &proto.PutRegistryCertificate{
 		Certificate: certificate, PreviousRevision: certificate.GetRevision(),
 	})
 	if err == nil {

@@ -88,7 +88,7 @@ func checkEdgeGroup(g *proto.EdgeGroup) error {
 	switch name := g.GetName(); {
 	case !edgeGroupName.MatchString(name):
 		return invalid("%.80q is no name for a group of edges: use up to 63 lower-case letters, digits, '.', '_' and '-'", name)
-	case len(g.GetSeed()) != ed25519.SeedSize:
+	case len(g.GetSeed()) != ed25519.SeedSize && g.GetSealed() == nil:
 		return invalid("group %s has no key", name)
 	case g.GetOfflineMs() < 0 || g.GetOfflineMs() > EdgePassLife.Milliseconds():
 		return invalid("edges can serve offline for %s at most: choose a shorter time", policy.FormatAge(EdgePassLife))
@@ -173,7 +173,7 @@ func (s *Store) EdgesChanged() <-chan struct{} { return edgeGroupTable.changed(s
 
 // NewEdgeGroup returns the record of a group with a new key.
 func NewEdgeGroup(name string) *proto.EdgeGroup {
-	return &proto.EdgeGroup{Name: name, Seed: newEdgeSeed()}
+	return &proto.EdgeGroup{Name: name, Seed: newSeed()}
 }
 
 // EditEdgeGroup changes a group, or makes it: then edit gets one with revision 0. What has expired is dropped first. edit may run

@@ -2,7 +2,6 @@ package metadata
 
 import (
 	"crypto/ed25519"
-	"crypto/rand"
 	"slices"
 
 	"github.com/atollregistry/atoll/proto"
@@ -13,12 +12,6 @@ const (
 	edgeKeysLevel      = 4
 	maxRetiredEdgeKeys = 32
 )
-
-func newEdgeSeed() []byte {
-	seed := make([]byte, ed25519.SeedSize)
-	_, _ = rand.Read(seed) // It never fails.
-	return seed
-}
 
 // ResetEdgeKey gives a group's record a new key, and ends all its earlier keys and its tokens. Its edges have to enrol again.
 func (s *Store) ResetEdgeKey(group *proto.EdgeGroup) {
@@ -41,7 +34,7 @@ func (s *Store) RotateEdgeKey(group *proto.EdgeGroup) {
 }
 
 func (s *Store) setEdgeKey(group *proto.EdgeGroup) {
-	group.Seed = newEdgeSeed()
+	group.Seed = newSeed()
 	if s.Level() >= edgeKeysLevel {
 		group.KeyCreatedUnixMs = s.cfg.Now().UnixMilli()
 	}

@@ -121,6 +121,9 @@ func (s *Store) MirrorProgress(mirror *proto.Mirror) (*proto.MirrorProgress, err
 // PutMirror creates a mirror, or changes the revision that it names. Errors: ErrChanged, ErrInvalid, ErrLevel, ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) PutMirror(ctx context.Context, put *proto.PutMirror) error {
+	if mirror := put.GetMirror(); mirror.GetSealed() != nil && (mirror.GetUser() == "" || mirror.GetPasswordFile() != "") {
+		mirror.Sealed = nil // It no longer needs the lost password.
+	}
 	return s.submit(ctx, put)
 }
 

@@ -46,7 +46,7 @@ func (m *Machine) shardsMissingFrom(later *state.Copy) (departed []*proto.ShardR
 		})
 	}
 	err := m.view(func(before view) error {
-		return later.View(func(after state.View) error { return compare(before, view{after}) })
+		return later.View(func(after state.View) error { return compare(before, view{View: after}) })
 	})
 	if err != nil {
 		m.cfg.Logger.Warn().Err(err).Msg("cannot tell which shards were replaced while this node was away; the sweep will")

@@ -2,9 +2,11 @@ package metadata
 
 import (
 	"context"
+	"fmt"
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -100,6 +102,11 @@ func (s *Store) Adopt(ctx context.Context, all *proto.AdoptRecords) error {
 		part := &proto.AdoptRecords{SiteRevision: all.GetSiteRevision(), Progress: all.GetProgress(), Trail: all.GetTrail()}
 		part.Records = firstToAdopt(left)
 		left = left[len(part.Records):]
+		for _, record := range part.GetRecords() {
+			if err := s.sealFollowed(record); err != nil {
+				return err
+			}
+		}
 		command := &proto.Command{KeepHistory: true, Body: &proto.Command_AdoptRecords{AdoptRecords: part}}
 		if _, err := s.AsStandby().propose(ctx, command); err != nil {
 			return err
@@ -107,6 +114,30 @@ func (s *Store) Adopt(ctx context.Context, all *proto.AdoptRecords) error {
 		all.Progress.Sequence++
 	}
 	return s.CatchUp(ctx)
+}
+
+// sealFollowed seals the secrets in one of the primary's records with this site's key. If the primary can't open them, this site keeps
+// its own, which may be the last copy.
+func (s *Store) sealFollowed(followed *proto.FollowedRecord) error {
+	k, key := followedKinds()[followed.GetKey().GetKind()], followed.GetKey().GetKey()
+	if k == nil || k.Level > s.Level() || !k.holdsSecrets() { // Apply refuses an unknown kind.
+		return nil
+	}
+	record, own := k.Message.ProtoReflect().New().Interface(), k.Message.ProtoReflect().New().Interface()
+	if err := pb.Unmarshal(followed.GetValue(), record); err != nil {
+		return fmt.Errorf("%w: the primary's record %q of the kind %q can't be decoded", ErrInvalid, key, k.name())
+	}
+	_, err := readLocal(s, func(v view) (bool, error) { return v.Record(bucket(k.Bucket), key, own) })
+	if err != nil {
+		return err
+	}
+	s.SealKeys().OpenFields(own)
+	seal.FillIn(record, own)
+	if err := s.SealKeys().SealFields(s.LocalSealing().GetKeyId(), record); err != nil {
+		return err
+	}
+	followed.Value, err = encode(record)
+	return err
 }
 
 // firstToAdopt returns the records of the next command.

@@ -31,7 +31,7 @@ func (v view) hashes(kind string, site *proto.Site, after, last []byte, limit in
 		if k.Key != "" && k.Key != string(key) {
 			return nil
 		}
-		value, isShared, err := k.shared(key, value, site)
+		value, isShared, err := k.shared(v, key, value, site)
 		if isShared {
 			hash, _ := state.RecordHash(b, key, value)
 			hashes = append(hashes, &proto.KeyHash{Key: bytes.Clone(key), Hash: hash})

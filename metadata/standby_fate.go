@@ -51,7 +51,7 @@ func (s *Store) describeOwn(v view, key *proto.FollowedKey) (*proto.StrandedReco
 	}
 	value, found, err := v.Value(bucket(k.Bucket), key.GetKey())
 	if found && !pastName(key).isImage() {
-		value, found, err = k.shared(key.GetKey(), value, s.LocalSite())
+		value, found, err = k.shared(v, key.GetKey(), value, s.LocalSite())
 	}
 	record := &proto.StrandedRecord{Key: key, Removed: !found}
 	if err != nil || !found || k.Message == nil {

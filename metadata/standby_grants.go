@@ -217,7 +217,8 @@ func (s *Store) RepeatRevocations(ctx context.Context, theirs *proto.StrandedRec
 		if err != nil || !found || k.Message == nil {
 			return nil, err
 		}
-		return k.decode(key, value)
+		record, err := k.decode(key, value)
+		return opened(v.keys, record), err
 	})
 	if err != nil {
 		return nil, false, err

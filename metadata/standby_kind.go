@@ -10,7 +10,6 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
-	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -105,29 +104,25 @@ func kindOfKey(key *proto.FollowedKey) (*followedKind, error) {
 	return k, nil
 }
 
-// shared returns what all sites have of a stored value, and whether there is such a part.
-func (k *followedKind) shared(key, value []byte, site *proto.Site) ([]byte, bool, error) {
-	if k.share == nil {
+// shared returns what all sites have of a stored value, and whether there is such a part. Each site seals for itself.
+func (k *followedKind) shared(v view, key, value []byte, site *proto.Site) ([]byte, bool, error) {
+	if k.share == nil && !k.holdsSecrets() {
 		return value, true, nil
 	}
 	record, err := k.decode(key, value)
-	if err != nil || !k.share(record, site) {
+	if err != nil || k.share != nil && !k.share(record, site) {
 		return nil, false, err
 	}
+	v.keys.OpenFields(record)
 	value, err = encode(record)
 	return value, true, err
-}
-
-func (k *followedKind) decode(key, value []byte) (pb.Message, error) {
-	record := k.Message.ProtoReflect().New().Interface()
-	return record, state.Decode(bucket(k.Bucket), key, value, record)
 }
 
 // read returns a record as a standby gets it.
 func (k *followedKind) read(v view, key []byte, site *proto.Site) (*proto.FollowedRecord, error) {
 	value, found, err := v.Value(bucket(k.Bucket), key)
 	if err == nil && found {
-		value, found, err = k.shared(key, value, site)
+		value, found, err = k.shared(v, key, value, site)
 	}
 	followed := &proto.FollowedRecord{Key: &proto.FollowedKey{Kind: k.name(), Key: key}, Value: bytes.Clone(value), Removed: !found}
 	if err != nil || !found || k.describe == nil {

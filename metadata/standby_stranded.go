@@ -69,9 +69,13 @@ func (c *commandTx) putStranded(command *proto.PutStranded) error {
 	if !command.GetCompared() || !c.site.GetUncompared() {
 		return nil
 	}
-	c.site = pb.CloneOf(c.site)
-	c.site.Uncompared = false
-	return siteTable.put(c, c.site)
+	stored, err := siteTable.unchanged(c, siteName, c.site.GetRevision())
+	if err != nil {
+		return err
+	}
+	stored.Uncompared = false
+	c.site = stored
+	return siteTable.put(c, stored)
 }
 
 func (c *commandTx) listStranded(old, next *proto.StrandedRecord) error {

@@ -5,6 +5,9 @@ import (
 	"slices"
 
 	pb "google.golang.org/protobuf/proto"
+
+	"github.com/atollregistry/atoll/metadata/internal/state"
+	"github.com/atollregistry/atoll/metadata/seal"
 )
 
 // RecordKind describes a bucket of the replicated state, or a single value.
@@ -17,6 +20,15 @@ type RecordKind struct {
 	Message pb.Message
 	Backup  BackupFate
 	Dump    DumpFate
+}
+
+func (k RecordKind) decode(key, value []byte) (pb.Message, error) {
+	record := k.Message.ProtoReflect().New().Interface()
+	return record, state.Decode(bucket(k.Bucket), key, value, record)
+}
+
+func (k RecordKind) holdsSecrets() bool {
+	return k.Message != nil && seal.CanHold(k.Message.ProtoReflect().Descriptor())
 }
 
 // BackupFate says what becomes of records when a backup is restored. The backup itself has all records but the keys.

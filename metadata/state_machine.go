@@ -11,6 +11,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/metadata/internal/state"
+	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -37,6 +38,8 @@ type MachineConfig struct {
 	Verify bool
 	// CheckRoom is called before ReceiveState writes each few MiB, which gives up with its error. It may be nil.
 	CheckRoom func() error
+	// SealKeys seal and open secrets. It may be nil.
+	SealKeys *seal.Keys
 	// AfterCommand lets tests add a bug to commands: it runs in their transaction, and may fail or panic. It may be nil.
 	AfterCommand func(*proto.Command) error
 }
@@ -114,7 +117,7 @@ func OpenMachine(cfg MachineConfig) (*Machine, error) {
 // was opened or replaced.
 func (m *Machine) publish(w state.Writer, after *commandTx) error {
 	err := w.View(func(records state.View) error {
-		v := view{records}
+		v := view{records, m.cfg.SealKeys}
 		at, err := v.Position()
 		if err != nil {
 			return err
@@ -158,7 +161,7 @@ func (m *Machine) publish(w state.Writer, after *commandTx) error {
 		}
 		m.level.Store(level)
 		m.settings.Store(settings)
-		m.clusterAuthority.Store(authority)
+		m.clusterAuthority.Store(opened(v.keys, authority))
 		m.recoveries.Store(&recoveries)
 		m.nodes.Store(&nodes)
 		m.clusterID.Store(&id)
@@ -229,7 +232,7 @@ func (m *Machine) applySome(entries []consensus.Entry, results [][]byte) (applie
 
 func (m *Machine) beginCommands(tx *state.Tx) *commandTx {
 	c := &commandTx{
-		view:         view{tx.Reader()},
+		view:         view{View: tx.Reader()},
 		Tx:           tx,
 		level:        m.Level(),
 		policy:       m.access.policy.Load(),
@@ -248,14 +251,14 @@ func (m *Machine) beginCommands(tx *state.Tx) *commandTx {
 func (m *Machine) announce(w state.Writer, c *commandTx) (err error) {
 	m.names.note(c.names)
 	if c.rulings {
-		if err := w.View(viewOf(m.publishRulings)); err != nil {
+		if err := w.View(m.viewOf(m.publishRulings)); err != nil {
 			return err
 		}
 	}
 	if c.republish {
 		err = m.publish(w, c)
 	} else if len(c.written) > 0 {
-		err = w.View(func(v state.View) error { return m.publishTables(view{v}, c) })
+		err = w.View(m.viewOf(func(v view) error { return m.publishTables(v, c) }))
 	}
 	if err == nil {
 		m.at.Store(&c.At)

@@ -30,7 +30,7 @@ type suspectChecks struct {
 // view reads the current state. If its error proves damage, the node has to stop. If the cause may be a bug, only this read fails, and
 // the state is checked in the background.
 func (m *Machine) view(read func(view) error) error {
-	err := m.db.View(viewOf(read))
+	err := m.db.View(m.viewOf(read))
 	if !state.IsSuspect(err) {
 		return err
 	}

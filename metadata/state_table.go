@@ -136,7 +136,7 @@ func (t *table[R]) load(m *Machine, v view) error {
 		records, err = recordsIn[R](v, t.bucket, span{})
 	}
 	if err == nil {
-		t.publish(m, records)
+		t.publish(m, allOpened(v.keys, records))
 	}
 	return err
 }
@@ -155,7 +155,7 @@ func (t *table[R]) reload(m *Machine, v view, names []string) error {
 			records = slices.Delete(records, i, i+1)
 		}
 		if stored {
-			records = slices.Insert(records, i, record)
+			records = slices.Insert(records, i, opened(v.keys, record))
 		}
 	}
 	t.publish(m, records)

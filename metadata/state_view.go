@@ -6,6 +6,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/metadata/internal/state"
+	"github.com/atollregistry/atoll/metadata/seal"
 )
 
 type (
@@ -14,14 +15,18 @@ type (
 )
 
 // view reads one consistent state. Each subject adds the methods that read its records.
-type view struct{ state.View }
+type view struct {
+	state.View
+	// keys is nil in commands, which must decide alike on nodes with and without a key.
+	keys *seal.Keys
+}
 
 // errStop ends a scan early.
 var errStop = state.ErrStop
 
 // viewOf adapts a function that reads records to the storage engine.
-func viewOf(read func(view) error) func(state.View) error {
-	return func(v state.View) error { return read(view{v}) }
+func (m *Machine) viewOf(read func(view) error) func(state.View) error {
+	return func(v state.View) error { return read(view{v, m.cfg.SealKeys}) }
 }
 
 // newMessage returns an empty message.

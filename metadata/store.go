@@ -330,6 +330,9 @@ func (s *Store) stamp(ctx context.Context, command *proto.Command) ([]byte, erro
 		command.TimeUnixMs = max(command.GetTimeUnixMs(), s.cfg.Now().UnixMilli())
 	}
 	command.NotAfterIndex = applied + requestWindow
+	if command, err = s.sealCommand(command); err != nil {
+		return nil, err
+	}
 	return encodeCommand(command)
 }
 

@@ -146,6 +146,9 @@ func (s *Store) LocalUpstream(name string) *proto.Upstream {
 // PutUpstream adds an upstream, or changes the revision that it names. Errors: ErrChanged, ErrInvalid, ErrLevel, ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) PutUpstream(ctx context.Context, upstream *proto.Upstream) error {
+	if upstream.GetSealed() != nil && (upstream.GetUser() == "" || upstream.GetPasswordFile() != "") {
+		upstream.Sealed = nil // It no longer needs the lost password.
+	}
 	return s.submit(ctx, &proto.PutUpstream{Upstream: upstream})
 }
 

@@ -59,7 +59,8 @@ func (c *commandTx) putWebhook(command *proto.PutWebhook) error {
 	next.Account = old.GetAccount()
 	next.RetryIndex = old.GetRetryIndex()
 	next.Revision = c.At.LogIndex
-	if next.GetUrl() != old.GetUrl() {
+	inClear := next.GetSealed() == nil && old.GetSealed() == nil
+	if command.GetNewUrl() || old.GetId() == 0 && !inClear || inClear && next.GetUrl() != old.GetUrl() {
 		next.Account = c.account
 	}
 	switch {
@@ -134,6 +135,8 @@ func (s *Store) Webhook(ctx context.Context, name string) (*proto.Webhook, error
 // PutWebhook creates a webhook, or changes the revision that it names. Errors: ErrChanged, ErrInvalid, ErrLevel, ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) PutWebhook(ctx context.Context, put *proto.PutWebhook) error {
+	hook := put.GetWebhook()
+	put.NewUrl = s.Level() >= SealLevel && hook.GetUrl() != s.LocalWebhook(hook.GetName()).GetUrl()
 	return s.submit(ctx, put)
 }
 

@@ -91,12 +91,14 @@ func checkRight(text string) error        { _, err := rightOf(text); return err 
 // allRepositories is the pattern that matches every repository.
 const allRepositories = "**"
 
-// checkOperate refuses the right Operate in a rule for some repositories: it would do nothing there.
+// checkOperate refuses the rights Operate and Audit in a rule for some repositories: they would do nothing there.
 func checkOperate(rule *proto.PolicyRule) error {
-	if !slices.Contains(rule.GetRights(), "operate") || slices.Contains(rule.GetRepositories(), allRepositories) {
-		return nil
+	for _, right := range []Rights{Operate, Audit} {
+		if slices.Contains(rule.GetRights(), right.String()) && !slices.Contains(rule.GetRepositories(), allRepositories) {
+			return fmt.Errorf("the right %s is for the whole cluster: give it in a rule for the repositories %q", right, allRepositories)
+		}
 	}
-	return fmt.Errorf("the right operate is for the whole cluster: give it in a rule for the repositories %q", allRepositories)
+	return nil
 }
 
 // HasOperate reports whether a policy names the right Operate, which the first release does not know.

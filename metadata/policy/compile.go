@@ -50,6 +50,7 @@ type compiledRule struct {
 	repositories  []repositoryPattern
 	rights        Rights // in these repositories: without Operate
 	operates      bool
+	audits        bool
 	bypasses      bool
 	reports       bool
 	sparesPrivate bool
@@ -82,6 +83,7 @@ func compileRule(number int, rule *proto.PolicyRule) compiledRule {
 		}
 	}
 	compiled.operates = compiled.rights&(Admin|Operate) != 0 && slices.Contains(rule.GetRepositories(), allRepositories)
+	compiled.audits = compiled.rights.Has(Audit)
 	compiled.bypasses = slices.Contains(rule.GetRights(), RightBypass)
 	compiled.reports = slices.Contains(rule.GetRights(), rightReport)
 	compiled.rights &= All

@@ -79,9 +79,9 @@ func (m *Manager) hasAllOf(rule *compiledRule, to principal) bool {
 	return m.hasPrivilegesOf(rule, to) && m.lacks(rule.rights, rule.repositories) == ""
 }
 
-// hasPrivilegesOf is hasAllOf for the permissions that lift an operator's rules: to operate, and to bypass gates.
+// hasPrivilegesOf is hasAllOf for the permissions that lift an operator's rules: to operate, to audit, and to bypass gates.
 func (m *Manager) hasPrivilegesOf(rule *compiledRule, to principal) bool {
-	operates := rule.operates && to.kind != principalAnonymous
+	operates := (rule.operates || rule.audits && !m.policy.Audits(m.who)) && to.kind != principalAnonymous
 	return (!operates || m.policy.Operates(m.who)) && m.lacksBypass(rule, to) == ""
 }
 
@@ -143,6 +143,9 @@ func (m *Manager) lacks(rights Rights, repositories []repositoryPattern) string 
 func (c *Compiled) Gain(who Subject, earlier *Compiled) (gain string) {
 	if c.Operates(who) && !earlier.Operates(who) {
 		return "operate the cluster"
+	}
+	if c.Audits(who) && !earlier.Audits(who) && !earlier.Operates(who) {
+		return "audit the cluster"
 	}
 	named, broad := earlier.Manager(who), earlier.WithProjects(Projects{}).Manager(who)
 	c.principals(who, func(p principal, rules []compiledRule) bool {

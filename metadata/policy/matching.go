@@ -32,6 +32,9 @@ func (c *Compiled) Matches(who Subject) (matches []Match) {
 			if rule.operates && p.kind != principalAnonymous {
 				match.Rights |= Operate
 			}
+			if rule.audits && p.kind != principalAnonymous {
+				match.Rights |= Audit
+			}
 			for i := range rule.repositories {
 				match.Repositories = append(match.Repositories, rule.repositories[i].String())
 			}

@@ -9,6 +9,9 @@ import (
 // MaxOwnRepositories bounds the patterns in the rules of a robot's own.
 const MaxOwnRepositories = 100
 
+// maxOwnRights bounds the list of rights in one of a robot's own rules.
+const maxOwnRights = 5
+
 // Own are rules for one robot alone. They are kept with its account, so that whoever administers the repositories can give them without
 // a change of the policy. They never change, so goroutines can share them.
 type Own []compiledRule
@@ -63,11 +66,11 @@ func CheckOwn(rules []*proto.PolicyRule) error {
 		for _, name := range rule.GetRights() {
 			right, err := rightOf(name)
 			f.at(0, "", err)
-			if right == Operate || name == RightBypass || name == rightReport {
+			if right == Operate || right == Audit || name == RightBypass || name == rightReport {
 				f.add(0, "a robot can get the right %s only by the policy", name)
 			}
 		}
-		if len(rule.GetSubjects()) > 0 || len(rule.GetRights()) > len(rightNames) {
+		if len(rule.GetSubjects()) > 0 || len(rule.GetRights()) > maxOwnRights {
 			f.add(0, "a rule of a robot's own has repositories and each right once, and no subjects")
 		}
 	}

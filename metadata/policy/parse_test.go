@@ -35,7 +35,7 @@ owner: me
 		`line 3: unknown key "subject" in a rule: its keys are repositories, subjects, rights, spare-private`,
 		`line 2: a rule has no subjects`,
 		`line 2: pattern "team-[ab]/**": classes, alternatives and negation are not supported, write one pattern for each`,
-		`line 4: unknown right "write": the rights are pull, push, delete, admin, operate, report and bypass-gates`,
+		`line 4: unknown right "write": the rights are pull, push, delete, admin, operate, audit, report and bypass-gates`,
 		`line 5: repositories is a single value, but must be a list, as in [a, b]`,
 		`line 6: unknown subject "alice": a subject is anonymous, authenticated, user:NAME, robot:NAME or group:NAME`,
 		`line 6: subject "group:" has no name after the colon`,

@@ -31,6 +31,8 @@ const (
 	// Operate is for the cluster: nodes, accounts, the policy. It counts only in rules for all repositories, "**", where
 	// Admin includes it.
 	Operate
+	// Audit reads what Operate can, without secrets, and changes nothing. It too counts only in rules for "**".
+	Audit
 
 	// All is what Admin gives in a repository.
 	All = Pull | Push | Delete | Admin
@@ -40,7 +42,7 @@ const (
 var rightNames = []struct {
 	right Rights
 	name  string
-}{{Pull, "pull"}, {Push, "push"}, {Delete, "delete"}, {Admin, "admin"}, {Operate, "operate"}}
+}{{Pull, "pull"}, {Push, "push"}, {Delete, "delete"}, {Admin, "admin"}, {Operate, "operate"}, {Audit, "audit"}}
 
 // Has reports whether all of the wanted rights are in the set.
 func (r Rights) Has(wanted Rights) bool { return r&wanted == wanted }
@@ -69,13 +71,13 @@ func rightOf(name string) (Rights, error) {
 		case known.name != name:
 		case known.right == Admin:
 			return All, nil
-		case known.right == Operate:
-			return Operate, nil
+		case known.right == Operate, known.right == Audit:
+			return known.right, nil
 		default:
 			return known.right | Pull, nil
 		}
 	}
-	return 0, fmt.Errorf("unknown right %q: the rights are pull, push, delete, admin, operate, report and bypass-gates", name)
+	return 0, fmt.Errorf("unknown right %q: the rights are pull, push, delete, admin, operate, audit, report and bypass-gates", name)
 }
 
 // Initial returns the policy that a new cluster stores as revision 0. Comments in its text explain it. The caller owns the message.

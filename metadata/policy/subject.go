@@ -34,7 +34,7 @@ type Subject struct {
 	IgnoresCase bool
 	// Project is the one that a robot belongs to; empty for none.
 	Project string
-	// OperateDenied withholds the right Operate whatever the rules say, because of how the subject has logged in.
+	// OperateDenied withholds the rights Operate and Audit whatever the rules say, because of how the subject has logged in.
 	OperateDenied bool
 	// Workload marks a user that is a pod or a pipeline. Like a robot, it gets only what names it. Its first group is its team.
 	Workload bool

@@ -3,6 +3,7 @@ package slowhash
 
 import (
 	"bytes"
+	"crypto/fips140"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -17,8 +18,11 @@ const (
 	longPrefix = "bcrypt-sha256:"
 )
 
-// New returns the bcrypt hash of a password of any length.
+// New returns the bcrypt hash of a password of any length, or in FIPS mode one by PBKDF2.
 func New(password string, cost int) ([]byte, error) {
+	if fips140.Enabled() {
+		return newApproved(password)
+	}
 	prefix, input := "", []byte(password)
 	if len(password) > bcryptReads {
 		prefix, input = longPrefix, shorten(password)
@@ -32,8 +36,13 @@ func New(password string, cost int) ([]byte, error) {
 
 // Matches reports whether a hash is that of a password. It does the same work for a password that is too long for the hash.
 func Matches(hash []byte, password string) bool {
-	if IsImported(hash) {
+	switch {
+	case IsImported(hash):
 		return matchesImported(string(hash), password)
+	case IsApproved(hash):
+		return matchesApproved(hash, password)
+	case fips140.Enforced():
+		return false
 	}
 	if inner, isLong := bytes.CutPrefix(hash, []byte(longPrefix)); isLong {
 		return bcrypt.CompareHashAndPassword(inner, shorten(password)) == nil
