@@ -45,7 +45,7 @@ func (g *gateway) audit(x *exchange, status int, err error) {
 	}
 	record := audit.AuditRecord{
 		Time: x.begun, Event: event, Result: auditResult(status, err), Subject: x.who.Name(), Method: string(x.who.Method), Token: x.who.TokenID,
-		Repository: truncate(x.repository), Upload: x.upload, Request: x.r.Method, Status: status, RequestID: x.id,
+		Repository: truncate(x.repository), Upload: x.upload, Request: x.r.Method, Status: status, RequestID: x.id, UserAgent: x.r.UserAgent(),
 	}
 	if x.edge != nil {
 		record.Edge = x.edge.String()

@@ -122,6 +122,7 @@ func TestAudit(t *testing.T) {
 		if got.Client != "127.0.0.1" || got.RequestID == "" || got.Node != "n1" || time.Since(got.Time) > time.Minute || (got.Reason == "") != (got.Status < 400) {
 			t.Errorf("%s: %+v", c.name, got)
 		}
+		c.want.UserAgent = "Go-http-client/1.1"
 		if c.want.Token == "*" && got.Token != "" {
 			c.want.Token = got.Token
 		}

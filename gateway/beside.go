@@ -85,6 +85,7 @@ func follows(x *exchange) bool {
 
 func (g *gateway) clientOf(x *exchange) api.Client {
 	client := api.Client{Address: x.origin.Client.String(), Secure: x.origin.Scheme == "https", Host: x.origin.Host, Asked: x.origin.Host, Prefix: x.origin.Prefix}
+	client.UserAgent = x.r.UserAgent()
 	if public := g.cfg.PublicURL; public != nil {
 		client.Public, client.Host = public.String(), public.Host
 	}
@@ -121,7 +122,7 @@ func (g *gateway) whoAsks(ctx context.Context, r *http.Request, try *login.Attem
 		return nobody, nil
 	}
 	if secret := login.SessionOf(r); secret != "" && try.Authorization == "" {
-		who, err := g.auth.Authenticate(ctx, &login.Attempt{Authorization: "Bearer " + secret, Client: try.Client, Stale: try.Stale})
+		who, err := g.auth.Authenticate(ctx, &login.Attempt{Authorization: "Bearer " + secret, Client: try.Client, Stale: try.Stale, Unattended: try.Unattended})
 		if errors.Is(err, login.ErrUnauthenticated) { // It has ended, and whoever comes back logs in again.
 			return nobody, nil
 		}

@@ -101,6 +101,7 @@ func (g *gateway) newExchange(w http.ResponseWriter, r *http.Request) *exchange 
 		login: login.Attempt{
 			Authorization: authorization, Several: !single, Certified: certified, Client: from.Client, Stale: &metadata.Stale{},
 			ContinuesUpload: path.operation == opUpload && (r.Method == http.MethodPatch || r.Method == http.MethodPut),
+			Connection:      r.TLS, Unattended: r.Header.Get("X-Atoll-Unattended") != "" || query.Has("follow"),
 		},
 
 		methodLabel: "other",

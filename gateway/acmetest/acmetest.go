@@ -35,12 +35,23 @@ type Authority struct {
 // test must not run in parallel with others.
 func Start(t *testing.T, port int, validSeconds uint64) *Authority {
 	t.Helper()
+	return StartWithBindings(t, port, validSeconds, nil)
+}
+
+// StartWithBindings is Start for an authority that requires external account binding, unless it has no keys. They are in Base64, by id.
+func StartWithBindings(t *testing.T, port int, validSeconds uint64, keys map[string]string) *Authority {
+	t.Helper()
 	t.Setenv("PEBBLE_VA_NOSLEEP", "1") // no simulated network delays
 	logger := log.New(io.Discard, "", 0)
 	store := db.NewMemoryStore()
+	for id, key := range keys {
+		if err := store.AddExternalAccountKeyByID(id, key); err != nil {
+			t.Fatal(err)
+		}
+	}
 	authority := ca.New(logger, store, "", "ecdsa", 0, 1, map[string]ca.Profile{"default": {ValidityPeriod: validSeconds}})
 	validation := va.New(logger, 0, port, false, startNames(t), store)
-	front := wfe.New(logger, store, validation, authority, []string{"authority.example"}, false, false, 1, 1)
+	front := wfe.New(logger, store, validation, authority, []string{"authority.example"}, false, len(keys) > 0, 1, 1)
 	server := httptest.NewTLSServer(front.Handler())
 	t.Cleanup(server.Close)
 

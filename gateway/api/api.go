@@ -181,6 +181,7 @@ func addAnswer[In, Out any](a *API, route Route, precheck func(huma.Context) err
 		return &Answer[Out]{Body: out}, err
 	})
 	a.operations[route.Method+" "+route.Path] = func(ctx context.Context, fill func(in any) error) (any, error) {
+		ctx = route.within(ctx)
 		if err := a.check(ctx, route.Needs); err != nil {
 			return nil, err
 		}
@@ -211,6 +212,7 @@ func (a *API) Routes() []Route { return a.routes }
 // admit refuses callers before anything of their request is looked at.
 func (a *API) admit(route Route) func(huma.Context, func(huma.Context)) {
 	return func(ctx huma.Context, next func(huma.Context)) {
+		ctx = huma.WithContext(ctx, route.within(ctx.Context()))
 		if err := a.check(ctx.Context(), route.Needs); err != nil {
 			_, w := humago.Unwrap(ctx)
 			err.Write(w)
@@ -256,6 +258,8 @@ type caller struct {
 // Client is from where somebody asks.
 type Client struct {
 	Address string
+	// UserAgent is what the caller says of its program.
+	UserAgent string
 	// Secure says that the caller uses TLS, also if a proxy terminates TLS.
 	Secure bool
 	// Host is the registry's name in commands: the public one, or the one that the caller used. Prefix is the path below which they find it; empty for none.
@@ -309,20 +313,22 @@ func ClientOf(ctx context.Context) Client {
 	return c.client
 }
 
-// Operates reports whether the caller may operate the cluster.
-func (a *API) Operates(ctx context.Context) bool {
+// Operates reports whether the caller has an operator's standing on this route, which includes an auditor who reads.
+func (a *API) Operates(ctx context.Context) bool { return a.isOperator(ctx) || a.Audits(ctx) }
+
+func (a *API) isOperator(ctx context.Context) bool {
 	who := CallerOf(ctx)
 	return who.Method == login.MethodOperator || a.isOpenTo(ctx) || !a.cfg.Open && a.cfg.Policy().Operates(who.Subject)
 }
 
-const operateWithheld = "a login by password or personal secret may not operate this cluster (auth.no-operate-by-password): " +
-	"log in by single sign-on, or run the command on a node"
+const operateWithheld = "a login by password or personal secret may not operate this cluster, or audit it " +
+	"(auth.refuse-passwords or auth.no-operate-by-password): log in by single sign-on, or run the command on a node"
 
 // withholdsOperate reports whether only the kind of login keeps a subject from operating the cluster.
 func (a *API) withholdsOperate(who policy.Subject) bool {
 	denied := who.OperateDenied
 	who.OperateDenied = false
-	return denied && a.cfg.Policy().Operates(who)
+	return denied && (a.cfg.Policy().Operates(who) || a.cfg.Policy().Audits(who))
 }
 
 // Remark says why the caller may lack groups or permissions that they expect; empty if nothing suggests that.

@@ -40,9 +40,12 @@ func (a *API) RepositoryFilter(ctx context.Context) func(repository string) bool
 
 // ChangeFilter returns the function by which every history decides which changes the caller sees: those in repositories that they may
 // pull from, those of projects that they own, and as an operator all about the cluster. What has happened in a private project that is
-// gone stays with those whom rules name, since neither rules for everybody nor a later project were meant for it.
+// gone stays with those whom rules name, since neither rules for everybody nor a later project were meant for it. Auditors see all.
 func (a *API) ChangeFilter(ctx context.Context) func(metadata.RecordedChange) bool {
 	who := CallerOf(ctx)
+	if a.Audits(ctx) {
+		return func(metadata.RecordedChange) bool { return true }
+	}
 	operates := a.Operates(ctx)
 	pulls := memoize(a.RepositoryFilter(ctx))
 	owns := memoize(func(project string) bool { return !a.cfg.Open && a.cfg.Policy().Owns(who.Subject, project) })

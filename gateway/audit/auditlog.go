@@ -13,6 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/metadata"
 )
@@ -20,12 +21,17 @@ import (
 // Stdout is the file name that stands for standard output.
 const Stdout = "-"
 
+// maxUserAgentBytes has room for docker's, which names its parts.
+const maxUserAgentBytes = 256
+
 // AuditLog is a file with one JSON object per line. Each line is written before the response ends, but not synced: a
 // power failure can lose the last ones. If the file was renamed or deleted, as logrotate does, it is created again.
 type AuditLog struct {
 	path string
 	node string
 	log  zerolog.Logger
+	// copies get each line too.
+	copies atomic.Pointer[[]func(line string)]
 
 	// disk is the file's, or a pipe that nobody may read.
 	disk outside.Resource
@@ -54,6 +60,9 @@ func Open(path, node string, logger zerolog.Logger) (*AuditLog, error) {
 func New(out io.Writer, node string, logger zerolog.Logger) *AuditLog {
 	return &AuditLog{path: Stdout, node: node, log: logger, turn: make(chan struct{}, 1), out: out}
 }
+
+// CopyTo passes each further line to functions that don't wait.
+func (l *AuditLog) CopyTo(takers ...func(line string)) { l.copies.Store(&takers) }
 
 // inTurn runs do alone.
 func (l *AuditLog) inTurn(do func() error) error {
@@ -113,11 +122,17 @@ func (l *AuditLog) Reopen() error {
 // recovers.
 func (l *AuditLog) Write(record AuditRecord) error {
 	record.Node = l.node
+	record.UserAgent = brief.Cut(string(metadata.HideSecrets([]byte(record.UserAgent))), maxUserAgentBytes)
 	line, err := json.Marshal(record)
 	if err != nil {
 		return fmt.Errorf("encode audit record: %w", err)
 	}
 	line = VisibleJSON(metadata.HideSecrets(line))
+	if takers := l.copies.Load(); takers != nil {
+		for _, take := range *takers {
+			take(string(line))
+		}
+	}
 	if err := l.inTurn(func() error { return l.write(line) }); err != nil {
 		l.log.Error().Err(err).RawJSON("audit", line).Msg("cannot write audit log; refusing writes until it recovers")
 		return err

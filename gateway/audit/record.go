@@ -63,6 +63,8 @@ type AuditRecord struct {
 	Reason  string `json:"reason,omitempty"`
 	// Client is the client's address, RequestID identifies the request in other logs.
 	Client string `json:"client,omitempty"`
+	// UserAgent is what the client says of its program.
+	UserAgent string `json:"user_agent,omitempty"`
 	// Edge is the group and name of the edge that has passed the request on. Client is its address then.
 	Edge      string `json:"edge,omitempty"`
 	RequestID string `json:"request_id,omitempty"`

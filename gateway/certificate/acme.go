@@ -55,6 +55,8 @@ type ACMEConfig struct {
 	// Email is the contact for the authority; may be empty.
 	Email  string
 	Logger zerolog.Logger
+	// BindingKeyID and BindingKeyFile are for external account binding; empty for none.
+	BindingKeyID, BindingKeyFile string
 	// Network makes the connections.
 	Network dial.Network
 }

@@ -7,7 +7,6 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -118,11 +117,7 @@ func (a *ACME) order(ctx context.Context, record *proto.RegistryCertificate) err
 	if err := deactivate(ctx, client, retiredKey); err != nil {
 		a.cfg.Logger.Warn().Err(err).Msg("cannot deactivate the previous ACME account: if its key was stolen, ask the CA to do so")
 	}
-	account := &acme.Account{}
-	if a.cfg.Email != "" {
-		account.Contact = []string{"mailto:" + a.cfg.Email}
-	}
-	if _, err := client.Register(ctx, account, acme.AcceptTOS); err != nil && !errors.Is(err, acme.ErrAccountAlreadyExists) {
+	if err := a.register(ctx, client); err != nil {
 		return fmt.Errorf("register with the CA: %w", err)
 	}
 	order, err := client.AuthorizeOrder(ctx, acme.DomainIDs(a.cfg.Domains...))

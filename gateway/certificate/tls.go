@@ -25,8 +25,13 @@ type Certificates interface {
 // one, with one congestion window, head-of-line blocking, and its own flow control. Clients that offer only HTTP/2 get
 // it.
 func TLSConfig(certificates Certificates, authority *ClientAuthority) *tls.Config {
+	return TLSConfigFrom(tls.VersionTLS12, certificates, authority)
+}
+
+// TLSConfigFrom is TLSConfig with another oldest version.
+func TLSConfigFrom(version uint16, certificates Certificates, authority *ClientAuthority) *tls.Config {
 	config := &tls.Config{
-		MinVersion: tls.VersionTLS12,
+		MinVersion: version,
 		// In order of preference: see crypto/tls.
 		NextProtos:     []string{"http/1.1", "h2"},
 		GetCertificate: certificates.GetCertificate,

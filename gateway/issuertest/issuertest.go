@@ -5,6 +5,7 @@ package issuertest
 import (
 	"crypto/rand"
 	"crypto/rsa"
+	"crypto/x509"
 	"encoding/json"
 	"html/template"
 	"net/http"
@@ -60,18 +61,28 @@ func Start(t *testing.T) *Issuer {
 		t.Fatal(err)
 	}
 	i := &Issuer{key: key, codes: make(map[string]request), Told: map[string]any{}, Asked: map[string]any{}}
+	public := jose.JSONWebKey{Key: &key.PublicKey, KeyID: "1", Algorithm: "RS256", Use: "sig"}
+	certificate, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, key.Public(), key)
+	if err == nil {
+		public.Certificates, err = x509.ParseCertificates(certificate) // Many issuers publish one.
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /.well-known/openid-configuration", i.answer(func(*http.Request) (int, any) {
 		return http.StatusOK, map[string]any{
 			"issuer": i.URL, "jwks_uri": i.URL + "/keys", "authorization_endpoint": i.URL + "/authorize", "token_endpoint": i.URL + "/token",
-			"userinfo_endpoint": i.URL + "/userinfo", "token_endpoint_auth_methods_supported": []string{"client_secret_basic"},
+			"end_session_endpoint": i.URL + "/logout",
+			"userinfo_endpoint":    i.URL + "/userinfo", "token_endpoint_auth_methods_supported": []string{"client_secret_basic"},
 		}
 	}))
 	mux.HandleFunc("GET /keys", i.answer(func(*http.Request) (int, any) {
-		return http.StatusOK, jose.JSONWebKeySet{Keys: []jose.JSONWebKey{{Key: &key.PublicKey, KeyID: "1", Algorithm: "RS256", Use: "sig"}}}
+		return http.StatusOK, jose.JSONWebKeySet{Keys: []jose.JSONWebKey{public}}
 	}))
 	mux.HandleFunc("GET /authorize", i.ask)
 	mux.HandleFunc("POST /authorize", i.sendBack)
+	mux.HandleFunc("GET /logout", i.logOut)
 	mux.HandleFunc("POST /token", i.answer(i.redeem))
 	mux.HandleFunc("GET /userinfo", i.answer(func(r *http.Request) (int, any) {
 		if r.Header.Get("Authorization") != "Bearer access" {
@@ -119,6 +130,17 @@ func (i *Issuer) ask(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusBadRequest)
 	}
 	_ = page.Execute(w, shown)
+}
+
+// logOut requires an ID token of its own, as some issuers do.
+func (i *Issuer) logOut(w http.ResponseWriter, r *http.Request) {
+	asked := r.URL.Query()
+	ownKey := func(*jwt.Token) (any, error) { return &i.key.PublicKey, nil }
+	if _, err := jwt.Parse(asked.Get("id_token_hint"), ownKey, jwt.WithAudience(asked.Get("client_id"))); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	_ = page.Execute(w, struct{ Fault string }{"Logged out, with the way back to " + asked.Get("post_logout_redirect_uri")})
 }
 
 // sendBack sends them back, with a code if they do.

@@ -21,8 +21,12 @@ import (
 // to be known when they come back is in a cookie that the cluster has signed, so that any node can go on. A nil one offers nothing.
 type Browsers struct {
 	// Log is told why somebody could not log in.
-	Log    zerolog.Logger
-	logins *Logins // set by New
+	Log zerolog.Logger
+	// LogOutAtIssuer has a logout end the session at the issuer too.
+	LogOutAtIssuer bool
+	// AlwaysPrompt has the issuer ask for credentials at each login, so that its own session does not undo an idle time.
+	AlwaysPrompt bool
+	logins       *Logins // set by New
 }
 
 // Offer is an issuer where people can log in.
@@ -100,7 +104,7 @@ func (b *Browsers) Begin(r *http.Request, from, callback, back string) (address 
 	}
 	cookies = append(cookies, &http.Cookie{Name: beganCookie + issued.ID, Value: token, MaxAge: int(browserLoginTime / time.Second), HttpOnly: true, SameSite: http.SameSiteLaxMode})
 	options := []oauth2.AuthCodeOption{oidc.Nonce(began.Nonce), oauth2.S256ChallengeOption(began.Verifier)}
-	if _, err := r.Cookie(loggedOutCookie); err == nil {
+	if _, err := r.Cookie(loggedOutCookie); err == nil || b.AlwaysPrompt {
 		options = append(options, oauth2.SetAuthURLParam("prompt", "login"))
 	}
 	return i.oauth(found, callback, "").AuthCodeURL(issued.ID, options...), cookies, nil
@@ -159,7 +163,10 @@ func (b *Browsers) Finish(r *http.Request) (who Identity, back, cookie string, e
 	if err != nil {
 		return Identity{}, began.Back, cookie, b.refuse(i, began.Callback, err)
 	}
-	return Identity{Subject: found.subject, Method: MethodIssuer, Generation: ended.Generation, Presented: true, Remark: found.remark}, began.Back, cookie, nil
+	who = Identity{Subject: found.subject, Method: MethodIssuer, Generation: ended.Generation, Presented: true, Remark: found.remark}
+	who.issuer = i.URL
+	who.idToken = found.idToken
+	return who, began.Back, cookie, nil
 }
 
 // began returns the login that a browser has begun with a state, nil for none, and the name of its cookie.

@@ -45,6 +45,13 @@ func (c certificateLogins) isNew(login certificateLogin, now time.Time) bool {
 // byCertificate returns the identity for a client certificate. Its account must exist: deleting or disabling the account is
 // how a certificate loses its rights.
 func (a *Logins) byCertificate(try *Attempt) (Identity, error) {
+	if a.CheckCertificate != nil {
+		if err := a.CheckCertificate(try.Connection); err != nil {
+			try.Name = try.Certified
+			try.Tried = a.certificates.isNew(certificateLogin{name: try.Certified, from: limit.Prefix(try.Client), refused: true}, a.now())
+			return Identity{}, refusal.New(ErrUnauthenticated, err.Error(), nil)
+		}
+	}
 	account, err := a.account(try.Certified)
 	if err != nil {
 		return Identity{}, err

@@ -3,6 +3,7 @@ package login
 import (
 	"cmp"
 	"context"
+	"crypto/fips140"
 	"crypto/sha256"
 	"crypto/x509"
 	"errors"
@@ -123,6 +124,8 @@ type external struct {
 	remark string
 	// basis is set for a workload, see basisOf.
 	basis string
+	// idToken is that of Identity.
+	idToken string
 	// tokenID is the token's "jti"; it may be empty.
 	tokenID string
 	// issued is when the token was issued, zero if it doesn't say.
@@ -188,7 +191,10 @@ func (i *issuer) verifySignature(ctx context.Context, token, audience string) (*
 	ctx, cancel := context.WithTimeout(ctx, issuerTimeout)
 	defer cancel()
 	var keysErr error
-	verified, err := known.verifier.Verify(context.WithValue(ctx, keysErrorKey{}, &keysErr), token)
+	var verified *oidc.IDToken
+	fips140.WithoutEnforcement(func() { // The library takes the SHA-1 thumbprints of the keys' certificates, and would panic.
+		verified, err = known.verifier.Verify(context.WithValue(ctx, keysErrorKey{}, &keysErr), token)
+	})
 	switch {
 	case errors.Is(keysErr, ErrIssuerUnavailable) || ctx.Err() != nil:
 		return nil, i.unavailable(errors.Join(keysErr, ctx.Err()))

@@ -24,6 +24,8 @@ type provider struct {
 	// endpoint is where people log in, and keys the URL of the issuer's public keys.
 	endpoint oauth2.Endpoint
 	keys     string
+	// logout is where people log out; empty if the issuer does not say.
+	logout string
 }
 
 // connect returns what the issuer says of itself. The first call asks for it; after a failure the next attempt waits.
@@ -78,6 +80,7 @@ func (i *issuer) discover(ctx context.Context) (*provider, error) {
 	var document struct {
 		oidc.ProviderConfig
 		Methods []string `json:"token_endpoint_auth_methods_supported"`
+		Logout  string   `json:"end_session_endpoint"`
 	}
 	address := strings.TrimRight(i.URL, "/") + "/.well-known/openid-configuration"
 	err := i.fetch(ctx, address, &document)
@@ -95,7 +98,7 @@ func (i *issuer) discover(ctx context.Context) (*provider, error) {
 		return nil, mistakef("it calls itself %.200q: write exactly that as the issuer in auth.issuers", document.IssuerURL)
 	}
 	found := document.NewProvider(ctx)
-	p := &provider{Provider: found, endpoint: found.Endpoint(), keys: document.JWKSURL}
+	p := &provider{Provider: found, endpoint: found.Endpoint(), keys: document.JWKSURL, logout: document.Logout}
 	// A code can be used once, so there is no second try with the other style. Without the list, Basic is what must work (OpenID Connect
 	// Discovery, section 3).
 	p.endpoint.AuthStyle = oauth2.AuthStyleInParams

@@ -5,6 +5,7 @@ package login
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -73,6 +74,12 @@ type AuthConfig struct {
 	LoginLife time.Duration
 	// NoOperateByPassword denies the right to operate to every login that a password is enough for.
 	NoOperateByPassword bool
+	// NoPasswords refuses those logins altogether.
+	NoPasswords bool
+	// SessionUsed is told when somebody uses a session that has an idle time; nil for nobody.
+	SessionUsed func(context.Context, *proto.Session) error
+	// CheckCertificate can refuse the verified chain of a client certificate; nil accepts all.
+	CheckCertificate func(*tls.ConnectionState) error
 	// Recorder keeps the groups of those who come from an issuer or the directory. By default there is one without a store.
 	Recorder *Recorder
 	// Used is told the account of each request, and must not wait; nil for nobody.
@@ -149,6 +156,8 @@ type Identity struct {
 	Remark string
 	// recorded is the id of the record that the groups were read from; empty for none.
 	recorded string
+	// issuer and idToken are those of a login with a browser that has just ended.
+	issuer, idToken string
 }
 
 // Explained adds the remark to the message of a refusal for lack of rights.
@@ -178,6 +187,10 @@ type Attempt struct {
 	Several       bool
 	// Certified is the name in a verified client certificate; empty for none.
 	Certified string
+	// Connection has that certificate.
+	Connection *tls.ConnectionState
+	// Unattended says that a page has asked by itself, which keeps no session alive.
+	Unattended bool
 	// Client is the client's address.
 	Client netip.Addr
 	// Stale records whether accounts were read without a quorum.
@@ -210,6 +223,8 @@ type Logins struct {
 	throttle *throttle
 	// rehashes shares concurrent replacements of the same imported hash.
 	rehashes singleflight.Group
+	// renewals shares concurrent renewals of the same session.
+	renewals singleflight.Group
 	// tries shares concurrent checks of the same password by the same client.
 	tries   singleflight.Group
 	issuers map[string]*issuer
@@ -280,7 +295,7 @@ func (a *Logins) identify(ctx context.Context, try *Attempt) (Identity, error) {
 	case strings.EqualFold(scheme, "Bearer"):
 		try.TokenSent = true
 		if metadata.IsSessionSecret(credentials) {
-			return a.session(credentials)
+			return a.session(ctx, try, credentials)
 		}
 		return a.byToken(ctx, try, credentials)
 	}
@@ -369,6 +384,9 @@ func (a *Logins) resume(claims *Claims) (Identity, error) {
 	subject, err := policy.ParseSubject(claims.Subject)
 	if err != nil {
 		return Identity{}, fmt.Errorf("%w: %w", ErrUnauthenticated, err)
+	}
+	if a.NoPasswords && claims.Method.restsOnPassword() {
+		return Identity{}, errNoPasswords
 	}
 	who.Subject = subject
 	switch claims.Method {

@@ -29,7 +29,7 @@ func (a *Logins) LogIn(ctx context.Context, try *Attempt, name, password string)
 		return a.byIssuer(ctx, password)
 	}
 	if metadata.IsSessionSecret(password) { // so that people without a password can use clients that want one
-		return a.session(password)
+		return a.session(ctx, try, password)
 	}
 	account, err := a.Accounts.LocalAccount(name)
 	if err != nil && !errors.Is(err, metadata.ErrAccountUnknown) {
@@ -43,6 +43,9 @@ func (a *Logins) LogIn(ctx context.Context, try *Attempt, name, password string)
 	}
 	if isRobot(account) && len(slowSecrets(account)) > 0 {
 		return a.logInImportedRobot(ctx, try, account, password)
+	}
+	if a.NoPasswords { // The password is not checked, so that nobody can guess it here.
+		return Identity{}, errNoPasswords
 	}
 	who, err := a.logInUser(ctx, try, account, name, password)
 	if errors.Is(err, ErrWrongLogin) && a.isForeign(password) {
@@ -76,6 +79,9 @@ func (a *Logins) logInRobot(try *Attempt, account *proto.Account, name, password
 	who := Identity{Subject: metadata.SubjectOf(account), Method: MethodRobot, Generation: account.GetGeneration(), Secret: id, Presented: true}
 	if who.Subject.Kind == policy.User {
 		who.Method = MethodSecret
+	}
+	if a.NoPasswords && who.Method.restsOnPassword() {
+		return Identity{}, errNoPasswords
 	}
 	return who, nil
 }
@@ -174,6 +180,9 @@ func (a *Logins) tryPassword(ctx context.Context, g guess) (verdict, error) {
 		return found, nil
 	}
 }
+
+var errNoPasswords = refusal.New(ErrUnauthenticated, "this registry takes no passwords or personal secrets (auth.refuse-passwords): "+
+	"log in by single sign-on, or with a robot's name and secret", nil)
 
 // wrongLogin is the error of every failed login.
 func wrongLogin() error { return fmt.Errorf("%w: %w", ErrUnauthenticated, ErrWrongLogin) }

@@ -68,6 +68,7 @@ func (i *issuer) redeem(ctx context.Context, began *BrowserLogin, code string) (
 	if who, err = i.identify(claims); err != nil {
 		return who, &identityError{err}
 	}
+	who.idToken = raw
 	return who, nil
 }
 

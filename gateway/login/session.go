@@ -67,7 +67,7 @@ func (r *Recorder) Begin(ctx context.Context, sessions Sessions, who Identity, c
 }
 
 // session returns the identity behind a session's secret. It stays valid for as long as the login that began it would.
-func (a *Logins) session(secret string) (Identity, error) {
+func (a *Logins) session(ctx context.Context, try *Attempt, secret string) (Identity, error) {
 	if a.Sessions == nil {
 		return Identity{}, refusal.New(ErrUnauthenticated, "there are no sessions here", nil)
 	}
@@ -78,15 +78,24 @@ func (a *Logins) session(secret string) (Identity, error) {
 	if err != nil {
 		return Identity{}, err
 	}
+	until := time.UnixMilli(max(session.GetExpiresUnixMs(), session.GetLatestUnixMs()))
 	who, err := a.resume(&Claims{
-		RegisteredClaims: jwt.RegisteredClaims{Subject: session.GetSubject(), ExpiresAt: jwt.NewNumericDate(time.UnixMilli(session.GetExpiresUnixMs()))},
+		RegisteredClaims: jwt.RegisteredClaims{Subject: session.GetSubject(), ExpiresAt: jwt.NewNumericDate(until)},
 		Method:           Method(session.GetMethod()), Groups: session.GetGroups(), Generation: session.GetGeneration(), Secret: session.GetSecretId(),
 		Login: session.GetLoginId(),
 	})
 	who.Claims = nil // All that the subject may do.
 	who.Session = fmt.Sprintf("%x", session.GetSha256())
+	if err == nil && session.GetIdleMs() > 0 && a.SessionUsed != nil && !try.Unattended && !try.Stale.Happened() {
+		ctx, cancel := context.WithTimeout(ctx, renewalWait)
+		defer cancel()
+		_, _, _ = a.renewals.Do(who.Session, func() (any, error) { return nil, a.SessionUsed(ctx, session) }) // The next request tries again.
+	}
 	return who, err
 }
+
+// renewalWait is how long a request waits for its session's idle time to start anew.
+const renewalWait = 2 * time.Second
 
 // SessionOf returns the session's secret that a browser sends; empty for none.
 func SessionOf(r *http.Request) string {

@@ -1,6 +1,7 @@
 package login
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 )
@@ -20,6 +21,14 @@ const (
 
 var firstGuesses = regexp.MustCompile(`p[a@4][s$5]{2}w[o0]r?[dt]|adm[i1]n(istrator)?|atoll|registry|docker|harbor|kubernetes|changeme|` +
 	`s[e3]cr[e3]t|welcome|letmein|iloveyou|spring|summer|autumn|winter|(19|20)\d\d`)
+
+// CheckPasswordLength refuses a new password with fewer characters than the operator asks for.
+func CheckPasswordLength(password string, least int) error {
+	if length := len([]rune(password)); length < least {
+		return fmt.Errorf("password has %d characters, and this registry requires %d: choose a longer one", length, least)
+	}
+	return nil
+}
 
 // IsWeakPassword reports whether a user's password is short, or mostly made of the name, common words, runs and repetitions.
 // It knows no dictionary, so other passwords can be weak too. An empty one stands for one that atoll generates.

@@ -2,6 +2,7 @@ package login
 
 import (
 	"context"
+	"crypto/fips140"
 	"errors"
 	"fmt"
 	"net/http"
@@ -20,7 +21,11 @@ var errUserInfoRefused = errors.New("the issuer's userinfo endpoint refuses the 
 func (i *issuer) userInfo(ctx context.Context, known *provider, tokens *oauth2.Token, missing []string) (*oidc.UserInfo, error) {
 	last, client := &lastStatus{next: i.people.Transport}, *i.people
 	client.Transport = last
-	info, err := known.UserInfo(oidc.ClientContext(ctx, &client), oauth2.StaticTokenSource(tokens))
+	var info *oidc.UserInfo
+	var err error
+	fips140.WithoutEnforcement(func() { // A signed answer needs the keys: see verifySignature.
+		info, err = known.UserInfo(oidc.ClientContext(ctx, &client), oauth2.StaticTokenSource(tokens))
+	})
 	answer := fmt.Sprintf("%d %s", last.status, http.StatusText(last.status))
 	switch {
 	case err == nil:

@@ -60,7 +60,7 @@ func (p *Pages) showHome(w http.ResponseWriter, r *http.Request) {
 	}
 	var shown homeView
 	var err error
-	if v.Me.Operates { // also when nothing else answers
+	if toOperators(v.Me) { // also when nothing else answers
 		shown.Status = &status{}
 		err = p.ask(r, http.MethodGet, "/status?quick=true", nil, shown.Status)
 	}

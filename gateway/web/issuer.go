@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/login"
@@ -63,6 +64,9 @@ func (p *Pages) comeBack(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	http.SetCookie(w, sessionCookie(r, begun.Secret, begun.Expires))
+	if note := p.browsers.LogoutNote(who); note != "" {
+		http.SetCookie(w, logoutCookie(r, note, begun.Expires))
+	}
 	markLoggedOut(w, r, false)
 	redirect(w, ownPage(back))
 }
@@ -80,4 +84,31 @@ func markLoggedOut(w http.ResponseWriter, r *http.Request, marked bool) {
 	cookie := login.LoggedOut(marked)
 	cookie.Secure = isSecure(r)
 	http.SetCookie(w, cookie)
+}
+
+// logoutCookie is sent along only with a logout, since it is large.
+func logoutCookie(r *http.Request, note string, ends time.Time) *http.Cookie {
+	cookie := sessionCookie(r, note, ends)
+	cookie.Name = login.LogoutCookie
+	cookie.Path = api.ClientOf(r.Context()).Prefix + Prefix + "logout"
+	return cookie
+}
+
+// leave sends somebody who has logged out to the login page, by way of their issuer if they must log out there too.
+func (p *Pages) leave(w http.ResponseWriter, r *http.Request) {
+	note, err := r.Cookie(login.LogoutCookie)
+	if err != nil {
+		redirect(w, "login")
+		return
+	}
+	http.SetCookie(w, logoutCookie(r, "", time.Unix(1, 0)))
+	client := api.ClientOf(r.Context())
+	r = r.WithContext(api.WithCaller(r.Context(), login.Identity{Method: login.MethodNone}, client))
+	form := loginForm{}
+	if form.Logout, err = p.browsers.LogoutAddress(r.Context(), note.Value, client.Registry()+Prefix+"login"); err != nil {
+		form.Warning = err.Error()
+	} else if form.Logout != "" { // The content policy keeps a form from being redirected to another site.
+		w.Header().Set("Refresh", "0; url="+form.Logout)
+	}
+	p.showLogin(w, r, http.StatusOK, form, "")
 }

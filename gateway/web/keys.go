@@ -8,7 +8,13 @@ import (
 )
 
 func (p *Pages) showKeys(w http.ResponseWriter, r *http.Request) {
-	var page api.List[keys.Key]
-	err := call(p, r, keys.ListKeys, api.Page{After: r.URL.Query().Get("after")}, &page)
+	var page struct {
+		api.List[keys.Key]
+		Seal keys.Sealing
+	}
+	err := call(p, r, keys.ListKeys, api.Page{After: r.URL.Query().Get("after")}, &page.List)
+	if err == nil {
+		err = call(p, r, keys.GetSealing, api.None{}, &page.Seal)
+	}
 	p.showUnless(w, r, err, "keys", view{Title: "Keys", Section: "security", Page: page}, nil)
 }

@@ -22,8 +22,17 @@ type tab struct {
 
 func toEverybody(me) bool     { return true }
 func toUsers(who me) bool     { return who.Name != "" || who.Open || who.Operates }
-func toAdmins(who me) bool    { return who.Operates || who.Administers }
-func toOperators(who me) bool { return who.Operates }
+func toAdmins(who me) bool    { return toOperators(who) || who.Administers }
+func toOperators(who me) bool { return who.Operates || who.Audits }
+
+// ReadOnly reports whether the reader sees this page of the menu only as an auditor, so that its forms would be refused.
+func (v view) ReadOnly() bool {
+	otherwise := v.Me
+	otherwise.Audits = false
+	return v.Me.Audits && slices.ContainsFunc(menuSections, func(s menuSection) bool {
+		return slices.ContainsFunc(s.tabs, func(t tab) bool { return t.page == v.Name && !t.shownTo(otherwise) })
+	})
+}
 
 // linksFor returns the tabs that the reader of a page is shown.
 func (s menuSection) linksFor(v view) (links []menuLink) {

@@ -20,9 +20,18 @@ type me struct {
 	Remark      string   `json:"remark"`
 	Method      string   `json:"method"`
 	Operates    bool     `json:"operates"`
+	Audits      bool     `json:"audits"`
 	Administers bool     `json:"administers"`
 	Account     bool     `json:"account"`
 	Open        bool     `json:"open"`
+}
+
+// LoginPage is what an operator sets for the login page.
+type LoginPage struct {
+	// Banner stands before all ways to log in.
+	Banner string
+	// NoPasswords leaves out the form for passwords.
+	NoPasswords bool
 }
 
 // loginForm is a login that is asked for.
@@ -30,14 +39,18 @@ type loginForm struct {
 	// Back is the page to go on to, below Prefix.
 	Back string
 	Name string
-	// Warning is about the password that was just set.
+	// Warning is about the password that was just set, or the logout.
 	Warning string
+	// Logout is the address at which the issuer ends its session.
+	Logout string
+	LoginPage
 	// Offers are other ways to log in.
 	Offers []issuerOffer
 }
 
 // showLogin shows the login page, after a fault unless that is empty.
 func (p *Pages) showLogin(w http.ResponseWriter, r *http.Request, status int, form loginForm, fault string) {
+	form.LoginPage = p.Login
 	form.Offers = p.offers(r, form.Back)
 	p.show(w, r, status, "login", view{Title: "Log in", Fault: fault, Page: form})
 }
@@ -89,7 +102,7 @@ func (p *Pages) logOut(w http.ResponseWriter, r *http.Request) {
 	if len(p.browsers.Offers()) > 0 {
 		markLoggedOut(w, r, true)
 	}
-	redirect(w, "login")
+	p.leave(w, r)
 }
 
 // basic is the header by which somebody logs in with a password.

@@ -31,6 +31,9 @@ const contentPolicy = "default-src 'none'; style-src 'self'; script-src 'self'; 
 
 // Pages answers below Prefix.
 type Pages struct {
+	// Login can be set before the first request.
+	Login LoginPage
+
 	mux      *http.ServeMux
 	patterns []string
 	forms    *bodies.Budget

@@ -2,6 +2,7 @@ package webhook
 
 import (
 	"cmp"
+	"crypto/fips140"
 	"errors"
 	"fmt"
 	"net/http"
@@ -66,6 +67,8 @@ func Check(hook *proto.Webhook, guard outbound.Guard) error {
 	switch {
 	case hook.GetFormat() != formatDocker && hook.GetFormat() != formatCloudEvents:
 		return fmt.Errorf("format %q is unknown: use %s or %s", hook.GetFormat(), formatDocker, formatCloudEvents)
+	case checkSecrets(hook) != nil:
+		return checkSecrets(hook)
 	case len(hook.GetRepositories()) > maxPatterns:
 		return fmt.Errorf("a webhook names at most %d repositories: use patterns like team/**", maxPatterns)
 	case pb.Size(hook) > maxWebhookBytes:
@@ -132,10 +135,24 @@ func checkHeaders(headers map[string]string) error {
 	return nil
 }
 
+// minApprovedSecret is the shortest key of HMAC that FIPS 140-3 approves. With a shorter one, crypto/hmac may panic.
+const minApprovedSecret = 14
+
+// checkSecrets says why this node can't use those of a webhook that was once sound.
+func checkSecrets(hook *proto.Webhook) error {
+	switch secret := hook.GetSecret(); {
+	case hook.GetUrl() == "" && hook.GetSealed() != nil:
+		return errors.New("its URL, headers and secret are lost with their seal key: give them again")
+	case fips140.Enforced() && secret != "" && len(secret) < minApprovedSecret:
+		return fmt.Errorf("its secret is too short for GODEBUG=fips140=only: give one of %d characters or more", minApprovedSecret)
+	}
+	return nil
+}
+
 // Endpoint returns the part of a webhook's URL that may be shown. Many receivers take their secret in the path or query.
 func Endpoint(hook *proto.Webhook) string {
 	u, err := url.Parse(hook.GetUrl())
-	if err != nil {
+	if err != nil || u.Host == "" {
 		return ""
 	}
 	shown := u.Scheme + "://" + u.Host

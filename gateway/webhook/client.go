@@ -80,6 +80,10 @@ func (c client) send(ctx context.Context, e event) attempt {
 	a := attempt{verdict: failed, WebhookAnswer: &proto.WebhookAnswer{
 		TimeUnixMs: began.UnixMilli(), EventId: e.id, Action: e.action, Repository: e.GetRepository(), Tag: e.GetTag(), Digest: e.digest(),
 	}}
+	if err := checkSecrets(c.hook); err != nil {
+		a.Error = err.Error()
+		return a
+	}
 	response, err := c.post(ctx, e)
 	a.TookMs = time.Since(began).Milliseconds()
 	if err != nil {

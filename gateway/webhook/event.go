@@ -2,6 +2,7 @@ package webhook
 
 import (
 	"cmp"
+	"crypto/fips140"
 	"fmt"
 	"slices"
 	"strings"
@@ -159,7 +160,11 @@ func (e event) trust() *trustChange {
 	return change
 }
 
-func idOf(parts ...any) string { return uuid.NewSHA1(uuid.Nil, fmt.Appendln(nil, parts...)).String() }
+// idOf uses SHA-1 only to make a name, which FIPS 140-3 is not about.
+func idOf(parts ...any) (id string) {
+	fips140.WithoutEnforcement(func() { id = uuid.NewSHA1(uuid.Nil, fmt.Appendln(nil, parts...)).String() })
+	return id
+}
 
 func (e event) time() time.Time { return time.UnixMilli(e.GetTimeUnixMs()).UTC() }
 

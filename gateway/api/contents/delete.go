@@ -162,6 +162,7 @@ func (t trail) write(ctx context.Context, what audit.AuditRecord, err error) {
 	who := api.CallerOf(ctx)
 	what.Time = time.Now()
 	what.Client = api.ClientOf(ctx).Address
+	what.UserAgent = api.ClientOf(ctx).UserAgent
 	what.Subject = who.Name()
 	what.Method = string(who.Method)
 	what.Result = audit.ResultOK

@@ -3,6 +3,7 @@ package issuers
 import (
 	"bytes"
 	"cmp"
+	"crypto/fips140"
 	"crypto/rsa"
 	"crypto/x509"
 	"encoding/json"
@@ -35,7 +36,8 @@ func ParseKeys(text string) (keys []*proto.IssuerKey, err error) {
 	}
 	for i, encoded := range set.Keys {
 		var key jose.JSONWebKey
-		err := key.UnmarshalJSON(encoded)
+		var err error
+		fips140.WithoutEnforcement(func() { err = key.UnmarshalJSON(encoded) }) // It takes the SHA-1 thumbprint of a certificate.
 		if errors.Is(err, jose.ErrUnsupportedKeyType) || key.Use == "enc" {
 			continue
 		}

@@ -84,6 +84,9 @@ func (s IssuerSettings) Record(name string, old *proto.Issuer) (next *proto.Issu
 		Required: slices.Compact(slices.Sorted(slices.Values(s.Require))),
 		Url:      strings.TrimRight(s.URL, "/"), Ca: strings.TrimSpace(s.CA), Token: strings.TrimSpace(s.Token),
 	}
+	if next.GetUrl() == old.GetUrl() { // A token whose seal key is missing stays until a new one is given.
+		next.Sealed = old.GetSealed()
+	}
 	if err := checkTerms(next); err != nil {
 		return nil, err
 	}

@@ -1,4 +1,4 @@
-// Package keys declares the route that lists the cluster's keys.
+// Package keys declares the routes that list the cluster's keys, and that seal them.
 package keys
 
 import (

@@ -71,6 +71,6 @@ func (r *routes) whoami(ctx context.Context, _ *struct{}) (*OwnPermissions, erro
 			own.Rules = append(own.Rules, OwnRule{match.Rule, match.Subject, match.Repositories, match.Rights.String(), match.SparesPrivate})
 		}
 	}
-	own.Operates = r.api.Operates(ctx)
+	own.Operates = r.api.Operates(api.ForChanges(ctx))
 	return own, nil
 }

@@ -96,7 +96,7 @@ func (r *routes) list(ctx context.Context, in *ListProjectsInput) (ProjectList, 
 	}
 	rules, who := r.Store.LocalPolicy(), api.CallerOf(ctx).Subject
 	knows, all := rules.Known(who), r.api.Open() || r.api.Operates(ctx)
-	page.MayAdd = r.api.Operates(ctx) || who.IsPerson() && r.Store.LocalSettings().GetSelfService()
+	page.MayAdd = r.api.Operates(api.ForChanges(ctx)) || who.IsPerson() && r.Store.LocalSettings().GetSelfService()
 	search := strings.ToLower(in.Search) // as all names are
 	listed := slices.DeleteFunc(rules.Projects().Sorted(), func(p *policy.Project) bool {
 		return p.Name <= in.After || !strings.Contains(p.Name, search) || !all && !knows(p) || in.Mine && p.Role(who) == proto.Role_ROLE_UNSPECIFIED

@@ -38,8 +38,8 @@ function dress(part) {
 }
 dress(document);
 
-async function load(address) {
-  const answer = await fetch(address, { headers: { Accept: "text/html" } });
+async function load(address, headers) {
+  const answer = await fetch(address, { headers: { Accept: "text/html", ...headers } });
   if (answer.status === 401) location.reload(); // the session has ended: this asks for a login
   if (!answer.ok) throw new Error(answer.status);
   return new DOMParser().parseFromString(await answer.text(), "text/html");
@@ -58,7 +58,7 @@ if (live) {
     looked = Math.max(looked, performance.now() - burst * pause) + pause;
     let next;
     try {
-      next = (await load(location.href)).querySelector("[data-live]");
+      next = (await load(location.href, { "X-Atoll-Unattended": "1" })).querySelector("[data-live]"); // This keeps no session alive.
     } catch { // The node may be gone: the next try finds another one.
       setTimeout(() => { news = true; }, 1000);
     }

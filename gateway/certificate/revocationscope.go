@@ -1,0 +1,57 @@
+package certificate
+
+import (
+	"bytes"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/asn1"
+	"errors"
+	"slices"
+)
+
+// These extensions are from RFC 5280.
+var (
+	deltaIndicator           = asn1.ObjectIdentifier{2, 5, 29, 27}
+	issuingDistributionPoint = asn1.ObjectIdentifier{2, 5, 29, 28}
+	distributionPoints       = asn1.ObjectIdentifier{2, 5, 29, 31}
+)
+
+// revocationScope says for which certificates of its CA a list is. The zero value is for all.
+type revocationScope struct {
+	Point struct {
+		Names []asn1.RawValue `asn1:"tag:0"`
+	} `asn1:"optional,tag:0"`
+	OnlyUsers      bool           `asn1:"optional,tag:1"`
+	OnlyCAs        bool           `asn1:"optional,tag:2"`
+	OnlyReasons    asn1.BitString `asn1:"optional,tag:3"`
+	Indirect       bool           `asn1:"optional,tag:4"`
+	OnlyAttributes bool           `asn1:"optional,tag:5"`
+}
+
+func scopeOf(list *x509.RevocationList) (scope revocationScope, err error) {
+	if extensionValue(list.Extensions, deltaIndicator) != nil {
+		return scope, errors.New("it is a delta list")
+	}
+	if value := extensionValue(list.Extensions, issuingDistributionPoint); value != nil {
+		_, err = asn1.Unmarshal(value, &scope)
+	}
+	return scope, err
+}
+
+// covers reports whether the list would have a client's certificate, for whatever reason that was revoked.
+func (s revocationScope) covers(client *x509.Certificate) bool {
+	if s.OnlyCAs || s.OnlyAttributes || s.OnlyReasons.BitLength > 0 {
+		return false
+	}
+	points := extensionValue(client.Extensions, distributionPoints)
+	return len(s.Point.Names) == 0 || slices.ContainsFunc(s.Point.Names, func(name asn1.RawValue) bool { return bytes.Contains(points, name.FullBytes) })
+}
+
+func extensionValue(extensions []pkix.Extension, id asn1.ObjectIdentifier) []byte {
+	for _, extension := range extensions {
+		if extension.Id.Equal(id) {
+			return extension.Value
+		}
+	}
+	return nil
+}
