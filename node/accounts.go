@@ -2,9 +2,12 @@ package node
 
 import (
 	"context"
+	"crypto/fips140"
 	"errors"
+	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -35,4 +38,27 @@ func restoreAccountUse(ctx context.Context, store *metadata.Store, batch *atoll.
 		return err
 	}
 	return nil // At this level the last use of every account shows as unknown.
+}
+
+// maxHashesNamed bounds the accounts that passwordHashCapability names.
+const maxHashesNamed = 10
+
+// passwordHashCapability says in FIPS mode whose passwords have to be set again.
+func passwordHashCapability(c *core) capability {
+	if !fips140.Enabled() {
+		return capability{}
+	}
+	return capability{problems: func(context.Context) (problems, notes []string, err error) {
+		var names []string
+		err = c.store.VisitLocalAccounts(func(account *atoll.Account) {
+			if metadata.HasUnapprovedHash(account) && !account.GetDisabled() {
+				names = append(names, account.GetName())
+			}
+		})
+		if len(names) > 0 {
+			notes = append(notes, "GODEBUG=fips140=only refuses passwords from before the FIPS build (docs/fips.md): set new ones for "+
+				strings.Join(brief.List(names, maxHashesNamed, "%d more"), ", "))
+		}
+		return nil, notes, err
+	}}
 }

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/certificate"
 	"github.com/atollregistry/atoll/gateway/directory"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/web"
@@ -21,9 +22,10 @@ import (
 
 // logins has the sources of logins. Those that are not configured are nil.
 type logins struct {
-	htpasswd  *gateway.Htpasswd
-	directory *directory.Directory
-	issuers   []gateway.Issuer
+	htpasswd    *gateway.Htpasswd
+	revocations *certificate.Revocations
+	directory   *directory.Directory
+	issuers     []gateway.Issuer
 	// sources report their faults to the status.
 	sources  []operator.LoginSource
 	recorder *login.Recorder
@@ -45,7 +47,8 @@ func (p *parts) openAuth() (*gateway.AuthConfig, error) {
 	auth := &gateway.AuthConfig{
 		Accounts: p.store, Sessions: p.store, Service: cfg.Service, Realm: cfg.Realm, TokenLife: cfg.TokenLife, RefreshLife: cfg.RefreshLife, LoginLife: cfg.LoginLife,
 		Recorder: login.NewRecorder(p.store, p.store.LocalPolicy, p.component("gateway"), p.now), Log: p.component("gateway"),
-		Used: p.store.NoteAccountUse, Guesses: &p.logins.guesses, NoOperateByPassword: cfg.NoOperateByPassword,
+		Used: p.store.NoteAccountUse, SessionUsed: p.store.NoteSessionUse, Guesses: &p.logins.guesses,
+		NoOperateByPassword: !cfg.OperatesByPassword(), NoPasswords: cfg.RefusePasswords == settings.RefuseEverybody,
 		Rehasher: p.store, StaleLogins: p.watchStaleLogins(), Workloads: &p.logins.workloads,
 	}
 	p.logins.recorder = auth.Recorder
@@ -59,6 +62,15 @@ func (p *parts) openAuth() (*gateway.AuthConfig, error) {
 		p.logins.htpasswd = users
 		p.followed["auth.htpasswd"] = users
 	}
+	if file := p.cfg.Registry.TLS.ClientCRL; file != "" {
+		lists, err := certificate.OpenRevocations(file, p.component("gateway"))
+		if p.unlessMember(err) != nil {
+			return nil, fmt.Errorf("registry.tls.client-crl: %w", err)
+		}
+		auth.CheckCertificate = lists.Check
+		p.logins.revocations = lists
+		p.followed["registry.tls.client-crl"] = lists
+	}
 	directory, err := cfg.LDAP.OpenOn(p.network, p.component("gateway"))
 	if err != nil && (directory == nil || p.unlessMember(err) != nil) {
 		return nil, err
@@ -69,7 +81,7 @@ func (p *parts) openAuth() (*gateway.AuthConfig, error) {
 		p.logins.directory = directory
 		p.watchLogins(operator.LoginSource{Name: "the directory", Setting: "auth.ldap", Fault: directory.Outage, Findings: directory.Findings}, directory.Fault)
 	}
-	auth.Browsers = &login.Browsers{Log: p.component("gateway")}
+	auth.Browsers = &login.Browsers{Log: p.component("gateway"), LogOutAtIssuer: cfg.LogoutAtIssuer, AlwaysPrompt: cfg.SessionIdle > 0}
 	for i, issuer := range cfg.Issuers {
 		opened, err := issuer.Open()
 		if p.unlessMember(err) != nil {
@@ -99,28 +111,13 @@ func (p *parts) watchLogins(source operator.LoginSource, fault func() string) {
 	}))
 }
 
-// openAudit opens the audit log; nil if there is none.
-func (p *parts) openAudit() (*gateway.AuditLog, error) {
-	if p.cfg.Audit.File == "" {
-		return nil, nil
-	}
-	log, err := gateway.OpenAuditLog(p.cfg.Audit.File, p.cfg.Name, p.component("audit"))
-	if p.unlessMember(err) != nil {
-		return nil, fmt.Errorf("audit.file: %w", err)
-	}
-	p.closers = append(p.closers, func() error {
-		if err := log.Close(); err != nil {
-			p.log.Warn().Err(err).Msg("stopping without closing the audit log")
-		}
-		return nil
-	})
-	return log, nil
-}
-
 // follow reloads changed files with users, and checks the issuers, until work ends.
 func (l *logins) follow(work context.Context, group *errgroup.Group) {
 	if l.htpasswd != nil {
 		group.Go(func() error { return l.htpasswd.Run(work) })
+	}
+	if l.revocations != nil {
+		group.Go(func() error { return l.revocations.Run(work) })
 	}
 	for _, issuer := range l.issuers {
 		group.Go(func() error { issuer.Watch(work); return nil })

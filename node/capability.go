@@ -112,6 +112,7 @@ func restoreWith[R pb.Message](store *metadata.Store, add func(context.Context, 
 		if err := pb.Unmarshal(encoded, record); err != nil {
 			return fmt.Errorf("%w: the backup's record can't be decoded: %w", metadata.ErrInvalid, err)
 		}
+		store.SealKeys().OpenFields(record)
 		return add(ctx, store, record)
 	}
 }

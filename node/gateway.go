@@ -15,20 +15,22 @@ import (
 	"github.com/atollregistry/atoll/gateway/redirect"
 	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/gateway/web"
+	"github.com/atollregistry/atoll/node/internal/auditexport"
 	"github.com/atollregistry/atoll/node/internal/registryca"
 	"github.com/atollregistry/atoll/node/upgrade"
 )
 
 // registryPort serves clients.
 type registryPort struct {
-	registry   *http.Server
-	logins     logins
-	backlog    redirect.Backlog
-	places     limit.Places
-	pressure   share.Pressure
-	fullness   *fullness
-	proxies    []netip.Prefix // that are trusted
-	proxyNotes proxies.Notes
+	registry    *http.Server
+	logins      logins
+	backlog     redirect.Backlog
+	places      limit.Places
+	pressure    share.Pressure
+	fullness    *fullness
+	auditQueues []*auditexport.Queue
+	proxies     []netip.Prefix // that are trusted
+	proxyNotes  proxies.Notes
 	// certificates provides the certificate that clients see, and clientAuthority verifies theirs; nil if not used.
 	certificates    gateway.Certificates
 	clientAuthority *gateway.ClientAuthority
@@ -81,6 +83,7 @@ func (p *parts) openGateway(seam func(http.Handler) http.Handler) (err error) {
 	pages := web.New(a)
 	if auth != nil {
 		pages.LogInBy(auth.Browsers)
+		pages.Login = web.LoginPage{Banner: p.cfg.Auth.Banner, NoPasswords: auth.NoPasswords}
 	}
 	cfg := gateway.Config{
 		API: a, Pages: pages, Usage: p.store, Want: p.store.Want, Logger: logger, Metrics: p.metrics,

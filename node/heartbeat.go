@@ -30,6 +30,8 @@ func (p *parts) heartbeat() *atoll.HeartbeatResponse {
 		SyncUs: p.replica.SyncTime().Microseconds(), RolledBack: p.replica.RolledBack(), Links: p.peers.Links(),
 	}
 	p.credentials.Describe(stats)
+	stats.LoginRules = p.cfg.Auth.Rules()
+	stats.Seal = p.sealer.Report()
 	stats.StateFile = p.compactor.Report()
 	stats.Addresses = p.floating.Report()
 	stats.WritingBytes = own.WritingBytes

@@ -14,6 +14,7 @@ import (
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/socket"
+	"github.com/atollregistry/atoll/node/settings"
 	"github.com/atollregistry/atoll/node/task"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -24,6 +25,8 @@ func (p *parts) newOperations() *operator.Operations {
 		Access: access.Access{
 			Trail: p.trail, Store: p.store, External: access.ExternalIdentitiesOf(p.cfg.Auth), Now: p.peers.Now, Workloads: &p.logins.workloads,
 			Recorder: p.logins.recorder, Directory: p.logins.directory, Htpasswd: p.logins.htpasswd, Guesses: &p.logins.guesses, Address: p.registryAddress,
+			SessionLife: p.cfg.Auth.SessionLife, SessionIdle: p.cfg.Auth.SessionIdle,
+			NoPasswords: p.cfg.Auth.RefusePasswords == settings.RefuseEverybody, MinPasswordLength: p.cfg.Auth.MinPasswordLength,
 		},
 		Self: p.self, Machine: p.machine, Replica: p.replica, Blobs: p.blobs, Peers: p.peers, Ready: p.ready.forWrites, Upgrades: p.upgrades,
 		Registry: gateway.AsOperator(&p.handler), Certificates: p.certificates, ProxyNotes: &p.proxyNotes, Followed: p.followed,

@@ -30,6 +30,7 @@ import (
 	"github.com/atollregistry/atoll/node/internal/health"
 	"github.com/atollregistry/atoll/node/internal/hostbook"
 	"github.com/atollregistry/atoll/node/internal/scrape"
+	"github.com/atollregistry/atoll/node/internal/sealing"
 	"github.com/atollregistry/atoll/node/internal/statefile"
 	"github.com/atollregistry/atoll/node/internal/upkeepmetrics"
 	"github.com/atollregistry/atoll/node/lineage"
@@ -76,6 +77,7 @@ type parts struct {
 	backups   *backup.Schedule
 	floating  *floating.Service
 	compactor *statefile.Compactor
+	sealer    *sealing.Sealer
 	// followed are the files that can be replaced while the node runs, by setting.
 	followed map[string]operator.Follower
 
@@ -135,6 +137,9 @@ func (n *Node) open(ctx context.Context) (p *parts, err error) {
 	}
 	p.shortages = openShortages(&p.core)
 	p.knownID = p.folder.Identity.ClusterID
+	if p.folder.SealKeys, err = n.cfg.SealKeys(); err != nil {
+		return p, err
+	}
 	if p.credentials, err = n.openCredentials(ctx, p.folder); err != nil {
 		return p, p.askIfMounted(err)
 	}
@@ -177,6 +182,7 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 		NodeID:       p.self.Id,
 		Verify:       n.rescuing || statefile.IsSmall(dir),
 		CheckRoom:    func() error { return p.stateRoom.CheckTransfer() },
+		SealKeys:     p.folder.SealKeys,
 		AfterCommand: n.seams.AfterCommand,
 	})
 	if err != nil {
@@ -184,7 +190,7 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 	}
 	p.closers = append(p.closers, p.closeMachine)
 	p.openStateFile()
-	if err := errors.Join(p.checkOwnAddress(), p.checkOwnRole()); err != nil {
+	if err := errors.Join(p.checkOwnAddress(), p.checkOwnRole(), p.checkSealKey()); err != nil {
 		return err
 	}
 	if err := p.openPeerAuth(); err != nil {
@@ -303,6 +309,7 @@ func (p *parts) openServices(n *Node) (err error) {
 	p.upgrades = &upgrade.Tracker{Store: p.store, Peers: p.peers, Hold: hold}
 	p.openBackups()
 	p.openOptionals()
+	p.openSealer()
 
 	cfg := blobstore.DefaultConfig()
 	cfg.Dir, cfg.Logger = filepath.Join(p.folder.Path, datafolder.ShardsDir), p.component("blobstore")

@@ -7,6 +7,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/certificate"
 	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/node/internal/registryca"
 	"github.com/atollregistry/atoll/node/settings"
@@ -41,7 +42,7 @@ func (p *parts) clientTLS(logger zerolog.Logger) (_ *tls.Config, err error) {
 		}
 		p.followed["registry.tls.client-ca"] = p.clientAuthority
 	}
-	return gateway.TLSConfig(p.certificates, p.clientAuthority), nil
+	return certificate.TLSConfigFrom(settings.OldestVersion(), p.certificates, p.clientAuthority), nil
 }
 
 func (p *parts) openACME(cfg settings.ACMEConfig, logger zerolog.Logger) (*gateway.ACME, error) {
@@ -51,5 +52,6 @@ func (p *parts) openACME(cfg settings.ACMEConfig, logger zerolog.Logger) (*gatew
 	}
 	return gateway.NewACME(gateway.ACMEConfig{
 		Directory: cfg.Directory, CA: ca, Domains: cfg.Domains, Email: cfg.Email, Logger: logger, Network: p.network,
+		BindingKeyID: cfg.EABKeyID, BindingKeyFile: cfg.EABKeyFile,
 	}, p.store), nil
 }

@@ -26,7 +26,7 @@ func (n *Node) Reload() {
 	if err != nil {
 		p.log.Error().Err(err).Msg("can't use the new certificate for the cluster port, keeping the old one")
 	}
-	if p.trail.Audit != nil && p.cfg.Audit.File != gateway.AuditStdout {
+	if p.cfg.Audit.File != "" && p.cfg.Audit.File != gateway.AuditStdout {
 		settings = append(settings, "audit.file")
 		if err := p.trail.Audit.Reopen(); err != nil {
 			p.log.Error().Err(err).Msg("can't reopen the audit log, keeping the old file")

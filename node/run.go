@@ -138,6 +138,7 @@ func (p *parts) join(ctx, work context.Context) error {
 	})
 	group.Go(func() error { return f.Confirm(work, p.machine.Sync) })
 	group.Go(func() error { return f.Reclaim(work, p.membership.ExpectedElsewhere) })
+	group.Go(func() error { return p.sealer.Follow(work) })
 	group.Go(func() error { return p.keepMembership(work) })
 	group.Go(func() error { return p.blobs.Run(work) })
 	if !p.cfg.Witness { // If a witness is elected, consensus hands leadership over.

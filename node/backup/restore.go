@@ -134,6 +134,7 @@ func (r *restore) run(ctx context.Context) error {
 	if err := r.access(ctx); err != nil {
 		return err
 	}
+	r.nameLostSecrets(ctx)
 	stop := loop.Start(ctx, r.bringWanted)
 	err = r.repositories(ctx)
 	stop()

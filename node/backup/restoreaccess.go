@@ -10,6 +10,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/consensus/brief"
+	"github.com/atollregistry/atoll/gateway/api/keys"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/operator"
@@ -87,6 +88,15 @@ func (r *restore) access(ctx context.Context) error {
 	return r.definitions(ctx, definitions[projects:], owners)
 }
 
+// nameLostSecrets warns of those that the cluster can't open.
+func (r *restore) nameLostSecrets(ctx context.Context) {
+	var sealing keys.Sealing
+	_ = r.get(ctx, keys.GetSealing.Path, &sealing) // A release without that route has no sealed backups.
+	for _, lost := range sealing.Lost {
+		r.warn(fmt.Sprintf("%s needs the seal key %s: add that to seal-key-file on all nodes, or run '%s'", lost, lost.SealKey, lost.Replace))
+	}
+}
+
 // definitions restores projects, upstreams, mirrors, webhooks and the like. They come before all images, which may be private, and since
 // the manifests of a cached repository may lack layers.
 func (r *restore) definitions(ctx context.Context, all []metadata.Definition, owners awaited) error {
@@ -128,9 +138,12 @@ func (r *restore) compareRegistryCA(ctx context.Context) {
 		err = r.get(ctx, operator.GetRegistryCAOp.Path, &own)
 	}
 	r.summary.RegistryCA = err == nil && own.Fingerprint == fmt.Sprintf("%x", sha256.Sum256(backedUp.GetCa()))
+	lacked := "the old cluster's names in registry.tls.issue"
+	if key := backedUp.GetSealed().GetKeyId(); key != "" {
+		lacked += ", or the seal key " + key
+	}
 	if !r.summary.RegistryCA {
-		r.warn("the registry's CA is not restored, since this node does not have the old cluster's names in registry.tls.issue: " +
-			"clients must trust this cluster's certificate anew")
+		r.warn("the registry's CA is not restored, since this node does not have " + lacked + ": clients must trust this cluster's certificate anew")
 	}
 }
 

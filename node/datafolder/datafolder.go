@@ -14,6 +14,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/durable"
 	"github.com/atollregistry/atoll/consensus/linux"
+	"github.com/atollregistry/atoll/metadata/seal"
 )
 
 // Names inside a data folder.
@@ -64,6 +65,8 @@ type Folder struct {
 	Path     string
 	lock     *os.File
 	Identity Identity
+	// SealKeys seal and open the secrets in it. Whoever needs those sets it; nil for none.
+	SealKeys *seal.Keys
 }
 
 // Open creates the folder if necessary, locks it, and checks that it belongs to this node.

@@ -23,7 +23,8 @@ import (
 const credentialsFile = "certificate.json"
 
 // credentialsFormat is the version of certificate.json.
-const credentialsFormat = 1
+// With sealed keys it is sealedFormat.
+const credentialsFormat, sealedFormat = 1, 2
 
 // savedIdentity is the content of certificate.json; keys and certificates are in PEM form.
 // Secret.
@@ -43,14 +44,29 @@ type savedIdentity struct {
 	// AuthorityKey is the authority's own, on the node that created it, until the cluster's
 	// state has it.
 	AuthorityKey string `json:"authority_key,omitempty"`
+	// Sealed stands in the file for the three keys.
+	Sealed *atoll.Sealed `json:"sealed,omitempty"`
+	// sealKey is the id of the key that seals them; empty for none.
+	sealKey string
 }
 
-// readCredentials reads certificate.json; empty if there is none yet.
+// readCredentials reads certificate.json and opens its keys; empty if there is none yet.
 func readCredentials(folder *datafolder.Folder) (savedIdentity, error) {
+	saved, err := readCredentialsFile(folder)
+	if err != nil || saved.Sealed == nil {
+		return saved, err
+	}
+	if err := saved.open(folder); err != nil {
+		return saved, fmt.Errorf("open the sealed keys in %s: %w", filepath.Join(folder.Path, credentialsFile), err)
+	}
+	return saved, nil
+}
+
+func readCredentialsFile(folder *datafolder.Folder) (savedIdentity, error) {
 	path := filepath.Join(folder.Path, credentialsFile)
 	content, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return savedIdentity{Format: credentialsFormat}, nil
+		return savedIdentity{Format: credentialsFormat, sealKey: folder.SealKeys.Newest()}, nil
 	}
 	if err != nil {
 		return savedIdentity{}, fmt.Errorf("read %s: %w", path, err)
@@ -60,15 +76,15 @@ func readCredentials(folder *datafolder.Folder) (savedIdentity, error) {
 		// Errors of encoding/json quote at most one character.
 		return savedIdentity{}, fmt.Errorf("read %s: file is damaged: %w: restore it, or move it away and start the node with a new join token", path, err)
 	}
-	if c.Format != credentialsFormat {
-		return savedIdentity{}, fmt.Errorf("%s has format %d, this atoll knows format %d: use the version that wrote it", path, c.Format, credentialsFormat)
+	if c.Format != credentialsFormat && c.Format != sealedFormat {
+		return savedIdentity{}, fmt.Errorf("%s has format %d, this atoll knows format %d: use the version that wrote it", path, c.Format, sealedFormat)
 	}
 	return c, nil
 }
 
 // HasIssued reports whether the folder has a certificate that the cluster issued.
 func HasIssued(folder *datafolder.Folder) (bool, error) {
-	saved, err := readCredentials(folder)
+	saved, err := readCredentialsFile(folder)
 	return saved.Certificate != "", err
 }
 
@@ -85,6 +101,12 @@ func LoadIssued(folder *datafolder.Folder) (*TLS, error) {
 }
 
 func (c savedIdentity) write(folder *datafolder.Folder) error {
+	if folder.SealKeys.IsLost(c.sealKey) { // The file stays until the cluster has given that key up too.
+		return nil
+	}
+	if err := c.seal(folder); err != nil {
+		return fmt.Errorf("seal %s: %w", credentialsFile, err)
+	}
 	content, err := json.MarshalIndent(c, "", "  ")
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", credentialsFile, err)
@@ -160,7 +182,7 @@ func foundCluster(folder *datafolder.Folder, lifetime time.Duration) (savedIdent
 	if err != nil {
 		return savedIdentity{}, err
 	}
-	c := savedIdentity{Format: credentialsFormat}
+	c := savedIdentity{Format: credentialsFormat, sealKey: folder.SealKeys.Newest()}
 	if err := c.install(issued, key); err != nil {
 		return savedIdentity{}, err
 	}
@@ -206,7 +228,7 @@ func (k *Keyring) Reload() (read bool, err error) { return false, nil }
 func (k *Keyring) Adopt(record *atoll.ClusterAuthority) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if record.GetRevision() <= k.saved.Revision {
+	if record.GetRevision() <= k.saved.Revision || k.isLost(record) {
 		return nil
 	}
 	var trusted [][]byte

@@ -39,7 +39,7 @@ func (e *Enroller) preflight(ctx context.Context, request *atoll.EnrollRequest) 
 	if !slices.ContainsFunc(tokens, func(token *atoll.JoinToken) bool { return admits(token, request) }) {
 		return &atoll.Preflight{ClusterId: e.clusterID(), TokenEnded: true}, nil
 	}
-	answer := &atoll.Preflight{ClusterId: e.clusterID(), Settings: e.Settings(), Unreachable: map[string]string{}}
+	answer := &atoll.Preflight{ClusterId: e.clusterID(), Settings: e.Settings(), Unreachable: map[string]string{}, SealKeyId: e.store.LocalSealing().GetKeyId()}
 	for _, node := range e.store.LocalNodes() {
 		if node.State != atoll.NodeState_NODE_STATE_REMOVED {
 			answer.Nodes = append(answer.Nodes, node)

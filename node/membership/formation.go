@@ -357,7 +357,7 @@ func (f *Formation) askToJoin(ctx context.Context) error {
 	for _, node := range f.Store.LocalNodes() {
 		addresses = append(addresses, node.ClusterAddress)
 	}
-	request := &atoll.JoinRequest{Node: f.Self, ClusterId: f.Folder.Identity.ClusterID, Levels: f.levels()}
+	request := &atoll.JoinRequest{Node: f.Self, ClusterId: f.Folder.Identity.ClusterID, Levels: f.levels(), SealKeyIds: f.Store.SealKeys().IDs()}
 	var refusals []error
 	for _, address := range addresses {
 		if address == f.Self.ClusterAddress {

@@ -304,6 +304,10 @@ func (m *Service) admit(ctx context.Context, request *atoll.JoinRequest) error {
 	if transport.WasRemoved(nodes, joining.Id) { // checked first, since another node may have its name by now
 		return fmt.Errorf("admit node %s: %w", joining.Name, metadata.ErrNodeRemoved)
 	}
+	if key := m.Store.LocalSealing().GetKeyId(); key != "" && request.ClusterId == "" && !slices.Contains(request.SealKeyIds, key) {
+		return fmt.Errorf("%w: node %s lacks the key %s, with which this cluster seals its secrets: add it to the node's seal-key-file",
+			metadata.ErrInvalid, joining.Name, key)
+	}
 	replaces, err := m.replaced(ctx, nodes, joining)
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/seal"
 )
 
 // Log applies commands as soon as they are proposed, like a cluster of one node.
@@ -23,7 +24,7 @@ type Log struct {
 // OpenStore returns an empty state and its log.
 func OpenStore(t testing.TB) (*metadata.Store, *Log) {
 	t.Helper()
-	machine, err := metadata.OpenMachine(metadata.MachineConfig{Dir: t.TempDir()})
+	machine, err := metadata.OpenMachine(metadata.MachineConfig{Dir: t.TempDir(), SealKeys: &seal.Keys{}})
 	if err != nil {
 		t.Fatal(err)
 	}

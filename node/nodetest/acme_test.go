@@ -14,6 +14,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/acmetest"
+	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -58,7 +59,7 @@ func startRelay(t *testing.T, targets func() []string) (port int) {
 	return listener.Addr().(*net.TCPAddr).Port
 }
 
-// TestClusterGetsItsCertificate: an authority that reaches any node signs one
+// TestClusterGetsItsCertificate: an authority that requires external account binding, and reaches any node, signs one
 // certificate, which all nodes serve, also after a restart without a quorum, without the authority and without its CA file.
 func TestClusterGetsItsCertificate(t *testing.T) {
 	needtest.Slow(t, "starts an authority and three nodes")
@@ -69,7 +70,11 @@ func TestClusterGetsItsCertificate(t *testing.T) {
 		defer mu.Unlock()
 		return addresses
 	})
-	authority := acmetest.Start(t, port, 3600)
+	const bindingKey = "zWNDZM6eQGHWpSRTPal5eIUYFTu7EajVIoguysqZ9wG44nMEtx3MUAsUDkMTQ12W"
+	authority := acmetest.StartWithBindings(t, port, 3600, map[string]string{"registry": bindingKey})
+	binding, sealKeys := filepath.Join(t.TempDir(), "binding"), filepath.Join(t.TempDir(), "seal.key")
+	_, sealKey := seal.NewKeyLine()
+	mustSucceed(t, errors.Join(os.WriteFile(binding, []byte(bindingKey+"\n"), 0o600), os.WriteFile(sealKeys, []byte(sealKey), 0o600)))
 	roots := filepath.Join(t.TempDir(), "authority.pem")
 	if err := os.WriteFile(roots, authority.ServerRootPEM, 0o600); err != nil {
 		t.Fatal(err)
@@ -77,6 +82,8 @@ func TestClusterGetsItsCertificate(t *testing.T) {
 	c := Start(t, 3, func(cfg *node.Config) {
 		cfg.Registry.PlainHTTP = false
 		cfg.Registry.TLS.ACME = node.ACMEConfig{Domains: []string{"registry.example"}, Directory: authority.Directory, CA: roots}
+		cfg.Registry.TLS.ACME.EABKeyID, cfg.Registry.TLS.ACME.EABKeyFile = "registry", binding
+		cfg.SealKeyFile = sealKeys
 		mu.Lock()
 		defer mu.Unlock()
 		addresses = append(addresses, cfg.Registry.Listen)

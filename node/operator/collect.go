@@ -3,9 +3,6 @@ package operator
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/atollregistry/atoll/metadata"
@@ -82,28 +79,6 @@ func unrecorded(nodes map[string]*atoll.HeartbeatResponse) (sum ShardCount) {
 		sum.Shards, sum.Bytes = sum.Shards+stats.UnrecordedShards, sum.Bytes+stats.UnrecordedBytes
 	}
 	return sum
-}
-
-// noteCollect adds a note if the nodes' settings of garbage collection differ, so that the result depends on who leads.
-// Those of witnesses never apply.
-func (s *Status) noteCollect(nodes map[string]*atoll.HeartbeatResponse) {
-	by := make(map[string][]string)
-	for _, name := range slices.Sorted(maps.Keys(nodes)) {
-		witness := slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.ID == name && n.Witness })
-		if c := nodes[name].Collect; c != nil && !witness {
-			text := func(ms int64) string { return (time.Duration(ms) * time.Millisecond).String() }
-			settings := fmt.Sprintf("grace %s, untagged %s, events %s, interval %s", text(c.GraceMs), text(c.UntaggedMs), text(c.EventsMs), text(c.IntervalMs))
-			by[settings] = append(by[settings], name)
-		}
-	}
-	if len(by) < 2 {
-		return
-	}
-	var groups []string
-	for _, settings := range slices.Sorted(maps.Keys(by)) {
-		groups = append(groups, settings+" on "+strings.Join(by[settings], ", "))
-	}
-	s.Notes = append(s.Notes, fmt.Sprintf("the collect.* settings differ between nodes, and the leader's apply: %s: set the same on all nodes", strings.Join(groups, "; ")))
 }
 
 // Collect removes garbage from the cluster; with dryRun it only reports what would go.

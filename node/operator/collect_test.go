@@ -28,13 +28,13 @@ func TestStatusTellsOfDifferentCollectSettings(t *testing.T) {
 	two := &atoll.CollectSettings{GraceMs: 24 * hour, UntaggedMs: 48 * hour, IntervalMs: hour / 60}
 	nodes := map[string]*atoll.HeartbeatResponse{"n1": {Collect: day}, "n2": {Collect: day}, "old": {}}
 	var status Status
-	if status.noteCollect(nodes); len(status.Notes) > 0 {
+	if status.noteUnequalSettings(nodes); len(status.Notes) > 0 {
 		t.Errorf("all say the same, the status says %q", status.Notes)
 	}
 	nodes["n3"] = &atoll.HeartbeatResponse{Collect: two}
 	want := "the collect.* settings differ between nodes, and the leader's apply: grace 24h0m0s, untagged 0s, events 0s, interval 1m0s on n1, n2; " +
 		"grace 24h0m0s, untagged 48h0m0s, events 0s, interval 1m0s on n3: set the same on all nodes"
-	if status.noteCollect(nodes); !slices.Equal(status.Notes, []string{want}) {
+	if status.noteUnequalSettings(nodes); !slices.Equal(status.Notes, []string{want}) {
 		t.Errorf("the status says %q, not %q", status.Notes, want)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"slices"
@@ -137,7 +138,7 @@ func (o *Operations) status(ctx context.Context, patience time.Duration) (*Statu
 	status.judgeConvergence(p, o.Store.LocalSettings())
 	status.noteRecovery(o.Store.Recoveries())
 	status.noteAlone(o.Store.LocalNodes(), o.Join)
-	status.noteCollect(o.heartbeats())
+	status.noteUnequalSettings(o.heartbeats())
 	status.noteStateFiles()
 	if state := identity.RotationOf(o.Store.LocalAuthority()); state != identity.RotationSettled {
 		status.Notes = append(status.Notes, fmt.Sprintf("the nodes' certificate authority is being rotated (%s): 'atoll cluster ca status' shows the progress", state))
@@ -249,4 +250,35 @@ func StateOf(member *atoll.Node, reachable bool) string {
 	default:
 		return StateActive
 	}
+}
+
+// noteUnequalSettings adds a note for each group of settings that should be the same on all nodes, and is not.
+func (s *Status) noteUnequalSettings(nodes map[string]*atoll.HeartbeatResponse) {
+	s.noteUnequal(nodes, "the auth.* settings differ between nodes, and a client can choose", (*atoll.HeartbeatResponse).GetLoginRules)
+	s.noteUnequal(nodes, "the collect.* settings differ between nodes, and the leader's apply", func(node *atoll.HeartbeatResponse) string {
+		text := func(ms int64) string { return (time.Duration(ms) * time.Millisecond).String() }
+		if c := node.Collect; c != nil {
+			return fmt.Sprintf("grace %s, untagged %s, events %s, interval %s", text(c.GraceMs), text(c.UntaggedMs), text(c.EventsMs), text(c.IntervalMs))
+		}
+		return ""
+	})
+}
+
+// noteUnequal leaves out witnesses, whose settings never apply.
+func (s *Status) noteUnequal(nodes map[string]*atoll.HeartbeatResponse, what string, describe func(*atoll.HeartbeatResponse) string) {
+	by := make(map[string][]string)
+	for _, name := range slices.Sorted(maps.Keys(nodes)) {
+		witness := slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.ID == name && n.Witness })
+		if settings := describe(nodes[name]); settings != "" && !witness {
+			by[settings] = append(by[settings], name)
+		}
+	}
+	if len(by) < 2 {
+		return
+	}
+	var groups []string
+	for _, settings := range slices.Sorted(maps.Keys(by)) {
+		groups = append(groups, settings+" on "+strings.Join(by[settings], ", "))
+	}
+	s.Notes = append(s.Notes, fmt.Sprintf("%s: %s: set the same on all nodes", what, strings.Join(groups, "; ")))
 }

@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/policy"
 )
 
 // AuthConfig is about client logins.
@@ -22,6 +24,17 @@ type AuthConfig struct {
 	EverybodyOperates bool `koanf:"everybody-operates"`
 	// NoOperateByPassword denies the operate permission to logins by password. It must be the same on all nodes.
 	NoOperateByPassword bool `koanf:"no-operate-by-password"`
+	// RefusePasswords does the same with RefuseOperators, and refuses those logins altogether with RefuseEverybody.
+	RefusePasswords string `koanf:"refuse-passwords"`
+	// MinPasswordLength is the least number of characters in a new password. One has at least 8 bytes in any case.
+	MinPasswordLength int `koanf:"min-password-length"`
+	// SessionLife is how long a new session lasts; 0 for DefaultSessionLife. SessionIdle ends it earlier if it is not used; 0 for never.
+	SessionLife time.Duration `koanf:"session-life"`
+	SessionIdle time.Duration `koanf:"session-idle"`
+	// LogoutAtIssuer has a logout in the web UI end the session at the issuer too.
+	LogoutAtIssuer bool `koanf:"logout-at-issuer"`
+	// Banner is a text for the login page.
+	Banner string `koanf:"banner"`
 	// Service is the registry's name in tokens. It must be the same on all nodes.
 	Service string `koanf:"service"`
 	// Realm is the URL of the token service as clients reach it; empty for /token on the
@@ -71,20 +84,34 @@ type IssuerConfig struct {
 	Name string `koanf:"name"`
 }
 
-// AuditConfig is about the audit log.
-type AuditConfig struct {
-	// File is the audit log, one JSON object a line; "-" for standard output, empty for none.
-	// It may be moved away at any time, and is then created again.
-	File string `koanf:"file"`
-	// Pulls logs reads as well.
-	Pulls bool `koanf:"pulls"`
+// Values of AuthConfig.RefusePasswords.
+const (
+	RefuseNobody    = "nobody"
+	RefuseOperators = "operators"
+	RefuseEverybody = "everybody"
+)
+
+// OperatesByPassword reports whether a password can be enough to operate the cluster.
+func (c *AuthConfig) OperatesByPassword() bool {
+	return !c.NoOperateByPassword && cmp.Or(c.RefusePasswords, RefuseNobody) == RefuseNobody
 }
+
+// DefaultSessionLife is the default of AuthConfig.SessionLife.
+const DefaultSessionLife = 12 * time.Hour
+
+const (
+	minSessionTime, maxSessionTime = 10 * time.Second, 30 * 24 * time.Hour
+	maxBannerBytes                 = 8 << 10
+)
 
 // minTokenLife is the lifetime that clients assume.
 const minTokenLife = time.Minute
 
 func defaultAuth() AuthConfig {
-	return AuthConfig{Enabled: true, Service: "atoll", TokenLife: 30 * time.Minute, LoginLife: time.Hour}
+	return AuthConfig{
+		Enabled: true, Service: "atoll", TokenLife: 30 * time.Minute, LoginLife: time.Hour,
+		SessionLife: DefaultSessionLife, RefusePasswords: RefuseNobody,
+	}
 }
 
 func (c *AuthConfig) validate() (faults []error) {
@@ -116,7 +143,28 @@ func (c *AuthConfig) validate() (faults []error) {
 		}
 		seen[issuer.Issuer] = true
 	}
-	return slices.Concat(faults, c.LDAP.validate(), c.checkPrefixes())
+	return slices.Concat(faults, c.LDAP.validate(), c.checkPrefixes(), c.validateSessions())
+}
+
+func (c *AuthConfig) validateSessions() (faults []error) {
+	fault := func(format string, args ...any) { faults = append(faults, fmt.Errorf(format, args...)) }
+	if !slices.Contains([]string{"", RefuseNobody, RefuseOperators, RefuseEverybody}, c.RefusePasswords) {
+		fault("auth.refuse-passwords: %q is not nobody, operators or everybody", c.RefusePasswords)
+	}
+	if least := c.MinPasswordLength; least != 0 && (least < metadata.MinPasswordBytes || least > metadata.MaxPasswordBytes) {
+		fault("auth.min-password-length: %d is not between %d and %d", least, metadata.MinPasswordBytes, metadata.MaxPasswordBytes)
+	}
+	life := cmp.Or(c.SessionLife, DefaultSessionLife)
+	if life < minSessionTime || life > maxSessionTime {
+		fault("auth.session-life: %s is not between %s and %s", life, minSessionTime, policy.FormatAge(maxSessionTime))
+	}
+	if c.SessionIdle != 0 && (c.SessionIdle < minSessionTime || c.SessionIdle > life) {
+		fault("auth.session-idle: %s is neither 0 nor between %s and auth.session-life", c.SessionIdle, minSessionTime)
+	}
+	if len(c.Banner) > maxBannerBytes {
+		fault("auth.banner: it has more than %d bytes: shorten it", maxBannerBytes)
+	}
+	return faults
 }
 
 // validateOpen refuses to let everybody operate a cluster that others than the users of this machine can reach.
@@ -181,4 +229,10 @@ func BrowserIssuers(c AuthConfig) (issuers []string) {
 		}
 	}
 	return issuers
+}
+
+// Rules describes the settings for passwords and sessions, which hold only if all nodes have them.
+func (c *AuthConfig) Rules() string {
+	return fmt.Sprintf("refuse-passwords %s, min-password-length %d, session-life %v, session-idle %v",
+		cmp.Or(c.RefusePasswords, RefuseNobody), c.MinPasswordLength, cmp.Or(c.SessionLife, DefaultSessionLife), c.SessionIdle)
 }

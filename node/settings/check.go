@@ -17,6 +17,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/linux"
 	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/certificate"
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/operator/socket"
@@ -58,7 +59,16 @@ func (c *Config) checkFiles() error {
 		_, err := gateway.OpenClientAuthority(file, zerolog.Nop())
 		fault("registry.tls.client-ca", err)
 	}
-	_, err := OpenAuthorities(c.Registry.TLS.ACME.CA)
+	if file := c.Registry.TLS.ClientCRL; file != "" {
+		_, err := certificate.OpenRevocations(file, zerolog.Nop())
+		fault("registry.tls.client-crl", err)
+	}
+	if file := c.Registry.TLS.ACME.EABKeyFile; file != "" {
+		fault("registry.tls.acme.eab-key-file", hasBindingKey(file))
+	}
+	_, err := c.Audit.SyslogTLS()
+	fault("audit.syslog", err)
+	_, err = OpenAuthorities(c.Registry.TLS.ACME.CA)
 	fault("registry.tls.acme.ca", err)
 	_, err = OpenAuthorities(c.Tracing.CA)
 	fault("tracing.ca", err)
@@ -149,11 +159,17 @@ func (c *Config) checkIdentity() error {
 	if err := folder.ReadIdentity(c.Name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("data: %w", err)
 	}
+	if _, err := c.SealKeys(); err != nil {
+		return err
+	}
 	if c.Cluster.FromFiles() {
 		_, err := identity.LoadFiles(c.Cluster.Files(), c.Name)
 		return err
 	}
 	made, err := identity.HasIssued(folder)
+	if made && c.SealKeyFile != "" { // Without the setting, the key may be a credential that only the service gets.
+		_, err = c.LoadIdentity(folder)
+	}
 	if err != nil || made {
 		return err
 	}

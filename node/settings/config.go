@@ -63,6 +63,8 @@ type Config struct {
 	// PasswordFolder holds files with passwords for other registries, which another program renews.
 	// Operators can have any of its files sent to any registry, so it must hold nothing else.
 	PasswordFolder string `koanf:"password-folder"`
+	// SealKeyFile has the keys that seal the secrets in the data folder. It must be the same on all nodes.
+	SealKeyFile string `koanf:"seal-key-file"`
 
 	Registry   RegistryConfig   `koanf:"registry"`
 	Auth       AuthConfig       `koanf:"auth"`

@@ -9,9 +9,12 @@ import (
 )
 
 // LoadIdentity returns the node's side of the TLS between nodes, from existing certificates.
-func (c *Config) LoadIdentity(folder *datafolder.Folder) (*identity.TLS, error) {
+func (c *Config) LoadIdentity(folder *datafolder.Folder) (_ *identity.TLS, err error) {
 	if c.Cluster.FromFiles() {
 		return identity.LoadFiles(c.Cluster.Files(), c.Name)
+	}
+	if folder.SealKeys, err = c.SealKeys(); err != nil {
+		return nil, err
 	}
 	return identity.LoadIssued(folder)
 }

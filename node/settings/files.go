@@ -8,6 +8,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/certificate"
 	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/node/internal/await"
 	"github.com/atollregistry/atoll/node/internal/place"
@@ -27,17 +28,23 @@ func (c *Config) Files() []File {
 	tls, ldap := c.Registry.TLS, c.Auth.LDAP
 	files := []File{
 		{"token-file", c.TokenFile, "", answers},
+		{"seal-key-file", c.SealKeyFile, "", answers},
 		{"cluster.ca", c.Cluster.CA, "", answers},
 		{"cluster.cert", c.Cluster.Cert, "", answers},
 		{"cluster.key", c.Cluster.Key, "", answers},
 		{"registry.tls.cert", tls.Cert, "", answers},
 		{"registry.tls.key", tls.Key, "", answers},
 		{"registry.tls.client-ca", tls.ClientCA, "", answers},
+		{"registry.tls.client-crl", tls.ClientCRL, "", answers},
+		{"audit.syslog-ca", c.Audit.SyslogCA, "", answers},
+		{"audit.syslog-cert", c.Audit.SyslogCert, "", answers},
+		{"audit.syslog-key", c.Audit.SyslogKey, "", answers},
 		{"auth.htpasswd", c.Auth.Htpasswd, "", answers},
 		{"backup.key-file", c.Backup.KeyFile, "", answers},
 		{"backup.s3.ca", c.Backup.S3.CA, "", answers},
 		{"backup.s3.credentials-file", c.Backup.S3.CredentialsFile, "", answers},
 		{"registry.tls.acme.ca", tls.ACME.CA, "the certificate may not be renewed", hasAuthorities},
+		{"registry.tls.acme.eab-key-file", tls.ACME.EABKeyFile, "no new account can be registered at the CA", hasBindingKey},
 		{"tracing.ca", c.Tracing.CA, "traces may be lost", hasAuthorities},
 		{"auth.ldap.ca", ldap.CA, "users of the directory may not be able to log in", hasAuthorities},
 		{"auth.ldap.bind-password-file", ldap.BindPasswordFile, "users of the directory can't log in", hasSecret},
@@ -90,6 +97,11 @@ func hasAuthorities(path string) error {
 
 func hasSecret(path string) error {
 	_, err := textfile.ReadSecret(path)
+	return err
+}
+
+func hasBindingKey(path string) error {
+	_, err := certificate.ReadBindingKey(path)
 	return err
 }
 

@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"net"
@@ -23,6 +24,10 @@ type RegistryTLSConfig struct {
 	// ClientCA is the file with the authorities whose certificates clients can log in with;
 	// without it no client is asked for one.
 	ClientCA string `koanf:"client-ca"`
+	// ClientCRL is the file with those authorities' revocation lists.
+	ClientCRL string `koanf:"client-crl"`
+	// MinVersion is the oldest version of TLS that clients may use: 1.2 or 1.3; empty for 1.2.
+	MinVersion string `koanf:"min-version"`
 	// Issue has the host names and addresses for which the cluster issues the certificate itself.
 	// The host of the node's URL is added.
 	Issue []string `koanf:"issue"`
@@ -43,6 +48,14 @@ type ACMEConfig struct {
 	// CA is a file with the authorities for the certificate of the directory's server, PEM;
 	// empty for the system's.
 	CA string `koanf:"ca"`
+	// EABKeyID and the key in EABKeyFile bind the account to one that the authority already knows (RFC 8555, section 7.3.4).
+	EABKeyID   string `koanf:"eab-key-id"`
+	EABKeyFile string `koanf:"eab-key-file"`
+}
+
+// OldestVersion returns MinVersion as crypto/tls has it; 0 if it is invalid.
+func (c *RegistryTLSConfig) OldestVersion() uint16 {
+	return map[string]uint16{"": tls.VersionTLS12, "1.2": tls.VersionTLS12, "1.3": tls.VersionTLS13}[c.MinVersion]
 }
 
 // maxACMEDomains is the most names that Let's Encrypt puts into one certificate.
@@ -73,6 +86,14 @@ func (c *RegistryConfig) validateTLS() (faults []error) {
 	if c.TLS.Key != "" && c.TLS.Cert == "" {
 		fault("registry.tls.cert: no file given for the certificate of registry.tls.key")
 	}
+	if c.TLS.ClientCRL != "" && c.TLS.ClientCA == "" {
+		fault("registry.tls.client-crl: no client is asked for a certificate: set registry.tls.client-ca too")
+	}
+	if c.TLS.OldestVersion() == 0 {
+		fault("registry.tls.min-version: %q is not 1.2 or 1.3", c.TLS.MinVersion)
+	} else if c.PlainHTTP && c.TLS.MinVersion != "" {
+		fault("registry.tls.min-version: registry.plain-http is set: set the version where TLS ends")
+	}
 	for _, name := range c.TLS.Issue {
 		if net.ParseIP(name) == nil && !isDomain(name) && !identity.IsNodeName(name) {
 			fault("registry.tls.issue: %q is not an address or a host name like registry.example.net, in lower case, without port and wildcards", name)
@@ -84,10 +105,13 @@ func (c *RegistryConfig) validateTLS() (faults []error) {
 func (c *ACMEConfig) validate() (faults []error) {
 	fault := func(format string, args ...any) { faults = append(faults, fmt.Errorf(format, args...)) }
 	if len(c.Domains) == 0 {
-		if c.Email != "" || c.Directory != "" || c.CA != "" {
+		if c.Email != "" || c.Directory != "" || c.CA != "" || c.EABKeyID+c.EABKeyFile != "" {
 			fault("registry.tls.acme.domains: no names given, though other settings of registry.tls.acme are")
 		}
 		return faults
+	}
+	if (c.EABKeyID == "") != (c.EABKeyFile == "") {
+		fault("registry.tls.acme.eab-key-id: give both it and registry.tls.acme.eab-key-file, or neither")
 	}
 	if len(c.Domains) > maxACMEDomains {
 		fault("registry.tls.acme.domains: %d names are given, and a certificate can have at most %d", len(c.Domains), maxACMEDomains)

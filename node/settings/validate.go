@@ -58,7 +58,7 @@ func (c *Config) Validate() error {
 	}
 	faults = append(faults, c.Limits.validate()...)
 	faults = append(faults, c.Collect.validate()...)
-	faults = slices.Concat(faults, c.Retention.validate(), c.Backup.validate(c.Data), c.Tracing.validate())
+	faults = slices.Concat(faults, c.Retention.validate(), c.Backup.validate(c.Data), c.Tracing.validate(), c.Audit.validate(), c.validateFIPS())
 	if c.Scrub.Period < 0 {
 		fault("scrub.period: %s is negative; 0 scrubs only on request", c.Scrub.Period)
 	}

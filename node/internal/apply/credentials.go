@@ -2,6 +2,7 @@ package apply
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"runtime"
 	"slices"
@@ -52,7 +53,8 @@ func isHashOf(hash []byte, password string) bool {
 // wantPassword gives a user a password that they don't have. As with any new password, their personal secrets and their invitation end.
 func (p *plan) wantPassword(e *accountEdit, given configfile.Secret) {
 	password := supplied(given)
-	if password == "" || p.in.Refuse(e.at.To("password"), metadata.CheckPassword(password)) {
+	fault := cmp.Or(login.CheckPasswordLength(password, p.Access.MinPasswordLength), metadata.CheckPassword(password))
+	if password == "" || p.in.Refuse(e.at.To("password"), fault) {
 		return
 	}
 	if login.IsWeakPassword(e.next.GetName(), password) {

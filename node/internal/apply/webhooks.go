@@ -42,7 +42,7 @@ func webhookOf(record *proto.Webhook) configfile.Webhook {
 
 func hideURL(text string) string {
 	u, err := url.Parse(text)
-	if err != nil {
+	if err != nil || u.Host == "" {
 		return configfile.Hidden
 	}
 	host := u.Scheme + "://" + u.Host

@@ -35,7 +35,7 @@ func (h *Hub) enroll(w http.ResponseWriter, r *http.Request) error {
 	if h.cfg.Audit != nil {
 		record := audit.AuditRecord{
 			Time: time.Now(), Event: "edge enroll", Result: audit.ResultOK, Client: api.ClientOf(r.Context()).Address,
-			Object: credentials.Edge.Group, Change: fmt.Sprintf("%s, with token %d", in.Name, credentials.Edge.Token),
+			Object: credentials.Edge.Group, Change: fmt.Sprintf("%s, with token %d", in.Name, credentials.Edge.Token), UserAgent: r.UserAgent(),
 		}
 		if err != nil {
 			record.Result, record.Change, record.Reason = audit.ResultDenied, in.Name, err.Error()

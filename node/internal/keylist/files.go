@@ -19,6 +19,9 @@ func secretFiles(cfg *settings.Config) (found []keys.Key) {
 		}
 		found = append(found, key)
 	}
+	add("seal-key-file", cfg.SealKeyFile, "run 'atoll cluster seal keygen --add FILE', copy the file to all nodes, and run 'atoll cluster seal rotate'")
+	add("audit.syslog-key", cfg.Audit.SyslogKey, "install a new pair from your CA")
+	add("registry.tls.acme.eab-key-file", cfg.Registry.TLS.ACME.EABKeyFile, "get a new key from the CA, and put it into the file")
 	add("cluster.key", cfg.Cluster.Key, "delete DIR/"+cfg.Name+", run 'atoll cluster certs --dir DIR "+cfg.Name+"', install the files, and reload")
 	add("registry.tls.key", cfg.Registry.TLS.Key, "install a new pair from your CA, or delete DIR/registry.key and run 'atoll cluster certs --dir DIR --registry NAME'")
 	add("backup.key-file", cfg.Backup.KeyFile, "run 'atoll backup keygen FILE', and restart each node with it and a new backup.to")

@@ -3,6 +3,7 @@ package place
 import (
 	"bytes"
 	"context"
+	"crypto/fips140"
 	"crypto/hkdf"
 	"crypto/hmac"
 	"crypto/sha256"
@@ -50,8 +51,15 @@ type key struct {
 	headerBytes int64
 }
 
+// ErrUnapproved refuses keys under GODEBUG=fips140=only.
+var ErrUnapproved = errors.New("FIPS 140-3 does not approve the encryption of backups: " +
+	"let the storage encrypt new ones, and read old ones without GODEBUG=fips140=only (docs/fips.md)")
+
 // NewKey writes a new key to a file that does not exist yet.
 func NewKey(path string) error {
+	if fips140.Enforced() {
+		return ErrUnapproved
+	}
 	identity, err := age.GenerateX25519Identity()
 	if err != nil {
 		return err
@@ -72,6 +80,9 @@ func NewKey(path string) error {
 
 // readKey reads a file of NewKey or age-keygen. Its errors quote nothing of it.
 func readKey(path string) (*key, error) {
+	if fips140.Enforced() {
+		return nil, ErrUnapproved
+	}
 	text, err := textfile.ReadText(path)
 	if err != nil {
 		return nil, fmt.Errorf("read the key file: %w", err)

@@ -3,6 +3,7 @@ package place
 import (
 	"bytes"
 	"context"
+	"crypto/fips140"
 	"crypto/md5"
 	"encoding/base64"
 	"errors"
@@ -84,7 +85,8 @@ func (r *partReader) next() (part []byte, md5Base64 string, err error) {
 			return nil, "", errors.Join(errors.New("the content does not end where it should"), err)
 		}
 	}
-	sum := md5.Sum(part)
+	var sum [md5.Size]byte
+	fips140.WithoutEnforcement(func() { sum = md5.Sum(part) }) // It is a checksum, and protects from no attacker.
 	return part, base64.StdEncoding.EncodeToString(sum[:]), nil
 }
 

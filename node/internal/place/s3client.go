@@ -3,6 +3,7 @@ package place
 import (
 	"cmp"
 	"context"
+	"crypto/fips140"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -102,6 +103,9 @@ func openBucket(location string, cfg S3Config, at time.Time, network dial.Networ
 	return &bucket{client: client, transport: transport, name: name, prefix: prefix, at: at, partBytes: partBytes}, nil
 }
 
+// minApprovedSecret is the shortest key of HMAC that FIPS 140-3 approves. With a shorter one, crypto/hmac may panic.
+const minApprovedSecret = 14
+
 var trailingComment = regexp.MustCompile(`\s[#;]\s.*`)
 
 // readCredentials reads a file as the AWS command line, s3cmd or rclone has it, or one with variables for a shell.
@@ -131,6 +135,9 @@ func readCredentials(path string) (*credentials.Credentials, error) {
 	id, secret := cmp.Or(values["access_key_id"], values["access_key"]), cmp.Or(values["secret_access_key"], values["secret_key"])
 	if id == "" || secret == "" {
 		return nil, fmt.Errorf("%s needs the lines 'aws_access_key_id = ...' and 'aws_secret_access_key = ...', below [default] if it has several profiles", path)
+	}
+	if fips140.Enforced() && len(secret) < minApprovedSecret {
+		return nil, fmt.Errorf("the secret in %s is too short for GODEBUG=fips140=only: use one of %d characters or more", path, minApprovedSecret)
 	}
 	return credentials.NewStaticV4(id, secret, values["session_token"]), nil
 }

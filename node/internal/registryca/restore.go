@@ -11,13 +11,14 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// Restore takes over the CA of a backup, which clients already trust, if it covers the registry's names. Otherwise it does nothing.
+// Restore takes over the CA of a backup, which clients already trust, if it covers the registry's names and its key is not
+// sealed. Otherwise it does nothing.
 func (i *Issuer) Restore(ctx context.Context, backedUp *proto.RegistryCertificate) error {
 	ca, err := x509.ParseCertificate(backedUp.GetCa())
 	if err != nil {
 		return fmt.Errorf("%w: the backup's CA for clients can't be read: %w", metadata.ErrInvalid, err)
 	}
-	if slices.ContainsFunc(i.Names, func(name string) bool { return !permits(ca, name) }) {
+	if len(backedUp.GetCaKey()) == 0 || slices.ContainsFunc(i.Names, func(name string) bool { return !permits(ca, name) }) {
 		return nil
 	}
 	if err := i.Ensure(ctx); err != nil { // Afterwards no node creates one at the same time.

@@ -112,7 +112,9 @@ func logConfig(folder *datafolder.Folder, dir string) consensus.Config {
 
 // openOld opens a state that was set aside. After a crash the last writes are only in its log, so that is applied first.
 func openOld(folder *datafolder.Folder, dir string, log zerolog.Logger, report *report) (*metadata.Archive, error) {
-	machine, err := metadata.OpenMachine(metadata.MachineConfig{Dir: filepath.Join(dir, datafolder.StateDir), Logger: log, Verify: true})
+	machine, err := metadata.OpenMachine(metadata.MachineConfig{
+		Dir: filepath.Join(dir, datafolder.StateDir), Logger: log, Verify: true, SealKeys: folder.SealKeys,
+	})
 	if err != nil {
 		return nil, err
 	}

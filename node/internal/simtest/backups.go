@@ -88,7 +88,7 @@ func (s *step) restoreSite() {
 	s.moving = true
 	s.restores++
 	from := s.backup
-	next := s.form(s.dice, &site{}, oneOf(s.dice, 3, 3, 4))
+	next := s.form(s.dice, &site{sealKeys: s.sealKeys}, oneOf(s.dice, 3, 3, 4))
 	s.tell("%s is gone, and %s takes its place", s.primary.name, next.name)
 	for _, m := range s.primary.machines {
 		m.retire()

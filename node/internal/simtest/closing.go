@@ -62,6 +62,7 @@ func (s *step) close() {
 	}
 	s.insist(copiesAreEqual, patience, s.compareDumps)
 	for _, at := range s.sites() {
+		s.insist(nodesAgree, patience, func() error { return s.checkSealed(at) })
 		s.insist(nodesAgree, patience, func() error { return s.compareHashes(at) })
 	}
 	s.checkEdges()

@@ -98,6 +98,7 @@ func (m *machine) run(command func(*node.Node, context.Context) error) *process 
 	if m.retired {
 		return &process{ended: true}
 	}
+	m.config.SealKeyFile = w.sealFile(m.site)
 	p := &process{sockets: m.plugIn()}
 	options := append([]node.Option{node.WithNetwork(p.sockets), node.WithResolver(m.host), node.WithBlobstore(w.tune)}, w.options...)
 	var err error
@@ -154,6 +155,7 @@ func (m *machine) exited(err error) {
 			m.start()
 		})
 	case (m.floods > 0 || time.Since(m.flooded) < 10*time.Second) && strings.Contains(told(err), "space"),
+		w.sealed && m.config.SealKeyFile == "" && strings.Contains(told(err), "seal-key-file"), // It has joined late.
 		m.hasLostMetadata && strings.Contains(err.Error(), "no other node has confirmed"):
 		w.tasks++
 		m.troubles++

@@ -39,7 +39,7 @@ var themes = []theme{
 	{percent: 60, weight: 6, kinds: accessKinds},
 	{percent: 35, weight: 3, kinds: backupKinds},
 	{percent: 35, weight: 6, kinds: standbyKinds},
-	{percent: 35, weight: 3, kinds: memberKinds},
+	{percent: 35, weight: 3, kinds: slices.Concat(memberKinds, sealKinds)},
 	{percent: 35, weight: 5, kinds: upkeepKinds},
 	{percent: 20, weight: 6, kinds: settingKinds},
 	{percent: 20, weight: 8, kinds: neighbourKinds},
@@ -71,6 +71,7 @@ type planned struct {
 func drawPlan(seed uint64) (setup, []planned) {
 	d := newDice(seed, 0)
 	drawn := drawSetup(d)
+	drawn.sealed = seed%3 == 0
 	var urn []theme
 	for _, t := range themes {
 		if d.chance(t.percent) {

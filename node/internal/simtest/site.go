@@ -24,6 +24,8 @@ type setup struct {
 	secondDiskPercent int
 	// byName says that nodes know each other by names, and not by addresses.
 	byName, scheduledBackups bool
+	// sealed says that nodes start with a seal key. A step may turn it on.
+	sealed bool
 	// repairRate is in bytes a second. At the lowest, repairs take a while, as they do with terabytes.
 	redirect, reads, repairRate string
 	// An untagged of 0 keeps untagged images.
@@ -55,6 +57,8 @@ type site struct {
 	restore *restore
 	// rolledBack says that snapshots may have cost it acknowledged writes.
 	rolledBack bool
+	// sealKeys is the text of its sealFile.
+	sealFile, sealKeys string
 	damage
 }
 
@@ -189,7 +193,7 @@ func isInMaintenance(n operator.NodeStatus) bool { return n.MaintenanceUntil != 
 
 func (s setup) String() string {
 	return fmt.Sprintf("%d nodes in %d zones, by name %t; %d %% have two disks, which are %d %% full; redirect %s, reads %s, scheduled backups %t, repair %s; "+
-		"down after %s, scrub %s, sweep %s, grace %s, history %s, untagged %s",
+		"down after %s, scrub %s, sweep %s, grace %s, history %s, untagged %s, sealed %t",
 		s.nodes, s.zones, s.byName, s.secondDiskPercent, s.fullPercent, s.redirect, s.reads, s.scheduledBackups, s.repairRate,
-		s.downAfter, s.scrubPeriod, s.sweepGrace, s.blobGrace, s.history, s.untagged)
+		s.downAfter, s.scrubPeriod, s.sweepGrace, s.blobGrace, s.history, s.untagged, s.sealed)
 }

@@ -96,6 +96,8 @@ type world struct {
 	// thaws counts the attempts to end a freeze.
 	thaws    int
 	restores int
+	// sealKeys has the lines of all sites, for a restore.
+	sealKeys string
 
 	people
 	content

@@ -23,6 +23,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/api/standbys"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/node/internal/storetest"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -62,6 +63,9 @@ func run(t *testing.T, test func(*world)) {
 func (w *world) start(host, id string) *cluster {
 	c := &cluster{Registry: storetest.Open(w.T), host: host}
 	c.Must(c.Store.InitCluster(w.Context(), id))
+	keyID, key := seal.NewKeyLine()
+	c.Must(c.Store.SealKeys().Load(key))
+	c.Must(c.Store.PutSealing(w.Context(), &proto.Sealing{KeyId: keyID}, c.Store.LocalNodes()))
 	c.site = &Site{
 		Store: c.Store, Blobs: c, NodeURL: "https://" + host,
 		Connect: func(_, _ string) (*http.Client, error) { return &http.Client{Transport: uplink{w, c.host}}, nil },

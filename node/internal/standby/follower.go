@@ -141,7 +141,7 @@ func (f *follower) exchange(ctx context.Context) (time.Duration, error) {
 	if err := f.take(ctx, query, records, moment{records.GetLogIndex(), asked.UnixMilli()}); err != nil {
 		return 0, err
 	}
-	f.setProblem(cmp.Or(f.downloads.problem(), f.lossProblem(), f.AdoptCA(ctx, answer.GetRegistryCa())))
+	f.setProblem(cmp.Or(f.downloads.problem(), f.lossProblem(), f.AdoptCA(ctx, answer.GetRegistryCa()), f.sealProblem(answer.GetFrom())))
 	if err := f.recordProgress(ctx, records); err != nil {
 		return 0, err
 	}
@@ -149,6 +149,13 @@ func (f *follower) exchange(ctx context.Context) (time.Duration, error) {
 		return idlePause, f.takeOver(ctx, f.site, false)
 	}
 	return f.pauseAfter(query, records), nil
+}
+
+func (f *follower) sealProblem(primary *proto.SiteGreeting) error {
+	if primary.GetSeals() && f.Store.LocalSealing() == nil {
+		return errors.New("images arrive, but the standby stores secrets in the clear that the primary seals: set seal-key-file on its nodes")
+	}
+	return nil
 }
 
 func (f *follower) pauseAfter(query *proto.RecordsQuery, answer *proto.RecordsAnswer) time.Duration {

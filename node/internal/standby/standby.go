@@ -178,6 +178,7 @@ func (s *Site) greeting(site *proto.Site) *proto.SiteGreeting {
 		Cluster: s.Store.ClusterID(), Level: s.Store.FollowedLevel(), LogIndex: s.Store.LocalLogIndex(), Logins: s.Logins, Compares: true,
 		Family: site.GetFamily(), Epoch: site.GetEpoch(), Role: site.GetRole(), Url: site.GetUrl(), Promotion: site.GetPromotion(),
 		PartnerCluster: site.GetPartner().GetCluster(), PartnerUrl: site.GetPartner().GetUrl(), BytesPerSecond: site.GetBytesPerSecond(),
+		Seals: s.Store.LocalSealing() != nil,
 	}
 }
 

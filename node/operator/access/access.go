@@ -36,6 +36,11 @@ type Access struct {
 	Guesses *login.Guesses
 	// Address returns the registry's URL for callers on the socket, and whether it is only a guess; nil or empty if there is none.
 	Address func() (address string, guessed bool)
+	// These three are the settings of auth; 0 for their defaults.
+	SessionLife, SessionIdle time.Duration
+	MinPasswordLength        int
+	// NoPasswords says that the node refuses all logins by password.
+	NoPasswords bool
 	// Previewer says which images a change stops or opens. It may be nil.
 	Previewer gates.Previewer
 	// Stops returns a line for each image in use that the gates of another policy, or of other projects, would stop; nil for none.

@@ -140,7 +140,7 @@ func (o *Access) redeem(ctx context.Context, name, code string, password Secret)
 		if time.Now().UnixMilli() >= record.Invitation.ExpiresUnixMs {
 			return &api.Error{Status: http.StatusGone, Code: "invitation_expired", Message: "this invitation has expired: ask an operator for a new one"}
 		}
-		_, err := setPassword(record, password)
+		_, err := setPassword(record, password, o.MinPasswordLength)
 		return err
 	})
 	if errors.Is(err, metadata.ErrAccountUnknown) {

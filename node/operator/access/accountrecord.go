@@ -60,7 +60,7 @@ func (c AccountChange) String() string {
 }
 
 // apply changes the record and returns a password or secret if it generated one.
-func (c AccountChange) apply(record *atoll.Account, now time.Time) (made Secret, err error) {
+func (c AccountChange) apply(record *atoll.Account, now time.Time, minPasswordLength int) (made Secret, err error) {
 	if c.Disabled != nil {
 		record.Disabled = *c.Disabled
 	}
@@ -91,7 +91,7 @@ func (c AccountChange) apply(record *atoll.Account, now time.Time) (made Secret,
 	}
 	switch {
 	case c.Password != nil:
-		return setPassword(record, *c.Password)
+		return setPassword(record, *c.Password, minPasswordLength)
 	case c.Rotate != nil:
 		return rotateSecrets(record, now, *c.Rotate)
 	}

@@ -89,8 +89,11 @@ func (o *Access) createAccount(ctx context.Context, made NewAccount) (*AccountAn
 	case KindUser:
 		record.Kind = atoll.AccountKind_ACCOUNT_KIND_USER
 		if made.Invite == nil || made.Password != "" {
-			answer.Secret, err = setPassword(record, made.Password)
+			answer.Secret, err = setPassword(record, made.Password, o.MinPasswordLength)
 			answer.Warnings = doubtPassword(made.Name, made.Password)
+		}
+		if o.NoPasswords {
+			answer.Warnings = append(answer.Warnings, "no password logs anybody in here (auth.refuse-passwords): give the user a client certificate")
 		}
 	case KindRobot:
 		record.Kind = atoll.AccountKind_ACCOUNT_KIND_ROBOT
@@ -163,7 +166,7 @@ func (o *Access) changeAccount(ctx context.Context, name string, change AccountC
 		}
 		administered = o.administers(record)
 		wasDisabled = record.GetDisabled()
-		if answer.Secret, err = change.apply(record, time.Now()); err != nil {
+		if answer.Secret, err = change.apply(record, time.Now(), o.MinPasswordLength); err != nil {
 			return err
 		}
 		if change.Rotate != nil && change.Password == nil {

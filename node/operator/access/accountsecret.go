@@ -14,13 +14,19 @@ import (
 
 // setPassword sets a user's password, and revokes their invitation and their secrets for programs: whoever knew the old password may
 // have made those. If chosen is empty it generates one and returns it.
-func setPassword(record *atoll.Account, chosen Secret) (made Secret, err error) {
+func setPassword(record *atoll.Account, chosen Secret, minLength int) (made Secret, err error) {
 	if record.Kind != atoll.AccountKind_ACCOUNT_KIND_USER {
 		return "", socket.Refusal(fmt.Sprintf("%s is a robot and has no password: 'atoll robot rotate %s' gives it a new secret", record.Name, record.Name))
 	}
 	if chosen == "" {
 		made = Secret(metadata.NewPassword())
+		for len(made) < minLength {
+			made += Secret(metadata.NewPassword()[:1])
+		}
 		chosen = made
+	}
+	if err := login.CheckPasswordLength(string(chosen), minLength); err != nil {
+		return "", socket.Refusal(err.Error())
 	}
 	hash, err := metadata.HashPassword(string(chosen))
 	if err != nil {

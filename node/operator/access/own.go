@@ -13,11 +13,9 @@ import (
 	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
 )
-
-// sessionLife is how long a session lasts.
-const sessionLife = 12 * time.Hour
 
 // Me is who asks.
 type Me struct {
@@ -31,6 +29,7 @@ type Me struct {
 	Method string `json:"method"`
 	// Operates says that the caller may operate the cluster.
 	Operates bool `json:"operates"`
+	Audits   bool `json:"audits,omitempty" doc:"You may read what operators can, but not operate the cluster."`
 	// Administers says that the caller may manage robots: of the repositories that they administer, or all.
 	Administers bool `json:"administers"`
 	// Account says that the caller has an account here, with a password or secrets that they can change.
@@ -99,7 +98,11 @@ func (o *Access) RegisterOwn(a *api.API) {
 
 func me(ctx context.Context, a *api.API) Me {
 	who := api.CallerOf(ctx)
-	m := Me{Groups: append([]string{}, who.Subject.Groups...), Method: string(who.Method), Operates: a.Operates(ctx), Administers: a.Administers(ctx), Account: hasAccount(who), Open: a.Open(), Registry: api.ClientOf(ctx).Registry()}
+	m := Me{
+		Groups: append([]string{}, who.Subject.Groups...), Method: string(who.Method), Account: hasAccount(who), Open: a.Open(),
+		Operates: a.Operates(api.ForChanges(ctx)), Administers: a.Administers(api.ForChanges(ctx)), Audits: a.Audits(ctx),
+		Registry: api.ClientOf(ctx).Registry(),
+	}
 	m.Remark = a.Remark(ctx)
 	switch who.Subject.Kind {
 	case policy.User:
@@ -115,8 +118,23 @@ func hasAccount(who login.Identity) bool {
 	return who.Subject.Kind == policy.User && (who.Method == login.MethodPassword || who.Method == login.MethodSecret || who.Method == login.MethodCertificate)
 }
 
+// idleSessions gives new sessions an idle time.
+type idleSessions struct {
+	*metadata.Store
+	idle time.Duration
+}
+
+func (s idleSessions) PutSession(ctx context.Context, session *atoll.Session) error {
+	return s.PutIdleSession(ctx, session, s.idle)
+}
+
 func (o *Access) beginSession(ctx context.Context, client string) (*NewSession, error) {
-	secret, ends, err := o.Recorder.Begin(ctx, o.Store, api.CallerOf(ctx), client, o.Now().Add(sessionLife))
+	var sessions login.Sessions = o.Store
+	if o.SessionIdle > 0 {
+		sessions = idleSessions{o.Store, o.SessionIdle}
+	}
+	life := cmp.Or(o.SessionLife, settings.DefaultSessionLife)
+	secret, ends, err := o.Recorder.Begin(ctx, sessions, api.CallerOf(ctx), client, o.Now().Add(life))
 	if errors.Is(err, login.ErrNoSession) {
 		return nil, &api.Error{Status: http.StatusUnauthorized, Code: "unauthenticated", Message: err.Error()}
 	}
@@ -172,7 +190,7 @@ func (o *Access) changeOwnPassword(ctx context.Context, password Secret) error {
 		return api.Invalid("the new password is empty")
 	}
 	return o.changeOwn(ctx, "another password", func(record *atoll.Account) error {
-		_, err := setPassword(record, password)
+		_, err := setPassword(record, password, o.MinPasswordLength)
 		return err
 	})
 }

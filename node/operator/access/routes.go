@@ -31,7 +31,7 @@ var (
 		Summary: "Who you are here."}
 	BeginSession = api.Op[api.Body[BeginSessionRequest], NewSession]{ID: "beginSession", Method: "POST", Path: "/me/sessions",
 		Needs: api.NeedsLogin, Audit: "session begin",
-		Summary: "Begin a session, with a name and a password or secret. It lasts for 12 hours. With another session, it ends no later than " +
+		Summary: "Begin a session, with a name and a password or secret. It lasts for 12 hours by default. With another session, it ends no later than " +
 			"that one."}
 	ListSessions = api.Op[api.None, []Session]{ID: "listSessions", Method: "GET", Path: "/me/sessions", Needs: api.NeedsLogin,
 		Summary: "Your sessions, the oldest first."}

@@ -54,6 +54,7 @@ func (t *Trail) RecordChange(ctx context.Context, event, object, change string, 
 	}
 	record := gateway.AuditRecord{
 		Time: time.Now(), Event: event, Result: "ok", Subject: subject, Method: method, Object: object, Change: change, Client: from,
+		UserAgent: api.ClientOf(ctx).UserAgent,
 	}
 	if err != nil {
 		record.Result, record.Reason = "failed", reason.Error()

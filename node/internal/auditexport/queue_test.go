@@ -1,0 +1,54 @@
+package auditexport
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"github.com/atollregistry/atoll/consensus/loop"
+)
+
+type flakyReceiver struct {
+	down atomic.Bool
+	got  []string
+}
+
+func (*flakyReceiver) Connect(context.Context) error { return nil }
+func (*flakyReceiver) Close()                        {}
+
+func (r *flakyReceiver) Send(record string) error {
+	if r.down.Load() {
+		return errors.New("away")
+	}
+	r.got = append(r.got, record[:1])
+	return nil
+}
+
+func TestQueueKeepsTheNewestRecordsInOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		receiver := &flakyReceiver{}
+		receiver.down.Store(true)
+		q := NewQueue("audit.syslog", receiver)
+		stop := loop.Start(t.Context(), func(ctx context.Context) { q.Run(ctx, zerolog.Nop()) })
+		for _, letter := range "abcdef" {
+			q.Add(strings.Repeat(string(letter), maxQueuedBytes/4))
+		}
+		if synctest.Wait(); !strings.Contains(q.Problem(), "4 wait and 2 were dropped") {
+			t.Errorf("the problem is %q", q.Problem())
+		}
+		receiver.down.Store(false)
+		if <-time.After(time.Minute); q.Problem() != "" {
+			t.Errorf("the problem is still %q", q.Problem())
+		}
+		q.Add("g")
+		if stop(); strings.Join(receiver.got, "") != "cdefg" {
+			t.Errorf("the receiver has %q", receiver.got)
+		}
+	})
+}
