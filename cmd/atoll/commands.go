@@ -25,6 +25,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/pull"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/refuse"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/reporter"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/sealkeys"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/signers"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/standbys"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/topics"
@@ -129,6 +130,7 @@ func clusterSection(short *shortNames) cli.Section {
 	short.into(whole, cluster.NewRepairCommand, cluster.NewRebalanceCommand, cluster.NewScrubCommand, cluster.NewVerifyCommand)
 	whole.AddCommand(cluster.NewRefillCommand(), freeze.NewFreezeCommand(), freeze.NewUnfreezeCommand())
 	short.into(whole, cluster.NewAuthorityCommand, cluster.NewCertsCommand, access.NewKeysCommand)
+	whole.AddCommand(sealkeys.NewCommand())
 	short.into(whole, cluster.NewRestoreCommand, newRecoverCommand, cluster.NewContinueCommand, refuse.NewCommand)
 	short.into(whole, cluster.NewTaskCommand, debug.NewCommand, benchmark.NewCommand)
 

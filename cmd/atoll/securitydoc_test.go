@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -53,7 +54,7 @@ func checkCommand(line string) error {
 // TestSecurityCommands: every command line of atoll in the pages on security and in README.md
 // is one that this program takes.
 func TestSecurityCommands(t *testing.T) {
-	for page, least := range map[string]int{"docs/tls.md": 17, "docs/keys.md": 12, ".github/SECURITY.md": 1, "README.md": 4} {
+	for page, least := range map[string]int{"docs/tls.md": 17, "docs/keys.md": 12, "docs/seal.md": 6, ".github/SECURITY.md": 1, "README.md": 4} {
 		content, err := os.ReadFile(filepath.Join("..", "..", page))
 		if err != nil {
 			t.Fatal(err)
@@ -150,6 +151,35 @@ func TestSetupsAreShort(t *testing.T) {
 		}
 		if lines > maxSetupLines {
 			t.Errorf("%s: %d lines of commands", title, lines)
+		}
+	}
+}
+
+// TestStrictCheckAsksForThePagesSettings: the example of docs/security.md passes, and does not without any one of its lines.
+func TestStrictCheckAsksForThePagesSettings(t *testing.T) {
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "security.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	example := fenced(string(page), "yaml")[0]
+	shortfalls := func(text string) []error {
+		file := filepath.Join(t.TempDir(), "atoll.yaml")
+		flags := pflag.NewFlagSet("serve", pflag.ContinueOnError)
+		config.AddFlags(flags)
+		writeErr := os.WriteFile(file, []byte(text), 0o600)
+		cfg, err := config.Load(flags, []string{config.Variable + "=" + file})
+		if err := errors.Join(writeErr, err); err != nil {
+			t.Fatal(err)
+		}
+		return cfg.Shortfalls()
+	}
+	if found := shortfalls(example); len(found) > 0 {
+		t.Errorf("the example falls short: %v", found)
+	}
+	for line := range strings.Lines(example) {
+		key, _, _ := strings.Cut(line, ":")
+		if found := shortfalls(strings.Replace(example, line, "", 1)); len(found) != 1 || !strings.HasPrefix(found[0].Error(), key+":") {
+			t.Errorf("without %s, the check finds %v", key, found)
 		}
 	}
 }

@@ -48,7 +48,11 @@ func TestInitAndJoinWithoutSystemd(t *testing.T) {
 	}
 	taken := proctest.ServeTCP(t, func(*net.TCPConn) {})
 
-	first := "init --host localhost --backup-keep 3" + flags("n1")
+	sealKey := filepath.Join(t.TempDir(), "seal.key")
+	expect("cluster seal keygen "+sealKey, "has the new key")
+	expect("cluster seal keygen "+sealKey+".other", "has the new key")
+
+	first := "init --host localhost --backup-keep 3 --seal-key-file " + sealKey + flags("n1")
 	expect(first+" --host https://localhost", "without scheme")
 	expect(first+" --address 10", "not an IP address")
 	expect(first+" --registry-listen "+taken, "already in use")
@@ -70,6 +74,7 @@ func TestInitAndJoinWithoutSystemd(t *testing.T) {
 	expect(second+" --config "+dir+"/edited.yaml", "was edited")
 	expect(second+" --name n1", "has a node n1 already")
 	expect(second+" --cluster-address "+local(), `(?s)FAILED +the member can't reach.*nothing was changed`)
+	expect(second+" --seal-key-file "+sealKey+".other", `(?s)lacks the cluster's seal key.*nothing was changed`)
 	expect(second+" --dry-run", "backup.keep: 3")
 	expect(second+" --dry-run --witness", "witness: true")
 	expect(second+" --dry-run --node-host n2.invalid --registry-listen "+taken, "certificate is not for n2.invalid")

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/fips140"
 	"fmt"
 	"runtime"
 
@@ -23,5 +24,12 @@ func newVersionCommand() *cobra.Command {
 
 // versionLine names the release, the compiler and the platform.
 func versionLine() string {
-	return fmt.Sprintf("atoll %s %s %s/%s", upgrade.Release(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	line := fmt.Sprintf("atoll %s %s %s/%s", upgrade.Release(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	switch {
+	case fips140.Enforced():
+		return line + " fips140=only module " + fips140.Version()
+	case fips140.Enabled():
+		return line + " fips140=on module " + fips140.Version()
+	}
+	return line
 }

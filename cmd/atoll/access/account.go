@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -124,7 +125,8 @@ func secretsOf(a node.Account) string {
 
 // newAccountListCommand returns the list command for a kind of accounts.
 func newAccountListCommand(kind string) *cobra.Command {
-	return cli.ForCluster(&cobra.Command{
+	var unused time.Duration
+	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List all " + kind + "s",
 		Args:  cobra.NoArgs,
@@ -133,9 +135,14 @@ func newAccountListCommand(kind string) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if cmd.Flags().Changed("unused") {
+				accounts = slices.DeleteFunc(accounts, func(a node.Account) bool { return time.Since(*cmp.Or(a.LastUsed, &a.Created)) < unused })
+			}
 			return cli.Print(cmd, accounts, func(w io.Writer) error { return printAccounts(w, kind, accounts) })
 		},
-	})
+	}
+	cmd.Flags().Var(input.NewDurationFlag(&unused, 0), "unused", "list only those that were neither used nor created within this `TIME`, such as 90d; use is noted once an hour")
+	return cli.ForCluster(cmd)
 }
 
 // newAccountEnableCommand returns the enable command for a kind of accounts.

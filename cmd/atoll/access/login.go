@@ -26,7 +26,7 @@ func NewLoginCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "login URL",
 		Short: "Log in to a registry, so that other commands can use it",
-		Long: `Log in to a registry with the name and password of 'docker login'. The login lasts 12 hours.
+		Long: `Log in to a registry with the name and password of 'docker login'. The login lasts 12 hours by default.
 Commands use it when you give --server, or by default if there is no ./atoll-data.
 
 If you have no password, as with single sign-on, use --browser. It prints an address that

@@ -15,7 +15,8 @@ import (
 // These texts name nothing that a node opens or connects to.
 var namesNothing = strings.Fields(`name token zone registry.trusted-proxies registry.cors-origins registry.tls.issue registry.tls.acme.domains
 	registry.tls.acme.email registry.public-url auth.service auth.realm auth.ldap.bind-dn auth.ldap.user-base auth.ldap.user-attribute
-	auth.ldap.user-filter auth.ldap.group-base auth.ldap.group-attribute auth.ldap.group-filter auth.ldap.prefix backup.at backup.s3.region`)
+	auth.ldap.user-filter auth.ldap.group-base auth.ldap.group-attribute auth.ldap.group-filter auth.ldap.prefix backup.at backup.s3.region
+	registry.tls.min-version registry.tls.acme.eab-key-id auth.banner`)
 
 func TestAllThatIsOutsideIsListed(t *testing.T) {
 	design, err := os.ReadFile("../../../node/DESIGN.md")

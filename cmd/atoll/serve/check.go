@@ -23,7 +23,7 @@ func NewConfigCommand() *cobra.Command {
 }
 
 func newConfigCheckCommand() *cobra.Command {
-	var reload bool
+	var reload, strict bool
 	cmd := &cobra.Command{
 		Use:   "check [FILE]",
 		Short: "Check a configuration without starting a node",
@@ -68,11 +68,19 @@ there are errors. Without any file, variable or flag, /etc/atoll.yaml is checked
 			if err := checkForClients(cmd, &cfg); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintln(cmd.OutOrStdout(), "the configuration is valid")
+			verdict := "the configuration is valid"
+			if strict {
+				if err := errors.Join(cfg.Shortfalls()...); err != nil {
+					return fmt.Errorf("%w\n%s, but falls short of docs/security.md", err, verdict)
+				}
+				verdict += ", and has all that docs/security.md asks for"
+			}
+			_, err := fmt.Fprintln(cmd.OutOrStdout(), verdict)
 			return err
 		},
 	}
 	config.AddFlags(cmd.Flags())
+	cmd.Flags().BoolVar(&strict, "strict", false, "also fail for each setting that falls short of a security review, as in 'atoll help security'")
 	cmd.Flags().BoolVar(&reload, "reload", false, "check for a reload: only warn of files that don't answer, and if the folder of backup.to is missing or can't be written")
 	return cmd
 }

@@ -52,7 +52,7 @@ of a lost cluster, print how to restore that instead of adding an administrator.
 		Args:    cobra.NoArgs,
 		RunE:    f.run,
 	}
-	f.addFlags(cmd.Flags(), "registry-tls-cert", "registry-tls-key", "registry-tls-acme-domains", "backup-to", "backup-key-file")
+	f.addFlags(cmd.Flags(), "registry-tls-cert", "registry-tls-key", "registry-tls-acme-domains", "backup-to", "backup-key-file", "seal-key-file")
 	cmd.Flags().StringVar(&f.host, "host", "", "the registry's `NAME` in DNS, with which the names of images begin")
 	cmd.Flags().StringSliceVar(&f.addressFlag, "address", nil, "floating `ADDRESSES`: unused ones in the nodes' subnet, normally one for each node")
 	return cmd

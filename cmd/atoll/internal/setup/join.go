@@ -54,7 +54,7 @@ and wait until it serves. Files that the settings name must be on this machine t
 		Args:    cobra.ExactArgs(1),
 		RunE:    j.run,
 	}
-	j.addFlags(cmd.Flags(), "token-file", "witness")
+	j.addFlags(cmd.Flags(), "token-file", "witness", "seal-key-file")
 	cmd.Flag("token-file").Usage = "`FILE` with the token from 'atoll init' or 'atoll node token create', or - for standard input"
 	return cmd
 }
@@ -157,6 +157,9 @@ func (j *joiner) prepare(ctx context.Context) error {
 	}
 	if err := j.checkPlan(ctx, "ATOLL_TOKEN="+j.token.Encode()); err != nil {
 		return err
+	}
+	if keys, _ := j.cfg.SealKeys(); keys != nil && keys.Require(cluster.SealKeyId) != nil {
+		j.report(failed, "%s lacks the cluster's seal key %s: copy the file of a member", j.cfg.SealKeyFile, cluster.SealKeyId)
 	}
 	if err := j.withOpenPorts(func(addresses []string) error { return j.checkCallBack(ctx, addresses) }); err != nil {
 		return err

@@ -57,8 +57,9 @@ func (p plan) inherit(member map[string]string) (hidden []string) {
 	for key, value := range member {
 		switch {
 		case p[key] != "" || slices.Contains(ownKeys, key):
-		case p["witness"] == "true" && !strings.HasPrefix(key, "cluster.") && !strings.HasPrefix(key, "operations."):
-		case hasCertificate && strings.HasPrefix(key, "registry.tls.") && key != "registry.tls.client-ca":
+		case key == "seal-key-file" && strings.Contains(value, "/run/credentials/"): // The unit sets it, and only the service can read it.
+		case p["witness"] == "true" && key != "seal-key-file" && !strings.HasPrefix(key, "cluster.") && !strings.HasPrefix(key, "operations."):
+		case hasCertificate && strings.HasPrefix(key, "registry.tls.") && !strings.HasPrefix(key, "registry.tls.client-") && key != "registry.tls.min-version":
 		case key == "registry.listen" && !isOnEveryMachine(value): // Clients expect one port at all nodes.
 			p[key] = strconv.Quote(":" + portOf(strings.Trim(value, `"`)))
 		case strings.HasSuffix(key, ".listen") && !isOnEveryMachine(value):

@@ -1,0 +1,10 @@
+package main
+
+// TestCommandsWorkRemotely runs these in their order, and TestEveryCommandIsListed fails for a command without a row.
+func init() {
+	capabilityCommands = append(capabilityCommands, []remoteCommand{
+		{command: "cluster seal keygen", local: "asks nobody"},
+		{command: "cluster seal status"},
+		{command: "cluster seal rotate", refused: "not sealed yet"},
+	}...)
+}
