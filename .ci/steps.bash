@@ -102,7 +102,7 @@ sources() {
 
 # A mix of faults, while a cluster of the last release is upgraded.
 faults() {
-	go run ./jepsen --nemesis mix --two --time 60s --seed "${TESTS_SEED:-1}"
+	go run ./jepsen --nemesis mix --two --time 60s --seed "${TESTS_SEED:-1}" "$@"
 }
 
 # by_layer WHO: reads a profile, which has a line "FILE:BLOCK STATEMENTS COUNT" for each test program that links the block.

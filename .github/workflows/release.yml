@@ -42,5 +42,5 @@ jobs:
           MAINTAINER: ${{ vars.MAINTAINER }}
         run: |
           cosign login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
-          go run ./cmd/release -version "$GITHUB_REF_NAME" -publish "ghcr.io/${GITHUB_REPOSITORY_OWNER,,}" \
+          go run ./cmd/release -fips -version "$GITHUB_REF_NAME" -publish "ghcr.io/${GITHUB_REPOSITORY_OWNER,,}" \
             -github "$GITHUB_REPOSITORY" ${MAINTAINER:+-maintainer "$MAINTAINER"}

@@ -101,7 +101,7 @@ func (r *release) addImages(images []image) {
 }
 
 // tag is the image's.
-func (r *release) tag() string { return strings.ReplaceAll(r.version, "+", "_") }
+func (r *release) tag() string { return strings.ReplaceAll(r.version, "+", "_") + r.flavor }
 
 func index(annotations map[string]string, manifests ...oci.Descriptor) []byte {
 	return encode(oci.Index{Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: oci.MediaTypeImageIndex, Manifests: manifests, Annotations: annotations})

@@ -46,6 +46,7 @@ func run(ctx context.Context, args []string, progress io.Writer) (err error) {
 	flags.StringVar(&r.registry, "publish", "", "sign the release, and push image and chart below this `place`, such as ghcr.io/team; needs both formats")
 	flags.StringVar(&r.key, "key", "", "cosign's `key` for -publish, with its password in COSIGN_PASSWORD (default: sign keyless)")
 	flags.StringVar(&r.github, "github", "", "with -publish, upload the files to a release of this `OWNER/REPOSITORY`")
+	flags.BoolVar(&r.fips, "fips", false, "also make the files for Linux with Go's validated FIPS 140-3 module, as atoll-fips_*")
 	platforms := flags.String("platforms", allPlatforms, "`list` of systems to build for")
 	formats := flags.String("formats", allFormats, "`list` of what to make; packages and images are for Linux")
 	if err := flags.Parse(args); err != nil {

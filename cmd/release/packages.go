@@ -21,7 +21,7 @@ func (r *release) addPackages(ctx context.Context, arch string, files tree) erro
 	if err != nil {
 		return err
 	}
-	dir := filepath.Join(r.work, arch)
+	dir := filepath.Join(r.work, arch+r.flavor)
 	config := bytes.ReplaceAll(files[nfpmFile], []byte("${LEVEL}"), fmt.Append(nil, r.gzipLevel)) // nfpm expands no variable there
 	if err := files.with(nfpmFile, config).write(dir); err != nil {
 		return err

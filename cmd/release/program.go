@@ -17,6 +17,9 @@ import (
 
 const nativePlatform = runtime.GOOS + "/" + runtime.GOARCH
 
+// fipsFlavor ends the names of the build with fipsModule, which is the validated version of Go's cryptographic module.
+const fipsFlavor, fipsModule = "-fips", "v1.0.0"
+
 // noVersion is that of a program that was built outside of a clone.
 const noVersion = "0.0.0-devel"
 
@@ -80,7 +83,7 @@ func (r *release) identify(ctx context.Context) error {
 
 // program returns atoll for a platform.
 func (r *release) program(ctx context.Context, platform string) ([]byte, error) {
-	if platform == nativePlatform {
+	if platform == nativePlatform && r.flavor == "" {
 		return os.ReadFile(r.native)
 	}
 	path, err := r.build(ctx, platform)
@@ -93,11 +96,15 @@ func (r *release) program(ctx context.Context, platform string) ([]byte, error) 
 // build compiles as .github/SECURITY.md says, so that everybody can compare the result with their own. The flag -buildvcs overrides
 // GOFLAGS; with "auto", a copy of the sources without their history can be built, too.
 func (r *release) build(ctx context.Context, platform string) (path string, err error) {
-	fmt.Fprintln(r.progress, "building atoll for", platform)
+	fmt.Fprintln(r.progress, "building atoll"+r.flavor, "for", platform)
 	system, arch, _ := strings.Cut(platform, "/")
-	path = filepath.Join(r.work, "atoll-"+system+"-"+arch)
+	path = filepath.Join(r.work, "atoll"+r.flavor+"-"+system+"-"+arch)
 	argv := slices.Concat([]string{"go", "build", "-trimpath", "-buildvcs=auto", "-o", path}, r.buildFlags, []string{"./cmd/atoll"})
-	_, err = output(ctx, r.top, buildEnv(platform), argv...)
+	env := buildEnv(platform)
+	if r.flavor == fipsFlavor {
+		env = append(env, "GOFIPS140="+fipsModule)
+	}
+	_, err = output(ctx, r.top, env, argv...)
 	return path, err
 }
 

@@ -20,6 +20,9 @@ type release struct {
 	gzipLevel          int
 	progress           io.Writer
 
+	// fips asks for a second build. While that is packed, flavor is fipsFlavor.
+	fips   bool
+	flavor string
 	// registry is empty unless the release is published. Without a key, it is signed keyless.
 	registry, key, github string
 
@@ -84,10 +87,28 @@ func (r *release) pack(ctx context.Context) error {
 		return err
 	}
 	r.addSBOM(modules)
+	if err := r.addPrograms(ctx, common); err != nil {
+		return err
+	}
+	if r.fips {
+		second := *r
+		second.flavor = fipsFlavor
+		if err := second.addPrograms(ctx, common); err != nil {
+			return err
+		}
+	}
+	if r.wants("chart") {
+		return r.addChart()
+	}
+	return nil
+}
+
+// addPrograms adds the archives, packages and images of one flavor.
+func (r *release) addPrograms(ctx context.Context, common tree) error {
 	var images []image
 	for _, platform := range r.platforms {
 		system, arch, _ := strings.Cut(platform, "/")
-		if system != "linux" && !r.wants("archive") {
+		if system != "linux" && (!r.wants("archive") || r.flavor == fipsFlavor) {
 			continue
 		}
 		program, err := r.program(ctx, platform)
@@ -110,13 +131,10 @@ func (r *release) pack(ctx context.Context) error {
 	if len(images) > 0 {
 		r.addImages(images)
 	}
-	if r.wants("chart") {
-		return r.addChart()
-	}
 	return nil
 }
 
 func (r *release) wants(format string) bool { return slices.Contains(r.formats, format) }
 
 // name returns that of a file of the release, like atoll_1.2.0_amd64.deb.
-func (r *release) name(end string) string { return "atoll_" + r.version + "_" + end }
+func (r *release) name(end string) string { return "atoll" + r.flavor + "_" + r.version + "_" + end }
