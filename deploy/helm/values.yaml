@@ -40,6 +40,10 @@ persistence:
   size: 100Gi
   storageClass: ""         # default: the cluster's
 
+# Encrypts the secrets on the volumes. Once all pods have had the key, none starts without it.
+seal:
+  secretName: ""           # a Secret with the file seal.key from 'atoll cluster seal keygen'
+
 # The certificate that clients see. Without secretName or issuerRef, the chart makes one from an authority of its own.
 tls:
   enabled: true            # false where an ingress or a gateway terminates TLS

@@ -55,6 +55,10 @@ volumes:
   - name: tls
     secret: {secretName: {{ .Values.tls.secretName | default (print $name "-tls") | quote }}}
   {{- end }}
+  {{- with (.Values.seal).secretName }}
+  - name: seal-key
+    secret: {secretName: {{ quote . }}{{ if ($.Values.podSecurityContext).fsGroup }}, defaultMode: 0440{{ end }}}
+  {{- end }}
   {{- range concat $volumes .Values.extraVolumes }}
   - {{ toJson . }}
   {{- end }}
@@ -99,6 +103,9 @@ containers:
       {{- else }}
       - {name: ATOLL_REGISTRY_PLAIN_HTTP, value: "true"}
       {{- end }}
+      {{- if (.Values.seal).secretName }}
+      - {name: ATOLL_SEAL_KEY_FILE, value: /seal/seal.key}
+      {{- end }}
       {{- $extra := list }}
       {{- range .Values.extraEnv }}
       {{- $extra = append $extra .name }}
@@ -114,6 +121,9 @@ containers:
       - {name: certs, mountPath: /certs, readOnly: true}
       {{- if .Values.tls.enabled }}
       - {name: tls, mountPath: /tls, readOnly: true}
+      {{- end }}
+      {{- if (.Values.seal).secretName }}
+      - {name: seal-key, mountPath: /seal, readOnly: true}
       {{- end }}
       {{- range .Values.extraVolumeMounts }}
       - {{ toJson . }}
