@@ -1,4 +1,4 @@
-# Written by '.ci/chart -update' from the chart with the hash d99d1e5b46b609b0f46c524d721d2393d9f7afb3cdd55ff6385a039e275fdd9a.
+# Written by '.ci/chart -update' from the chart with the hash 61213d6ebad2ccb3a68b952d189d1d4c4f0efd4ea98f1639e6f802fdc96d1ef0.
 ---
 # Source: atoll/templates/disruptionbudget.yaml
 apiVersion: policy/v1
@@ -153,6 +153,8 @@ spec:
           emptyDir: {}
         - name: tls
           secret: {secretName: "registry-tls"}
+        - name: seal-key
+          secret: {secretName: "atoll-seal", defaultMode: 0440}
       initContainers:
         # Signs this pod's certificate for the cluster port. The node never sees the authority's key.
         - name: certificate
@@ -188,6 +190,7 @@ spec:
             - {name: ATOLL_REGISTRY_PUBLIC_URL, value: "https://registry.example.com"}
             - {name: ATOLL_REGISTRY_TLS_CERT, value: /tls/tls.crt}
             - {name: ATOLL_REGISTRY_TLS_KEY, value: /tls/tls.key}
+            - {name: ATOLL_SEAL_KEY_FILE, value: /seal/seal.key}
             - {name: ATOLL_ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
           volumeMounts:
             - {name: data, mountPath: /data}
@@ -195,6 +198,7 @@ spec:
             - {name: config, mountPath: /etc/atoll, readOnly: true}
             - {name: certs, mountPath: /certs, readOnly: true}
             - {name: tls, mountPath: /tls, readOnly: true}
+            - {name: seal-key, mountPath: /seal, readOnly: true}
           args: [serve]
           ports:
             - name: registry

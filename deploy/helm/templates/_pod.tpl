@@ -55,9 +55,9 @@ volumes:
   - name: tls
     secret: {secretName: {{ .Values.tls.secretName | default (print $name "-tls") | quote }}}
   {{- end }}
-  {{- with (.Values.seal).secretName }}
+  {{- if (.Values.seal).secretName }}
   - name: seal-key
-    secret: {secretName: {{ quote . }}{{ if ($.Values.podSecurityContext).fsGroup }}, defaultMode: 0440{{ end }}}
+    secret: {secretName: {{ quote .Values.seal.secretName }}{{ if (.Values.podSecurityContext).fsGroup }}, defaultMode: 0440{{ end }}}
   {{- end }}
   {{- range concat $volumes .Values.extraVolumes }}
   - {{ toJson . }}
