@@ -54,7 +54,7 @@ func (p *parts) auditExportCapability() capability {
 	export := func(out scrape.Output) {
 		var dropped uint64
 		for _, queue := range p.auditQueues {
-			dropped += queue.Dropped()
+			dropped += queue.Dropped.Load()
 		}
 		out.Counter("atoll_audit_dropped_records_total", "Audit records that were dropped, since syslog or the journal did not take them.").Set(float64(dropped))
 	}

@@ -69,6 +69,7 @@ func (p *parts) openAuth() (*gateway.AuthConfig, error) {
 		}
 		auth.CheckCertificate = lists.Check
 		p.logins.revocations = lists
+		p.optionals.others = append(p.optionals.others, lists.Overdue)
 		p.followed["registry.tls.client-crl"] = lists
 	}
 	directory, err := cfg.LDAP.OpenOn(p.network, p.component("gateway"))

@@ -42,7 +42,7 @@ type optionals struct {
 func (p *parts) openOptionals() {
 	files := slices.DeleteFunc(p.cfg.Files(), func(f settings.File) bool { return f.Key == "token-file" }) // Members need none.
 	p.optionals = &optionals{files: files, faults: make([]atomic.Pointer[error], len(files))}
-	p.optionals.others = []func() string{p.logProblem, p.auditProblem, p.resolverProblem, p.revocationProblem}
+	p.optionals.others = []func() string{p.logProblem, p.auditProblem, p.resolverProblem}
 }
 
 func (o *optionals) problems() (problems []string) {
@@ -129,11 +129,4 @@ func (p *parts) auditProblem() string {
 		refused = "pulls, pushes and other changes"
 	}
 	return fmt.Sprintf("this node refuses %s until it can write audit.file again: %v", refused, fault)
-}
-
-func (p *parts) revocationProblem() string {
-	if p.logins.revocations == nil {
-		return ""
-	}
-	return p.logins.revocations.Overdue()
 }

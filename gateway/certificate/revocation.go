@@ -8,8 +8,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -50,7 +48,7 @@ func OpenRevocations(file string, logger zerolog.Logger) (*Revocations, error) {
 }
 
 func (r *Revocations) load() (changed bool, err error) {
-	content, err := outside.Read(r.file, readRevocations)
+	content, err := outside.Read(r.file, func(name string) ([]byte, error) { return textfile.ReadUpTo(name, maxRevocationBytes) })
 	sum := sha256.Sum256(content)
 	if err != nil || sum == r.sum {
 		return false, err
@@ -62,19 +60,6 @@ func (r *Revocations) load() (changed bool, err error) {
 	r.sum = sum
 	r.lists.Store(&lists)
 	return true, nil
-}
-
-func readRevocations(name string) ([]byte, error) {
-	file, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	content, err := io.ReadAll(io.LimitReader(file, maxRevocationBytes+1))
-	if len(content) > maxRevocationBytes {
-		return nil, fmt.Errorf("%s has more than %d MiB: use a CA with a shorter revocation list", name, maxRevocationBytes>>20)
-	}
-	return content, err
 }
 
 func parseRevocations(content []byte) (lists []*revocationList, _ error) {

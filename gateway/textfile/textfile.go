@@ -19,15 +19,18 @@ import (
 const MaxBytes = 16 << 20
 
 // Read returns the raw content of a file, for Decode or PEM.
-func Read(name string) ([]byte, error) {
+func Read(name string) ([]byte, error) { return ReadUpTo(name, MaxBytes) }
+
+// ReadUpTo is Read with another limit than MaxBytes.
+func ReadUpTo(name string, limit int) ([]byte, error) {
 	file, err := os.Open(name)
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
-	content, err := io.ReadAll(io.LimitReader(file, MaxBytes+1))
-	if err == nil && len(content) > MaxBytes {
-		err = fmt.Errorf("%s has more than %d bytes", name, MaxBytes)
+	content, err := io.ReadAll(io.LimitReader(file, int64(limit)+1))
+	if err == nil && len(content) > limit {
+		err = fmt.Errorf("%s has more than %d bytes", name, limit)
 	}
 	return content, err
 }

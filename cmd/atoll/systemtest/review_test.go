@@ -222,3 +222,25 @@ func (s *reviewSite) loseTheKey(all []string) {
 	}
 	cranePush(s.t, s.address("n2"), "team/app:after", makeImage(s.t, 1<<20))
 }
+
+// journalScript runs in namespaces of its own, so that the machine's journal sees nothing. Its servers end with it.
+const journalScript = `set -e
+await() { timeout 60 bash -c "until $1; do sleep 0.1; done"; }
+ip link set lo up
+mount -t tmpfs none /run
+printf '[Journal]\nStorage=volatile\nReadKMsg=no\nAudit=\n' | install -D /dev/stdin /run/systemd/journald.conf.d/test.conf
+atoll serve --bootstrap --name localhost --registry-plain-http --audit-journal >log 2>&1 &
+await "atoll status 2>&1 | grep 'no journald runs'"
+atoll robot add ci >secret
+mkdir -p /run/systemd/journal
+/lib/systemd/systemd-journald &
+await "journalctl --directory /run/log/journal --identifier atoll-audit --output cat 2>&1 | grep 'robot add'"`
+
+func TestAuditRecordsWaitForTheJournal(t *testing.T) {
+	besideOthers(t)
+	needtest.Root(t)
+	needtest.Programs(t, "journalctl", "unshare", "ip", "openssl")
+	s := newReviewSite(t)
+	setenv(t, "SCRIPT", journalScript)
+	s.sh(`unshare --mount --net --pid --kill-child --mount-proc bash -c "$SCRIPT"`, `"result":"ok"`)
+}

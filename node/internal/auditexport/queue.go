@@ -5,23 +5,18 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
-
-	"github.com/atollregistry/atoll/consensus/loop"
 )
 
 const (
-	// maxQueuedBytes bounds the records that wait for one receiver. One has about 400 bytes.
-	maxQueuedBytes = 16 << 20
-	// lastWords is how long a node that stops goes on sending.
-	lastWords = 2 * time.Second
+	// maxQueued and maxQueuedBytes bound the records that wait for one receiver. One has about 400 bytes.
+	maxQueued, maxQueuedBytes = 50_000, 16 << 20
+	// connectPause is the time between two attempts to connect, and lastWords how long a node that stops goes on sending.
+	connectPause, lastWords = 5 * time.Second, 2 * time.Second
 )
-
-var retryPauses = loop.Backoff{First: 250 * time.Millisecond, Max: 30 * time.Second}
 
 // Receiver takes records. Each call ends within a few seconds.
 type Receiver interface {
@@ -31,57 +26,50 @@ type Receiver interface {
 	Close()
 }
 
-// Queue keeps records until their receiver takes them. If too many wait, it drops the oldest.
+// Queue keeps records until their receiver takes them. If it is full, it drops new ones, so that no flood erases what came before it.
 type Queue struct {
+	// Dropped counts those.
+	Dropped atomic.Uint64
+
 	setting  string
 	receiver Receiver
-	added    loop.Signal
-
-	mu      sync.Mutex
-	records []string
-	bytes   int
-	dropped uint64
-	fault   error
+	records  chan string
+	bytes    atomic.Int64
+	fault    atomic.Pointer[error]
+	// next is the record that Run has taken and not yet sent.
+	next string
 }
 
 // NewQueue returns the queue for the receiver that a setting names.
 func NewQueue(setting string, receiver Receiver) *Queue {
-	return &Queue{setting: setting, receiver: receiver}
+	return &Queue{setting: setting, receiver: receiver, records: make(chan string, maxQueued)}
 }
 
 // Add does not wait.
 func (q *Queue) Add(record string) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.records = append(q.records, record)
-	for q.bytes += len(record); q.bytes > maxQueuedBytes; q.dropped++ {
-		q.removeOldest()
+	if q.bytes.Load() < maxQueuedBytes {
+		select {
+		case q.records <- record:
+			q.bytes.Add(int64(len(record)))
+			return
+		default:
+		}
 	}
-	q.added.Raise()
-}
-
-func (q *Queue) removeOldest() {
-	q.bytes -= len(q.records[0])
-	q.records[0] = ""
-	q.records = q.records[1:]
+	q.Dropped.Add(1)
 }
 
 // Run sends records until shortly after ctx has ended.
 func (q *Queue) Run(ctx context.Context, log zerolog.Logger) {
 	defer q.receiver.Close()
-	for failures := 0; ctx.Err() == nil; {
-		added := q.added.Next()
-		pause := retryPauses.Max
-		if err := q.sendAll(ctx); err != nil {
-			failures++
-			added, pause = nil, retryPauses.After(failures)
-		} else {
-			failures = 0
+	for ctx.Err() == nil {
+		records := q.records
+		if q.sendAll(ctx) != nil {
+			records = nil
 		}
 		select {
 		case <-ctx.Done():
-		case <-added:
-		case <-time.After(pause):
+		case q.next = <-records:
+		case <-time.After(connectPause):
 		}
 	}
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastWords)
@@ -91,48 +79,27 @@ func (q *Queue) Run(ctx context.Context, log zerolog.Logger) {
 	}
 }
 
-func (q *Queue) sendAll(ctx context.Context) (err error) {
-	for more := true; more && err == nil; {
-		if err = cmp.Or(ctx.Err(), q.receiver.Connect(ctx)); err == nil {
-			more, err = q.sendOldest()
+func (q *Queue) sendAll(ctx context.Context) error {
+	for {
+		err := cmp.Or(ctx.Err(), q.receiver.Connect(ctx))
+		if err == nil && q.next != "" {
+			err = q.receiver.Send(q.next)
 		}
-		q.mu.Lock()
-		q.fault = err
-		q.mu.Unlock()
+		if q.fault.Store(&err); err != nil {
+			return err
+		}
+		q.bytes.Add(-int64(len(q.next)))
+		if q.next = ""; len(q.records) == 0 {
+			return nil
+		}
+		q.next = <-q.records
 	}
-	return err
-}
-
-func (q *Queue) sendOldest() (found bool, _ error) {
-	q.mu.Lock()
-	oldest, dropped := slices.Clone(q.records[:min(1, len(q.records))]), q.dropped
-	q.mu.Unlock()
-	if len(oldest) == 0 {
-		return false, nil
-	}
-	err := q.receiver.Send(oldest[0])
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if err == nil && q.dropped == dropped { // Otherwise Add has removed it.
-		q.removeOldest()
-	}
-	return true, err
-}
-
-// Dropped counts the records that had no room.
-func (q *Queue) Dropped() uint64 {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.dropped
 }
 
 // Problem returns a line for the status; empty while records arrive.
 func (q *Queue) Problem() string {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.fault == nil {
-		return ""
+	if fault := q.fault.Load(); fault != nil && *fault != nil {
+		return fmt.Sprintf("this node can't send audit records to %s, and has dropped %d: check the receiver: %v", q.setting, q.Dropped.Load(), *fault)
 	}
-	return fmt.Sprintf("this node can't send audit records to %s, so %d wait and %d were dropped: check the receiver: %v",
-		q.setting, len(q.records), q.dropped, q.fault)
+	return ""
 }

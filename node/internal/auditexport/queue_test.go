@@ -30,7 +30,7 @@ func (r *flakyReceiver) Send(record string) error {
 	return nil
 }
 
-func TestQueueKeepsTheNewestRecordsInOrder(t *testing.T) {
+func TestQueueKeepsTheFirstRecordsInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		receiver := &flakyReceiver{}
 		receiver.down.Store(true)
@@ -39,7 +39,7 @@ func TestQueueKeepsTheNewestRecordsInOrder(t *testing.T) {
 		for _, letter := range "abcdef" {
 			q.Add(strings.Repeat(string(letter), maxQueuedBytes/4))
 		}
-		if synctest.Wait(); !strings.Contains(q.Problem(), "4 wait and 2 were dropped") {
+		if synctest.Wait(); !strings.Contains(q.Problem(), "has dropped 2") {
 			t.Errorf("the problem is %q", q.Problem())
 		}
 		receiver.down.Store(false)
@@ -47,7 +47,7 @@ func TestQueueKeepsTheNewestRecordsInOrder(t *testing.T) {
 			t.Errorf("the problem is still %q", q.Problem())
 		}
 		q.Add("g")
-		if stop(); strings.Join(receiver.got, "") != "cdefg" {
+		if stop(); strings.Join(receiver.got, "") != "abcdg" {
 			t.Errorf("the receiver has %q", receiver.got)
 		}
 	})
