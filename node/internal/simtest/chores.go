@@ -142,6 +142,20 @@ func (s *step) revokeJoinToken() {
 	s.tell("%s: %s", c, told(err))
 }
 
+// sessionIdle is the nodes' setting auth.session-idle.
+const sessionIdle = 20 * time.Second
+
+// leaveIdle uses a session once, which renews it, and then for too long not at all.
+func (s *step) leaveIdle(session *login) {
+	use := func() error { return request(s, caller{s.node(s.primary), session}, access.ListSessions, api.None{})() }
+	s.sleep(sessionIdle / 2)
+	s.tell("%s is used: %s", session.name, told(use()))
+	s.sleep(2 * sessionIdle)
+	if use() == nil {
+		s.violate(withdrawnIsRefused, "%s has outlived its idle time", session.name)
+	}
+}
+
 func (s *step) logInAndOut() {
 	a := oneOf(s.dice, those(s.accounts, func(a *account) bool { return a.kind == access.KindUser })...)
 	if a == nil {
@@ -149,9 +163,13 @@ func (s *step) logInAndOut() {
 	}
 	c := caller{s.node(s.primary), a.password()}
 	v := s.viewOf(s.primary)
-	err := request(s, c, access.BeginSession, api.WithBody(access.BeginSessionRequest{Client: "laptop"}))()
+	begun, err := call(s.world, c, access.BeginSession, api.WithBody(access.BeginSessionRequest{Client: "laptop"}))
 	if err == nil {
 		v.judgeRight(c.login, v.isValid(c.login), a.name+" has logged in")
+	}
+	if err == nil && s.chance(50) {
+		s.spawn(func() { s.leaveIdle(&login{name: a.name + "/session", user: a.name, secret: string(begun.Secret)}) })
+		return
 	}
 	sessions, _ := call(s.world, c, access.ListSessions, api.None{}) // After a failure there are none to end.
 	for _, session := range *sessions {

@@ -109,6 +109,7 @@ func (w *world) newMachine(d dice, s *site) *machine {
 	c.Registry.Redirect = w.redirect
 	c.Registry.RedirectMinBytes = 128 << 10
 	c.Auth.Enabled = !s.open
+	c.Auth.SessionIdle = sessionIdle
 	c.Reads = w.reads
 	c.DownAfter = w.downAfter
 	c.ShutdownTimeout = 10 * time.Second
