@@ -203,9 +203,6 @@ func (m *machine) kill(tear func([]*volume)) {
 		return
 	}
 	copies := w.clone(m.volumes)
-	if tear != nil {
-		tear(copies)
-	}
 	m.unplug()
 	w.killing++
 	w.await(endTimeout, func() bool { return p.ended && !errors.Is(p.err, node.ErrFatal) })
@@ -214,6 +211,9 @@ func (m *machine) kill(tear func([]*volume)) {
 		w.violate(nodesAgree, "the goroutines of node %s do not end within %s", m.name, endTimeout)
 	}
 	m.install(copies)
+	if tear != nil {
+		w.noteLosses(m.site, func() { tear(m.volumes) }) // A piece in the cache may have been the last copy.
+	}
 }
 
 // unplug takes the network from the process, and tells it to end. While the machine's links are cut, its peers notice nothing.
