@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -70,6 +71,8 @@ func TestPods(t *testing.T) {
 	nodes, registry := authority(t, "atoll", 90*day), registryCertificate(t, "registry.example.com", 90*day)
 	k.objects["Secret/nodes-authority"] = object{Data: map[string]string{"tls.crt": file(nodes, "ca.crt"), "tls.key": file(nodes, "ca.key")}}
 	k.objects["Secret/registry-tls"] = object{Data: map[string]string{"tls.crt": file(registry.Cert), "tls.key": file(registry.Key), "ca.crt": file(registry.CA)}}
+	_, sealKey := seal.NewKeyLine()
+	k.objects["Secret/atoll-seal"] = object{Data: map[string]string{"seal.key": base64.StdEncoding.EncodeToString([]byte(sealKey))}}
 	k.apply(read(t, recordedFile))
 	k.create(0, 1, 2)
 	cluster := k.awaitWhole()
