@@ -1,9 +1,9 @@
 package settings
 
 import (
-	"cmp"
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/gateway/textfile"
@@ -41,13 +41,11 @@ func (c *Config) readOutsideData(path string) (string, error) {
 	return textfile.ReadText(path)
 }
 
+// isWithin follows the links of the path, but does not touch the folder, whose disk may hang.
 func isWithin(folder, path string) bool {
-	within, err := filepath.Rel(realPath(folder), realPath(path))
-	return err == nil && filepath.IsLocal(within)
-}
-
-func realPath(path string) string {
-	absolute, _ := filepath.Abs(path)
-	resolved, _ := filepath.EvalSymlinks(absolute) // It may not exist yet.
-	return cmp.Or(resolved, absolute)
+	folder, _ = filepath.Abs(folder)
+	path, _ = filepath.Abs(path)
+	resolved, _ := filepath.EvalSymlinks(path) // It may not exist yet.
+	prefix := folder + string(filepath.Separator)
+	return strings.HasPrefix(path, prefix) || strings.HasPrefix(resolved, prefix)
 }
