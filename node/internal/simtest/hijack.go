@@ -40,12 +40,14 @@ func (s *step) atHijacked() registryClient {
 // updateTool pushes an honest image, and adds the upstream and the mirror unless they are there.
 func (s *step) updateTool() error {
 	address, age := s.hubURL(), upstreams.AgeSettings{MinAge: minAge.String()}
-	err := s.atHijacked().push(s.dice, "latest", s.drawImage(s.dice))
+	if err := s.atHijacked().push(s.dice, "latest", s.drawImage(s.dice)); err != nil {
+		return err // The repository may not exist, and a mirror of it would fail for good.
+	}
 	upstream := upstreams.UpstreamSettings{URL: address, CA: s.ca, TTL: "5s", AgeSettings: age}
 	mirror := mirrors.MirrorSettings{From: address, CA: s.ca, Repositories: []string{hijackedRepository}, Prefix: new(agedMirror), Every: "15s", AgeSettings: age}
 	_ = request(s, s.operator(s.primary), upstreams.AddUpstream, api.WithBody(upstreams.NewUpstream{Name: agedUpstream, UpstreamSettings: upstream}))()
 	_ = request(s, s.operator(s.primary), mirrors.AddMirror, api.WithBody(mirrors.NewMirror{Name: agedMirror, MirrorSettings: mirror}))()
-	return err
+	return nil
 }
 
 func (s *step) hijack() {
