@@ -36,6 +36,8 @@ type Queue struct {
 	records  chan string
 	bytes    atomic.Int64
 	fault    atomic.Pointer[error]
+	// droppedEarlier is what Dropped was when the queue last ran empty.
+	droppedEarlier atomic.Uint64
 	// next is the record that Run has taken and not yet sent.
 	next string
 }
@@ -90,16 +92,20 @@ func (q *Queue) sendAll(ctx context.Context) error {
 		}
 		q.bytes.Add(-int64(len(q.next)))
 		if q.next = ""; len(q.records) == 0 {
+			q.droppedEarlier.Store(q.Dropped.Load())
 			return nil
 		}
 		q.next = <-q.records
 	}
 }
 
-// Problem returns a line for the status; empty while records arrive.
+// Problem returns a line for the status; empty while all records arrive.
 func (q *Queue) Problem() string {
 	if fault := q.fault.Load(); fault != nil && *fault != nil {
 		return fmt.Sprintf("this node can't send audit records to %s, and has dropped %d: check the receiver: %v", q.setting, q.Dropped.Load(), *fault)
+	}
+	if dropped := q.Dropped.Load(); dropped > q.droppedEarlier.Load() {
+		return fmt.Sprintf("%s takes audit records too slowly, and this node has dropped %d: check the receiver and its link", q.setting, dropped)
 	}
 	return ""
 }

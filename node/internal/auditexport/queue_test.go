@@ -52,3 +52,30 @@ func TestQueueKeepsTheFirstRecordsInOrder(t *testing.T) {
 		}
 	})
 }
+
+// slowReceiver takes one record each second.
+type slowReceiver struct{ flakyReceiver }
+
+func (*slowReceiver) Send(string) error {
+	<-time.After(time.Second)
+	return nil
+}
+
+func TestSlowReceiverIsAProblemWhileRecordsAreDropped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := NewQueue("audit.syslog", &slowReceiver{})
+		stop := loop.Start(t.Context(), func(ctx context.Context) { q.Run(ctx, zerolog.Nop()) })
+		defer stop()
+		for range 5 {
+			q.Add(strings.Repeat("a", maxQueuedBytes/4))
+		}
+		<-time.After(2 * time.Second)
+		if !strings.Contains(q.Problem(), "has dropped 1") {
+			t.Errorf("the problem is %q", q.Problem())
+		}
+		<-time.After(time.Minute)
+		if q.Problem() != "" {
+			t.Errorf("the receiver has caught up, and the problem is still %q", q.Problem())
+		}
+	})
+}
