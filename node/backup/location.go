@@ -2,10 +2,8 @@ package backup
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -64,24 +62,6 @@ func (l Location) openAbove() (p *place.Place, name string, err error) {
 	}
 	p, err = l.open()
 	return p, name, err
-}
-
-// maxSummaryBytes is more than a summary with all its faults has.
-const maxSummaryBytes = 16 << 20
-
-var errSummary = errors.New(backupFile + " is damaged or unreadable")
-
-// readSummary reads backup.json. Errors: fs.ErrNotExist, errSummary, and those of a place that can't be read.
-func readSummary(ctx context.Context, p *place.Place) (summary BackupSummary, err error) {
-	content, _, err := p.Read(ctx, backupFile)
-	if err == nil {
-		defer content.Close()
-		err = json.NewDecoder(io.LimitReader(content, maxSummaryBytes)).Decode(&summary)
-	}
-	if errors.Is(err, place.ErrUnreadable) || err != nil && isDamage(ctx, err) {
-		return BackupSummary{}, fmt.Errorf("%w: %w", errSummary, err)
-	}
-	return summary, err
 }
 
 // isDamage tells what is wrong with a file's content from a failure to get at it.

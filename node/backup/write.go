@@ -3,7 +3,6 @@ package backup
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"os"
@@ -115,11 +114,10 @@ func (b *backup) writeSummary(ctx context.Context) error {
 	if hides, err := b.mayHideBetter(ctx); err != nil || hides {
 		return err
 	}
-	encoded, err := json.MarshalIndent(b.summary, "", "  ")
+	encoded, err := encodeSummary(b.summary)
 	if err != nil {
 		return err
 	}
-	encoded = append(encoded, '\n')
 	return b.place.Write(ctx, backupFile, int64(len(encoded)), bytes.NewReader(encoded))
 }
 
