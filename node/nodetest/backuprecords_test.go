@@ -21,6 +21,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/node"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -35,7 +36,7 @@ var recordKinds = func() map[string]metadata.RecordKind {
 }()
 
 // restoredPart returns what must be the same of a record after a restore.
-func restoredPart(t *testing.T, kind metadata.RecordKind, key string, value []byte) string {
+func restoredPart(t *testing.T, sealKeys *seal.Keys, kind metadata.RecordKind, key string, value []byte) string {
 	switch kind.Backup.Mode {
 	case metadata.RestoredRedated:
 		key = key[8:]
@@ -51,6 +52,7 @@ func restoredPart(t *testing.T, kind metadata.RecordKind, key string, value []by
 	if err := pb.Unmarshal(value, record.Interface()); err != nil {
 		t.Fatal(err)
 	}
+	sealKeys.OpenFields(record.Interface())
 	for _, name := range kind.Backup.NewFields {
 		record.Clear(record.Descriptor().Fields().ByName(protoreflect.Name(name)))
 	}
@@ -88,6 +90,7 @@ func recordsOf(t *testing.T, c *Cluster) map[string]map[string]bool {
 		t.Fatal(err)
 	}
 	defer archive.Close()
+	sealKeys := c.Members[0].running().Metadata().SealKeys()
 	all := map[string]map[string]bool{}
 	for _, bucket := range archive.Buckets() {
 		all[bucket] = map[string]bool{}
@@ -97,7 +100,7 @@ func recordsOf(t *testing.T, c *Cluster) map[string]map[string]bool {
 				name += "/" + key
 				all[name] = map[string]bool{}
 			}
-			all[name][restoredPart(t, recordKinds[name], key, value)] = true
+			all[name][restoredPart(t, sealKeys, recordKinds[name], key, value)] = true
 			return nil
 		}))
 	}
@@ -182,7 +185,14 @@ func fillTheRest(t *testing.T, c *Cluster) {
 func TestEveryBucketIsRestored(t *testing.T) {
 	needtest.Slow(t, "restores a thousand tags")
 	t.Parallel()
-	old, next, dir := StartWithTokens(t, 1, func(*Member) {}), Start(t, 1), t.TempDir()
+	_, key := seal.NewKeyLine()
+	withKey := func(m *Member) { m.giveKeys(key) }
+	t.Run("sealed", func(t *testing.T) { restoreEveryBucket(t, StartWithTokens(t, 1, withKey), StartWithTokens(t, 1, withKey)) })
+	t.Run("unsealed", func(t *testing.T) { restoreEveryBucket(t, StartWithTokens(t, 1, nil), Start(t, 1), "sealing") })
+}
+
+func restoreEveryBucket(t *testing.T, old, next *Cluster, emptyBuckets ...string) {
+	dir := t.TempDir()
 	fillImages(t, old)
 	fillTheRest(t, old)
 	before := recordsOf(t, old)
@@ -198,7 +208,7 @@ func TestEveryBucketIsRestored(t *testing.T) {
 		switch {
 		case !known:
 			t.Errorf("%s is new: declare it in package metadata", name)
-		case len(before[name]) == 0:
+		case len(before[name]) == 0 && !slices.Contains(emptyBuckets, name):
 			t.Errorf("%s is empty: fill it in this test", name)
 		}
 		for record := range before[name] {
