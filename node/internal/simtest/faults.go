@@ -47,6 +47,7 @@ func (s *step) last(what string, troubled []*machine, begin func() (end func()))
 		s.lastFault = time.Now()
 		for _, m := range troubled {
 			m.troubles += by
+			m.hasHadFault = true
 		}
 	}
 	count(1)

@@ -37,7 +37,8 @@ type machine struct {
 	// held is set while a step works on its process or its volumes, so that no other does.
 	held bool
 	// troubles counts its faults that have not ended.
-	troubles int
+	troubles    int
+	hasHadFault bool
 	// floods counts the faults that fill its disks, and flooded is when the last one has ended.
 	floods  int
 	flooded time.Time

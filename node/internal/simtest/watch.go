@@ -70,7 +70,7 @@ func (s *step) checkServesDespiteOneFault(at *site) {
 	var err error
 	isSound := func(m *machine) bool {
 		_, damaged := at.damaged[m]
-		return m.troubles == 0 && !damaged && m.runs()
+		return m.troubles == 0 && !damaged && m.runs() && !m.missedRotation()
 	}
 	isFine := func() bool {
 		sound := those(at.machines, isSound)

@@ -1,0 +1,40 @@
+package simtest
+
+import (
+	"encoding/json"
+	"encoding/pem"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// certificateFile is the public part of a node's certificate.json.
+type certificateFile struct {
+	Revision    uint64 `json:"revision"`
+	Trusted     string `json:"trusted"`
+	Certificate string `json:"certificate"`
+}
+
+func (m *machine) readCertificate() (file certificateFile, found bool) {
+	content, err := os.ReadFile(filepath.Join(m.config.Home(), "certificate.json"))
+	if err == nil {
+		err = json.Unmarshal(content, &file)
+	}
+	return file, err == nil && file.Certificate != ""
+}
+
+func (f certificateFile) trusts(other certificateFile) bool {
+	_, issuer := pem.Decode([]byte(other.Certificate))
+	return strings.Contains(f.Trusted, string(issuer))
+}
+
+// missedRotation reports whether the machine has had a fault, and its site has replaced the CA without it. Its fault then lasts until
+// an operator gives it a token.
+func (m *machine) missedRotation() bool {
+	own, found := m.readCertificate()
+	return found && m.hasHadFault && slices.ContainsFunc(m.site.machines, func(peer *machine) bool {
+		other, found := peer.readCertificate()
+		return found && other.Revision > own.Revision && (!other.trusts(own) || !own.trusts(other))
+	})
+}
