@@ -187,7 +187,9 @@ func TestEveryBucketIsRestored(t *testing.T) {
 	t.Parallel()
 	_, key := seal.NewKeyLine()
 	withKey := func(m *Member) { m.giveKeys(key) }
-	t.Run("sealed", func(t *testing.T) { restoreEveryBucket(t, StartWithTokens(t, 1, withKey), StartWithTokens(t, 1, withKey)) })
+	t.Run("sealed", func(t *testing.T) {
+		restoreEveryBucket(t, StartWithTokens(t, 1, withKey), StartWithTokens(t, 1, withKey))
+	})
 	t.Run("unsealed", func(t *testing.T) { restoreEveryBucket(t, StartWithTokens(t, 1, nil), Start(t, 1), "sealing") })
 }
 
