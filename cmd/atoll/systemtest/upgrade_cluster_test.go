@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -233,7 +234,10 @@ func (c *releasedCluster) startAll(program string) {
 	c.waitWell()
 }
 
-// refusal starts a node that is to end by itself, and returns what it says last.
+// errorLine matches the error with which a program ends. Its goroutines can still log after that.
+var errorLine = regexp.MustCompile(`(?m)^atoll: .*`)
+
+// refusal starts a node that is to end by itself, and returns its error.
 func (c *releasedCluster) refusal(n *releasedNode, program string) string {
 	c.t.Helper()
 	before := len(n.log.String())
@@ -247,8 +251,7 @@ func (c *releasedCluster) refusal(n *releasedNode, program string) string {
 	if n.cmd.ProcessState.ExitCode() == 0 {
 		c.t.Errorf("node %s should refuse to run, and has ended well", n.name)
 	}
-	said := strings.Split(strings.TrimSpace(n.log.String()[before:]), "\n")
-	return said[len(said)-1]
+	return errorLine.FindString(n.log.String()[before:])
 }
 
 // end kills what is left, and shows what the nodes have said if the test has failed.

@@ -134,10 +134,10 @@ func (c *releasedCluster) waitLevel(level uint32) {
 	}
 }
 
-// wantRefused wants a node to end by itself under a program, with these words in the last thing that it says.
+// wantRefused wants a node to end by itself under a program, with these words in its error.
 func (c *releasedCluster) wantRefused(n *releasedNode, program, words string) {
 	c.t.Helper()
 	if said := c.refusal(n, program); !strings.Contains(said, words) {
-		c.t.Errorf("node %s should say %q, and says in the end: %s", n.name, words, said)
+		c.t.Errorf("node %s should say %q, and ends with the error %q", n.name, words, said)
 	}
 }
