@@ -1,9 +1,9 @@
 package settings
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
-	"strings"
 
 	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/gateway/textfile"
@@ -21,7 +21,12 @@ func (c *Config) SealKeys() (*seal.Keys, error) {
 
 // LoadSealKeys reads that file again.
 func (c *Config) LoadSealKeys(keys *seal.Keys) error {
-	text, err := outside.Read(c.SealKeyFile, c.readOutsideData)
+	for _, folder := range c.Data {
+		if isWithin(folder, c.SealKeyFile) { // Every copy of the folder would have the key.
+			return fmt.Errorf("seal-key-file: %s is in the data folder %s, where it protects nothing: move it to another disk", c.SealKeyFile, folder)
+		}
+	}
+	text, err := outside.Read(c.SealKeyFile, textfile.ReadText)
 	if err != nil {
 		return fmt.Errorf("seal-key-file: %w (docs/seal.md#when-something-fails)", err)
 	}
@@ -31,21 +36,15 @@ func (c *Config) LoadSealKeys(keys *seal.Keys) error {
 	return nil
 }
 
-// readOutsideData refuses a file that every copy of a data folder would have.
-func (c *Config) readOutsideData(path string) (string, error) {
-	for _, folder := range c.Data {
-		if isWithin(folder, path) {
-			return "", fmt.Errorf("%s is in the data folder %s, where it protects nothing: move it to another disk", path, folder)
-		}
-	}
-	return textfile.ReadText(path)
+// isWithin follows the links of both paths.
+func isWithin(folder, path string) bool {
+	below, err := filepath.Rel(realPath(folder), realPath(path))
+	return err == nil && filepath.IsLocal(below)
 }
 
-// isWithin follows the links of the path, but does not touch the folder, whose disk may hang.
-func isWithin(folder, path string) bool {
-	folder, _ = filepath.Abs(folder)
-	path, _ = filepath.Abs(path)
-	resolved, _ := filepath.EvalSymlinks(path) // It may not exist yet.
-	prefix := folder + string(filepath.Separator)
-	return strings.HasPrefix(path, prefix) || strings.HasPrefix(resolved, prefix)
+// realPath leaves the links in a path that does not exist yet, or whose disk hangs.
+func realPath(path string) string {
+	absolute, _ := filepath.Abs(path)
+	resolved, _ := outside.Read(absolute, filepath.EvalSymlinks)
+	return cmp.Or(resolved, absolute)
 }
