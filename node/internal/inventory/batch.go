@@ -20,6 +20,8 @@ const (
 	batchTime = 20 * time.Second
 	// gatherTime is the pause after a batch that has emptied its queue, in which the next one gathers.
 	gatherTime = 200 * time.Millisecond
+	// giveBackTime bounds how long a node that stops tries to give its claims back.
+	giveBackTime = time.Second
 )
 
 // pickBatch returns the first layer, and the next ones that may share its batch.
@@ -72,6 +74,18 @@ func (r *Reader) claim(ctx context.Context, batch []metadata.QueuedLayer) (claim
 		}
 	}
 	return claimed, nil
+}
+
+// giveBack undoes claims after ctx has ended. A node that stops in order was not ended by these layers, so their try does not count.
+func (r *Reader) giveBack(ctx context.Context, claimed []metadata.QueuedLayer) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), giveBackTime)
+	defer cancel()
+	puts := make([]*proto.PutLayerState, len(claimed))
+	for i, layer := range claimed {
+		puts[i] = r.ending(layer, proto.LayerPhase_LAYER_PHASE_WAITING, "")
+		puts[i].State.Tries--
+	}
+	return r.putStates(ctx, puts)
 }
 
 // putStates proposes one command. That for a single layer works at every level.

@@ -19,8 +19,8 @@ import (
 // examine reads claimed layers, and records the results.
 func (r *Reader) examine(ctx context.Context, c *child, claimed []metadata.QueuedLayer) (err error) {
 	results := r.readBatch(ctx, c, claimed)
-	if err := ctx.Err(); err != nil {
-		return err
+	if ctx.Err() != nil {
+		return r.giveBack(ctx, claimed)
 	}
 	if err = r.record(ctx, results...); err == nil || errors.Is(err, metadata.ErrChanged) {
 		return err

@@ -13,12 +13,8 @@ import (
 // longWait is the time after which the status mentions that a layer of a new image waits.
 const longWait = 15 * time.Minute
 
-// failureShows is for how long the status mentions a layer that has used up its tries, and failuresLooked among how many layers of
-// each queue it looks for failures.
-const (
-	failureShows   = 24 * time.Hour
-	failuresLooked = 100
-)
+// failuresLooked is among how many layers of each queue the status looks for failures.
+const failuresLooked = 100
 
 // outcomes are the labels of the phases in which a try can end.
 var outcomes = map[proto.LayerPhase]string{
@@ -96,7 +92,7 @@ func (i *Inventory) Notes(now time.Time) (notes []string, err error) {
 
 // failureNotes names a failure that is not the layer's fault. While every try fails, no layer is ever overdue.
 func (i *Inventory) failureNotes(now time.Time) ([]string, error) {
-	since := &metadata.QueuedLayer{State: &proto.LayerState{TimeUnixMs: now.Add(-failureShows).UnixMilli()}}
+	since := &metadata.QueuedLayer{State: &proto.LayerState{TimeUnixMs: now.Add(-newTriesAfter).UnixMilli()}}
 	for _, queue := range []metadata.LayerQueue{metadata.LayersNotExamined, metadata.LayersNew, metadata.LayersBacklog} {
 		layers, err := i.store.LocalLayerQueue(queue, since, failuresLooked)
 		if err != nil {

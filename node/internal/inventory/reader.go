@@ -39,6 +39,9 @@ const (
 	tarBlockBytes = 512
 )
 
+// errNodeStopped ends the reason of a layer whose last try had no result, so that it may be what has ended the node.
+var errNodeStopped = errors.New("the node that was reading it has stopped")
+
 // Reader is one node's share of reading layers.
 type Reader struct {
 	Inventory *Inventory
@@ -119,7 +122,7 @@ func (r *Reader) dispatch(ctx context.Context) (more bool, _ error) {
 func (r *Reader) begin(ctx context.Context, batch []metadata.QueuedLayer) error {
 	tries := batch[0].State.GetTries() // A layer that was tried comes alone.
 	if tries >= maxTries {
-		return r.record(ctx, r.failure(batch[0], errors.New("the node that was reading it has stopped")))
+		return r.record(ctx, r.failure(batch[0], errNodeStopped))
 	}
 	claimed, err := r.claim(ctx, batch)
 	if len(claimed) == 0 {
