@@ -174,7 +174,8 @@ func (c *child) explain(p *process) error {
 			return fmt.Errorf("reading it takes more than the %d MiB that the node's memory limit leaves: raise that to 2 GiB", limit>>20)
 		}
 		return hopeless(fmt.Sprintf("reading it takes more than %d MiB of memory", c.memoryBytes>>20))
-	case crashed && !strings.Contains(said, "failed to create new OS thread"): // That is the machine's shortage.
+	// Go ends with the same status after SIGQUIT, or if the machine has no thread for it.
+	case crashed && (strings.HasPrefix(first, "panic: ") || strings.HasPrefix(first, "runtime: goroutine stack exceeds")):
 		return hopeless("the reader has crashed: " + first)
 	case p.cpu >= c.cpuTime-max(c.cpuTime/10, 500*time.Millisecond): // The kernel enforces the limit by samples, which err on a busy machine.
 		return hopeless(fmt.Sprintf("reading it takes more than %s of CPU time", c.cpuTime))

@@ -111,11 +111,13 @@ func TestLayerGetsNewTriesAfterADay(t *testing.T) {
 	}
 }
 
-func TestLackOfThreadsIsNotTheLayersFault(t *testing.T) {
+func TestWhichCrashesAreTheLayersFault(t *testing.T) {
 	t.Parallel()
 	for complaint, wantHopeless := range map[string]bool{
 		"runtime: failed to create new OS thread (have 3 already; errno=11)": false,
-		"panic: runtime error: index out of range":                           true,
+		"SIGQUIT: quit": false,
+		"runtime: goroutine stack exceeds 1000000000-byte limit": true,
+		"panic: runtime error: index out of range":               true,
 	} {
 		c := newChild(t)
 		c.program = []string{"/bin/sh", "-c", `echo "$0" >&2; exit 2`, complaint}
