@@ -186,8 +186,15 @@ func (s *step) checkNothingReturns() {
 // checkLossIsNamed is for sites that have had more damage than they survive. They need not be ok, but must say what to do.
 func (s *step) checkLossIsNamed(unsettled error) {
 	namesLoss := func(at *site) bool {
-		status, err := s.status(s.node(at))
-		return at.overwhelmed && err == nil && len(status.Problems) > 0
+		answered := false
+		for _, m := range at.running() {
+			status, err := s.status(m)
+			if err == nil && len(status.Problems) == 0 {
+				return false
+			}
+			answered = answered || err == nil // A node without metadata exits again and again while the others have no quorum.
+		}
+		return at.overwhelmed && answered
 	}
 	if !slices.ContainsFunc(s.sites(), namesLoss) {
 		s.violate(okMeansServed, "no damaged site names a problem, although %v", unsettled)
