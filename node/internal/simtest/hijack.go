@@ -37,11 +37,15 @@ func (s *step) atHijacked() registryClient {
 	return s.clientOf(s.node(s.hub), hijackedRepository, s.anonymous)
 }
 
-// updateTool pushes an honest image, and adds the upstream and the mirror unless they are there.
+// updateTool pushes an honest image, and adds the upstream and the mirror unless they are there. Like a chore, adding them waits
+// for a restore: if that was cut off before it began, the site rightly refuses it once the mirror has brought an image.
 func (s *step) updateTool() error {
 	address, age := s.hubURL(), upstreams.AgeSettings{MinAge: minAge.String()}
 	if err := s.atHijacked().push(s.dice, "latest", s.drawImage(s.dice)); err != nil {
 		return err // The repository may not exist, and a mirror of it would fail for good.
+	}
+	if s.primary.restore != nil {
+		return nil
 	}
 	upstream := upstreams.UpstreamSettings{URL: address, CA: s.ca, TTL: "5s", AgeSettings: age}
 	mirror := mirrors.MirrorSettings{From: address, CA: s.ca, Repositories: []string{hijackedRepository}, Prefix: new(agedMirror), Every: "15s", AgeSettings: age}
