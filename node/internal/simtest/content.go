@@ -20,6 +20,9 @@ retention:
   - {repositories: ["*/builds"], keep: {newest: 2}, untagged-after: 3m}
 `
 
+// minConfigBytes keeps the sizes of configurations apart from those of the thirds in which any blob may be uploaded.
+const minConfigBytes = 600
+
 var (
 	projectNames = []string{"red", "blue"}
 	// repositories are those that the ledger follows. blue/tool gets no immutable tags, so that it can be deleted.
@@ -39,7 +42,7 @@ func projectOf(repository string) string {
 type content struct {
 	// images are by digest.
 	images map[string]*image
-	// layerOfSize has the digests of layers. No two have one size, so the size in a shard's file tells its layer.
+	// layerOfSize has the digests of layers and configurations. No two have one size, so the size in a shard's file tells its blob.
 	layerOfSize map[uint64]string
 	// bases are layers that several images share.
 	bases [][]byte
@@ -56,16 +59,30 @@ type image struct {
 
 // newLayer returns bytes that go into the metadata, into full copies or into stripes.
 func (w *world) newLayer(d dice, upTo int) []byte {
-	size := upTo/2 + d.IntN(upTo/2)
-	for w.layerOfSize[uint64(size)] != "" {
-		size++
-	}
+	size := w.unusedSize(upTo/2 + d.IntN(upTo/2))
 	layer := make([]byte, size)
 	var seed [32]byte
 	copy(seed[:], fmt.Sprint(size, d.Uint64()))
 	_, _ = rand.NewChaCha8(seed).Read(layer) // It never fails.
 	w.layerOfSize[uint64(size)] = digest.FromBytes(layer).String()
 	return layer
+}
+
+// newConfig returns an image's configuration. It goes into the metadata, or into full copies while a node is short of space.
+func (w *world) newConfig() []byte {
+	text := fmt.Sprintf(`{"architecture":"amd64","os":"linux","config":{"Labels":{"name":%q}}}`, w.name("image"))
+	size := w.unusedSize(minConfigBytes)
+	config := fmt.Appendf(nil, "%-*s", size, text)
+	w.layerOfSize[uint64(size)] = digest.FromBytes(config).String()
+	return config
+}
+
+// unusedSize returns the first size from this one on that no blob has.
+func (w *world) unusedSize(size int) int {
+	for w.layerOfSize[uint64(size)] != "" {
+		size++
+	}
+	return size
 }
 
 // drawImage returns a new image, which may share its first layer.
@@ -84,7 +101,7 @@ func (w *world) newImage(layers ...[]byte) *image {
 	describe := func(mediaType string, blob []byte) v1.Descriptor {
 		return v1.Descriptor{MediaType: mediaType, Digest: digest.FromBytes(blob), Size: int64(len(blob))}
 	}
-	config := fmt.Appendf(nil, `{"architecture":"amd64","os":"linux","config":{"Labels":{"name":%q}}}`, w.name("image"))
+	config := w.newConfig()
 	manifest := v1.Manifest{Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: v1.MediaTypeImageManifest}
 	manifest.Config = describe(v1.MediaTypeImageConfig, config)
 	for _, layer := range layers {
