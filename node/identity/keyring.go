@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"bytes"
 	"crypto/ecdsa"
 	"crypto/tls"
 	"crypto/x509"
@@ -10,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -33,6 +35,9 @@ type savedIdentity struct {
 	// Revision is that of the authorities in Trusted.
 	Revision uint64 `json:"revision"`
 	Trusted  string `json:"trusted,omitempty"`
+	// GivenUp has the authorities that were trusted until the answer to a join token lacked them, in DER form. The node's state may
+	// still have them under a higher revision, if the cluster has lost a rotation.
+	GivenUp [][]byte `json:"given_up,omitempty"`
 	// Certificate is the node's, followed by that of the authority that signed it; empty until
 	// the node has one.
 	Certificate string `json:"certificate,omitempty"`
@@ -135,6 +140,29 @@ func (c *savedIdentity) trust(revision uint64, trusted [][]byte) {
 	for _, der := range trusted {
 		c.Trusted += string(certificatePEM(der))
 	}
+	c.GivenUp = slices.DeleteFunc(slices.Clone(c.GivenUp), func(der []byte) bool { return hasCertificate(trusted, der) })
+}
+
+// giveUpTrust makes room for the answer to a join token, which replaces whatever was trusted before, or was to be founded.
+func (c *savedIdentity) giveUpTrust() {
+	authorities, _ := parseCertificates([]byte(c.Trusted)) // A new node has none.
+	c.GivenUp = slices.Clone(c.GivenUp)
+	for _, authority := range authorities {
+		c.GivenUp = append(c.GivenUp, authority.Raw)
+	}
+	c.Revision = 0
+	c.AuthorityKey = ""
+}
+
+// hasGivenUp reports whether the record has an authority that the cluster no longer has.
+func (c savedIdentity) hasGivenUp(record *atoll.ClusterAuthority) bool {
+	return slices.ContainsFunc(record.GetCertificates(), func(certificate *atoll.AuthorityCertificate) bool {
+		return hasCertificate(c.GivenUp, certificate.GetDer())
+	})
+}
+
+func hasCertificate(list [][]byte, der []byte) bool {
+	return slices.ContainsFunc(list, func(other []byte) bool { return bytes.Equal(other, der) })
 }
 
 // identity returns the TLS for complete credentials, and checks that they belong to the
@@ -228,7 +256,7 @@ func (k *Keyring) Reload() (read bool, err error) { return false, nil }
 func (k *Keyring) Adopt(record *atoll.ClusterAuthority) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if record.GetRevision() <= k.saved.Revision || k.isLost(record) {
+	if record.GetRevision() <= k.saved.Revision || k.isLost(record) || k.saved.hasGivenUp(record) {
 		return nil
 	}
 	var trusted [][]byte
@@ -248,6 +276,13 @@ func (k *Keyring) Adopt(record *atoll.ClusterAuthority) error {
 	}
 	k.saved = next
 	return nil
+}
+
+// isCurrent reports whether a record is at least as new as the trusted authority, and not of a rotation that the cluster has lost.
+func (k *Keyring) isCurrent(record *atoll.ClusterAuthority) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return record.GetRevision() >= k.side.trust.Load().revision && !k.saved.hasGivenUp(record)
 }
 
 // renew replaces the certificate for all later handshakes, once it is on disk.

@@ -155,8 +155,7 @@ func (o *KeyringOpener) enroll(ctx context.Context, saved savedIdentity, token T
 		return saved, fmt.Errorf("join the cluster with %s: %w", token, err)
 	}
 	next := saved
-	// The answer replaces whatever was trusted before, or was to be founded.
-	next.Revision, next.AuthorityKey = 0, ""
+	next.giveUpTrust()
 	if err := next.install(issued, key); err != nil {
 		return saved, err
 	}

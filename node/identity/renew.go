@@ -140,8 +140,7 @@ func (r *Renewal) isLate() bool {
 	if r.isBad() || time.Until(r.leaf().NotAfter) < lifetimeOf(r.leaf())/SelfRenewalShare {
 		return true
 	}
-	// If the state is older than what this node trusts, its authority was already replaced.
-	return r.hasOtherIssuer() && r.Authority().GetRevision() >= r.keys.side.trust.Load().revision
+	return r.hasOtherIssuer() && r.keys.isCurrent(r.Authority())
 }
 
 // isBad says that this node itself would reject its certificate.

@@ -247,6 +247,36 @@ func testRescue(t *testing.T) {
 	c.Check()
 }
 
+// The lost writes include a rotation of the CA, so the node that has them needs a token before it can be rescued.
+func TestRescueAfterALostRotation(t *testing.T) { nettest.Run(t, testRescueAfterALostRotation) }
+
+func testRescueAfterALostRotation(t *testing.T) {
+	c := StartWithTokens(t, 3, func(m *Member) { m.Config.DownAfter = 15 * time.Second })
+	n1, n2 := c.Members[0], c.Members[1]
+	var fresh string
+	c.rollBack(n1, []*Member{n2}, func() {
+		_, err := node.RotateAuthority(t.Context(), n1.Config.Home())
+		c.must(err)
+		n1.rotated("settled")
+		fresh = n1.pushSeeded("app", "fresh", 1, 100)
+	})
+	n2.wantTag("app", "fresh", "")
+	n1.Config.Token = c.token(1, n1.Config.Name)
+	n1.Config.Join = []string{n2.Config.Cluster.Address}
+	n1.findLostWrites()
+	_, err := n1.rescue(false)
+	c.must(err)
+	n2.wantTag("app", "fresh", fresh)
+
+	n1.Start()
+	n1.WaitReady()
+	c.WaitWhole()
+	_, err = node.RotateAuthority(t.Context(), n2.Config.Home())
+	c.must(err)
+	n1.rotated("settled")
+	c.Check()
+}
+
 // If the nodes with most shards of a layer were reset, only a cache can have it. The rest is given up.
 func TestRescueWithTooFewShards(t *testing.T) { nettest.Run(t, testRescueWithTooFewShards) }
 
