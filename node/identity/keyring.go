@@ -38,10 +38,14 @@ type savedIdentity struct {
 	// GivenUp has the authorities that were trusted until the answer to a join token lacked them, in DER form. The node's state may
 	// still have them under a higher revision, if the cluster has lost a rotation.
 	GivenUp [][]byte `json:"given_up,omitempty"`
+	// GivenUpIn is the id of the cluster that lacked them.
+	GivenUpIn string `json:"given_up_in,omitempty"`
 	// Certificate is the node's, followed by that of the authority that signed it; empty until
 	// the node has one.
 	Certificate string `json:"certificate,omitempty"`
 	Key         string `json:"key,omitempty"`
+	// SpentToken is the id of the last join token that the node has used, or has not needed.
+	SpentToken string `json:"spent_token,omitempty"`
 	// RequestedKey is the key for which the node requests a certificate with a join token. A
 	// token is valid for one key, so it is saved before the first request, and kept until the
 	// node has a certificate as a member.
@@ -144,12 +148,13 @@ func (c *savedIdentity) trust(revision uint64, trusted [][]byte) {
 }
 
 // giveUpTrust makes room for the answer to a join token, which replaces whatever was trusted before, or was to be founded.
-func (c *savedIdentity) giveUpTrust() {
+func (c *savedIdentity) giveUpTrust(clusterID string) {
 	authorities, _ := parseCertificates([]byte(c.Trusted)) // A new node has none.
 	c.GivenUp = slices.Clone(c.GivenUp)
 	for _, authority := range authorities {
 		c.GivenUp = append(c.GivenUp, authority.Raw)
 	}
+	c.GivenUpIn = clusterID
 	c.Revision = 0
 	c.AuthorityKey = ""
 }

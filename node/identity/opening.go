@@ -41,6 +41,9 @@ func (o *KeyringOpener) Open(ctx context.Context) (*Keyring, error) {
 	if err != nil {
 		return nil, err
 	}
+	if saved.GivenUpIn != o.Folder.Identity.ClusterID { // A recovery has made the node's state that of the cluster, or has replaced it.
+		saved.GivenUp = nil
+	}
 	if saved.Certificate == "" {
 		saved, err = o.first(ctx, saved)
 	} else {
@@ -98,10 +101,13 @@ func (o *KeyringOpener) later(ctx context.Context, saved savedIdentity) (savedId
 	if err != nil {
 		return saved, err
 	}
+	if token.ID == saved.SpentToken && !identity.Trusts(token.authority) { // A thief may have the key of that authority.
+		return saved, nil
+	}
 	certificate := identity.certificate.Load()
 	expired := time.Now().After(certificate.Leaf.NotAfter)
 	if !expired && (issuedBy(certificate) == token.authority || o.Accepted(ctx, identity)) {
-		return saved, nil
+		return o.spend(saved, *token), nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, enrollAgainTimeout)
 	defer cancel()
@@ -115,6 +121,18 @@ func (o *KeyringOpener) later(ctx context.Context, saved savedIdentity) (savedId
 		return saved, nil
 	}
 	return next, nil
+}
+
+// spend notes a token that the node does not need, and that may stay in its configuration for years.
+func (o *KeyringOpener) spend(saved savedIdentity, token Token) savedIdentity {
+	if saved.SpentToken == token.ID {
+		return saved
+	}
+	saved.SpentToken = token.ID
+	if err := saved.write(o.Folder); err != nil {
+		o.Log.Warn().Err(err).Msg("could not note that the join token is not needed: remove it from the configuration")
+	}
+	return saved
 }
 
 // issuedBy returns the authority that signed a certificate issued by the cluster.
@@ -155,7 +173,8 @@ func (o *KeyringOpener) enroll(ctx context.Context, saved savedIdentity, token T
 		return saved, fmt.Errorf("join the cluster with %s: %w", token, err)
 	}
 	next := saved
-	next.giveUpTrust()
+	next.giveUpTrust(o.Folder.Identity.ClusterID)
+	next.SpentToken = token.ID
 	if err := next.install(issued, key); err != nil {
 		return saved, err
 	}
