@@ -1,7 +1,6 @@
 package identity
 
 import (
-	"bytes"
 	"crypto/ecdsa"
 	"crypto/tls"
 	"crypto/x509"
@@ -12,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -35,9 +35,9 @@ type savedIdentity struct {
 	// Revision is that of the authorities in Trusted.
 	Revision uint64 `json:"revision"`
 	Trusted  string `json:"trusted,omitempty"`
-	// GivenUp has the authorities that were trusted until the answer to a join token lacked them, in DER form. The node's state may
+	// GivenUp has the authorities that were trusted until the answer to a join token lacked them. The node's state may
 	// still have them under a higher revision, if the cluster has lost a rotation.
-	GivenUp [][]byte `json:"given_up,omitempty"`
+	GivenUp string `json:"given_up,omitempty"`
 	// GivenUpIn is the id of the cluster that lacked them.
 	GivenUpIn string `json:"given_up_in,omitempty"`
 	// Certificate is the node's, followed by that of the authority that signed it; empty until
@@ -142,18 +142,15 @@ func (c *savedIdentity) install(issued *atoll.IssuedCertificate, key *ecdsa.Priv
 func (c *savedIdentity) trust(revision uint64, trusted [][]byte) {
 	c.Revision, c.Trusted = revision, ""
 	for _, der := range trusted {
-		c.Trusted += string(certificatePEM(der))
+		authority := string(certificatePEM(der))
+		c.Trusted += authority
+		c.GivenUp = strings.ReplaceAll(c.GivenUp, authority, "")
 	}
-	c.GivenUp = slices.DeleteFunc(slices.Clone(c.GivenUp), func(der []byte) bool { return hasCertificate(trusted, der) })
 }
 
 // giveUpTrust makes room for the answer to a join token, which replaces whatever was trusted before, or was to be founded.
 func (c *savedIdentity) giveUpTrust(clusterID string) {
-	authorities, _ := parseCertificates([]byte(c.Trusted)) // A new node has none.
-	c.GivenUp = slices.Clone(c.GivenUp)
-	for _, authority := range authorities {
-		c.GivenUp = append(c.GivenUp, authority.Raw)
-	}
+	c.GivenUp += c.Trusted
 	c.GivenUpIn = clusterID
 	c.Revision = 0
 	c.AuthorityKey = ""
@@ -162,12 +159,8 @@ func (c *savedIdentity) giveUpTrust(clusterID string) {
 // hasGivenUp reports whether the record has an authority that the cluster no longer has.
 func (c savedIdentity) hasGivenUp(record *atoll.ClusterAuthority) bool {
 	return slices.ContainsFunc(record.GetCertificates(), func(certificate *atoll.AuthorityCertificate) bool {
-		return hasCertificate(c.GivenUp, certificate.GetDer())
+		return strings.Contains(c.GivenUp, string(certificatePEM(certificate.GetDer())))
 	})
-}
-
-func hasCertificate(list [][]byte, der []byte) bool {
-	return slices.ContainsFunc(list, func(other []byte) bool { return bytes.Equal(other, der) })
 }
 
 // identity returns the TLS for complete credentials, and checks that they belong to the

@@ -42,7 +42,7 @@ func (o *KeyringOpener) Open(ctx context.Context) (*Keyring, error) {
 		return nil, err
 	}
 	if saved.GivenUpIn != o.Folder.Identity.ClusterID { // A recovery has made the node's state that of the cluster, or has replaced it.
-		saved.GivenUp = nil
+		saved.GivenUp = ""
 	}
 	if saved.Certificate == "" {
 		saved, err = o.first(ctx, saved)

@@ -68,7 +68,7 @@ func TestRecoveryTakesBackWhatWasGivenUp(t *testing.T) {
 	rotated := afterRotation(t)
 	lost := rotated.GetCertificates()[0].GetDer()
 	saved := m.keys.saved
-	saved.GivenUp = [][]byte{lost}
+	saved.GivenUp = string(certificatePEM(lost))
 	saved.GivenUpIn = m.folder.Identity.ClusterID
 	if err := saved.write(m.folder); err != nil {
 		t.Fatal(err)
