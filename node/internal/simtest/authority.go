@@ -31,9 +31,12 @@ func (f certificateFile) trusts(other certificateFile) bool {
 
 // missedRotation reports whether the machine has had a fault, and its site has replaced the CA without it. Its fault then lasts until
 // an operator gives it a token.
-func (m *machine) missedRotation() bool {
+func (m *machine) missedRotation() bool { return m.hasHadFault && m.hasReplacedAuthority() }
+
+// hasReplacedAuthority reports whether another machine of the site has gone on to a CA with which the two can't talk.
+func (m *machine) hasReplacedAuthority() bool {
 	own, found := m.readCertificate()
-	return found && m.hasHadFault && slices.ContainsFunc(m.site.machines, func(peer *machine) bool {
+	return found && slices.ContainsFunc(m.site.machines, func(peer *machine) bool {
 		other, found := peer.readCertificate()
 		return found && other.Revision > own.Revision && (!other.trusts(own) || !own.trusts(other))
 	})

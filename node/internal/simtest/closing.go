@@ -100,15 +100,20 @@ func (s *step) settleSites() error {
 	return nil
 }
 
-// noteRemovals retires the machines whose removal has happened without an answer, and fills the site up to three.
+// noteRemovals retires the machines whose removal has happened without an answer, and fills the site up to three. A new machine that a
+// rotation of the CA has overtaken before it was admitted gets another token.
 func (s *step) noteRemovals(at *site) {
 	status, err := s.status(s.node(at))
 	if err != nil || status.Works == nil || !status.Works.Quorum {
 		return
 	}
 	for _, m := range at.machines {
-		if m.mayBeRemoved && !slices.ContainsFunc(status.Nodes, func(n operator.NodeStatus) bool { return n.ID == m.name }) {
+		switch {
+		case slices.ContainsFunc(status.Nodes, func(n operator.NodeStatus) bool { return n.ID == m.name }):
+		case m.mayBeRemoved:
 			m.retire()
+		case m.hasReplacedAuthority():
+			s.tell("%s gets another join token: %s", m.name, told(s.joinAgain(m)))
 		}
 	}
 	if len(at.machines) == 2 {

@@ -37,6 +37,16 @@ func (s *step) grow(at *site) error {
 	return nil
 }
 
+// joinAgain restarts a machine that is no member yet, with a new token.
+func (s *step) joinAgain(m *machine) error {
+	token, err := s.joinToken(s.node(m.site))
+	if err != nil {
+		return err
+	}
+	m.prepareJoin(token)
+	return s.restartNow(m)
+}
+
 // bringBackRemoved starts a removed node with its old disks and a new token.
 func (s *step) bringBackRemoved() {
 	at := s.primary
