@@ -52,6 +52,10 @@ const (
 var errStranger = errors.New("the node there does not belong to the join token's CA: the address is wrong, or somebody intercepts the connection, " +
 	"or the CA was replaced since the token was created, and you need a new token ('atoll node token create'). The token's secret was not sent")
 
+// errLeftover says that a token would take the node back to an authority that was replaced.
+var errLeftover = errors.New("the node there has an older CA than this node, and the join token may be from before the rotation, so its secret was not sent. " +
+	"If the other nodes were reset to before the rotation, check the clocks and use a new token ('atoll node token create --member NAME', on an upgraded node)")
+
 // dialer opens a TCP connection.
 type dialer = func(ctx context.Context, network, address string) (net.Conn, error)
 
@@ -65,6 +69,8 @@ type enrollment struct {
 	// clusterID is the data folder's; empty for a new node.
 	clusterID string
 	key       *ecdsa.PrivateKey
+	// held is the certificate and trust that the node has so far; nil for a new node.
+	held *TLS
 	// once limits it to one round of requests.
 	once bool
 	dial dialer
@@ -155,6 +161,9 @@ func (e *enrollment) exchange(ctx context.Context, address string, question *ato
 	if conn.ConnectionState().NegotiatedProtocol != ProtocolEnroll {
 		return nil, errStranger
 	}
+	if e.undoesRotation(conn.ConnectionState().PeerCertificates) {
+		return nil, errLeftover
+	}
 	question.TokenId, question.Secret = e.token.ID, e.token.secret
 	if err := writeMessage(conn, question); err != nil {
 		return nil, err
@@ -173,6 +182,18 @@ func (e *enrollment) exchange(ctx context.Context, address string, question *ato
 	}
 }
 
+// undoesRotation reports whether the token's authority, which the verified chain has, is older than all that the node trusts.
+// A thief may have its key. A token that is newer than the node's certificate is exempt: its cluster has lost the rotation.
+func (e *enrollment) undoesRotation(chain []*x509.Certificate) bool {
+	if e.held == nil || e.token.createdUnix > e.held.Begins().Add(certificateBackdate).Unix() {
+		return false
+	}
+	offered := chain[indexOfAuthority(chain, e.token.authority)]
+	// All authorities have the same lifetime, so they end in the order in which they were made.
+	oldest := slices.MinFunc(e.held.trust.Load().authorities, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+	return offered.NotAfter.Before(oldest.NotAfter)
+}
+
 // enrollingTLS accepts only a node whose certificate is signed by the authority with this hash.
 func enrollingTLS(authority AuthorityHash) *tls.Config {
 	return &tls.Config{
@@ -182,7 +203,7 @@ func enrollingTLS(authority AuthorityHash) *tls.Config {
 		SessionTicketsDisabled: true,
 		VerifyConnection: func(state tls.ConnectionState) error {
 			chain := state.PeerCertificates
-			at := slices.IndexFunc(chain, func(c *x509.Certificate) bool { return HashOf(c) == authority })
+			at := indexOfAuthority(chain, authority)
 			if at < 1 {
 				return errStranger
 			}

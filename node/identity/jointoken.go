@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"strings"
+	"time"
 )
 
 // A join token is one string, in parts separated by dots:
@@ -17,18 +18,25 @@ import (
 //	atoll1      marks a join token
 //	ID          names it in lists and logs; 8 letters and digits
 //	SECRET      32 random bytes, base64url
-//	AUTHORITY   SHA-256 of the authority's certificate, base64url: only its nodes get the secret
+//	AUTHORITY   SHA-256 of the authority's certificate, base64url: only its nodes get the secret.
+//	            The hash is followed by 8 bytes with the Unix time of the token's creation,
+//	            which releases up to 0.5.0 leave out and ignore
 //	CHECK       CRC-32 of all before, base64url: tells a truncated or mistyped token from a
 //	            wrong one
 const joinTokenPrefix = "atoll1."
 
-const joinSecretBytes = 32
+const (
+	joinSecretBytes = 32
+	joinTimeBytes   = 8
+)
 
 // Token is a join token. Secret: it prints only its id.
 type Token struct {
 	ID        string
 	secret    []byte
 	authority AuthorityHash
+	// createdUnix is 0 if the token does not say it.
+	createdUnix int64
 }
 
 // String names the token without revealing it.
@@ -43,6 +51,7 @@ func NewToken(authority AuthorityHash) Token {
 	_, _ = rand.Read(id[:]) // never fails: see its documentation
 	t := Token{ID: strings.ToLower(base32.StdEncoding.EncodeToString(id[:])), secret: make([]byte, joinSecretBytes), authority: authority}
 	_, _ = rand.Read(t.secret)
+	t.createdUnix = time.Now().Unix()
 	return t
 }
 
@@ -55,7 +64,8 @@ func (t Token) Hash() []byte {
 
 // Encode returns the token as a string. Secret.
 func (t Token) Encode() string {
-	text := joinTokenPrefix + t.ID + "." + base64.RawURLEncoding.EncodeToString(t.secret) + "." + base64.RawURLEncoding.EncodeToString(t.authority[:])
+	authority := binary.BigEndian.AppendUint64(t.authority[:], uint64(t.createdUnix))
+	text := joinTokenPrefix + t.ID + "." + base64.RawURLEncoding.EncodeToString(t.secret) + "." + base64.RawURLEncoding.EncodeToString(authority)
 	return text + "." + tokenCheck(text)
 }
 
@@ -81,5 +91,8 @@ func ParseToken(text string) (Token, error) {
 		return Token{}, errors.New("the join token has an unknown form: use the release of atoll that created it")
 	}
 	t.secret = secret
+	if created := authority[len(t.authority):]; len(created) >= joinTimeBytes {
+		t.createdUnix = int64(binary.BigEndian.Uint64(created))
+	}
 	return t, nil
 }

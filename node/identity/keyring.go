@@ -44,8 +44,6 @@ type savedIdentity struct {
 	// the node has one.
 	Certificate string `json:"certificate,omitempty"`
 	Key         string `json:"key,omitempty"`
-	// SpentToken is the id of the last join token that the node has used, or has not needed.
-	SpentToken string `json:"spent_token,omitempty"`
 	// RequestedKey is the key for which the node requests a certificate with a join token. A
 	// token is valid for one key, so it is saved before the first request, and kept until the
 	// node has a certificate as a member.

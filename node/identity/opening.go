@@ -66,7 +66,7 @@ func (o *KeyringOpener) first(ctx context.Context, saved savedIdentity) (savedId
 		return saved, err
 	}
 	if token != nil {
-		return o.enroll(ctx, saved, *token, false)
+		return o.enroll(ctx, saved, *token, nil)
 	}
 	if !o.Bootstrap {
 		return saved, ErrNoCredentials
@@ -101,18 +101,15 @@ func (o *KeyringOpener) later(ctx context.Context, saved savedIdentity) (savedId
 	if err != nil {
 		return saved, err
 	}
-	if token.ID == saved.SpentToken && !identity.Trusts(token.authority) { // A thief may have the key of that authority.
-		return saved, nil
-	}
 	certificate := identity.certificate.Load()
 	expired := time.Now().After(certificate.Leaf.NotAfter)
 	if !expired && (issuedBy(certificate) == token.authority || o.Accepted(ctx, identity)) {
-		return o.spend(saved, *token), nil
+		return saved, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, enrollAgainTimeout)
 	defer cancel()
 	// The other nodes may all be down and wait for this one, so it starts without an answer.
-	next, err := o.enroll(ctx, saved, *token, !expired)
+	next, err := o.enroll(ctx, saved, *token, identity)
 	if err != nil && strings.Contains(err.Error(), removedWords) { // With its old certificate, nobody would tell it so.
 		return saved, ErrRemoved
 	}
@@ -121,18 +118,6 @@ func (o *KeyringOpener) later(ctx context.Context, saved savedIdentity) (savedId
 		return saved, nil
 	}
 	return next, nil
-}
-
-// spend notes a token that the node does not need, and that may stay in its configuration for years.
-func (o *KeyringOpener) spend(saved savedIdentity, token Token) savedIdentity {
-	if saved.SpentToken == token.ID {
-		return saved
-	}
-	saved.SpentToken = token.ID
-	if err := saved.write(o.Folder); err != nil {
-		o.Log.Warn().Err(err).Msg("could not note that the join token is not needed: remove it from the configuration")
-	}
-	return saved
 }
 
 // issuedBy returns the authority that signed a certificate issued by the cluster.
@@ -144,8 +129,8 @@ func issuedBy(certificate *tls.Certificate) (hash AuthorityHash) {
 }
 
 // enroll requests a certificate from the cluster, only once if the node can start without. The key is saved before the first
-// request: a token for one node is valid for one key.
-func (o *KeyringOpener) enroll(ctx context.Context, saved savedIdentity, token Token, once bool) (savedIdentity, error) {
+// request: a token for one node is valid for one key. held is nil if the node has no certificate yet.
+func (o *KeyringOpener) enroll(ctx context.Context, saved savedIdentity, token Token, held *TLS) (savedIdentity, error) {
 	if saved.RequestedKey == "" {
 		key, err := newKey()
 		if err != nil {
@@ -165,7 +150,8 @@ func (o *KeyringOpener) enroll(ctx context.Context, saved savedIdentity, token T
 		return saved, fmt.Errorf("read requested_key of %s: %w", credentialsFile, err)
 	}
 	e := &enrollment{
-		token: token, addresses: o.Join, self: o.Self, clusterID: o.Folder.Identity.ClusterID, key: key, dial: o.Dial, log: o.Log, once: once,
+		token: token, addresses: o.Join, self: o.Self, clusterID: o.Folder.Identity.ClusterID, key: key, dial: o.Dial, log: o.Log, held: held,
+		once: held != nil && !time.Now().After(held.Expires()),
 		node: Certified{Name: o.Folder.Identity.Name, ID: o.Folder.Identity.ID},
 	}
 	issued, err := e.run(ctx)
@@ -174,7 +160,6 @@ func (o *KeyringOpener) enroll(ctx context.Context, saved savedIdentity, token T
 	}
 	next := saved
 	next.giveUpTrust(o.Folder.Identity.ClusterID)
-	next.SpentToken = token.ID
 	if err := next.install(issued, key); err != nil {
 		return saved, err
 	}

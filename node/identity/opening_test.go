@@ -2,32 +2,80 @@ package identity
 
 import (
 	"context"
-	"errors"
+	"crypto/tls"
+	"encoding/base64"
 	"net"
+	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/rs/zerolog"
 
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// reopen opens the member's keys as at a start with this token, while no other node answers.
-func reopen(t *testing.T, m *testMember, token *Token) (keys *Keyring, asked bool) {
+// foundedKeys returns the keys of a node that has just made an authority.
+func foundedKeys(t *testing.T) *Keyring {
 	t.Helper()
-	opener := &KeyringOpener{
-		Folder: m.folder, Join: []string{"other:5100"},
-		Token:    func() (*Token, error) { return token, nil },
-		Accepted: func(context.Context, *TLS) bool { return false },
-		Dial: func(context.Context, string, string) (net.Conn, error) {
-			asked = true
-			return nil, errors.New("nobody is there")
-		},
-	}
+	opener := &KeyringOpener{Folder: openFolder(t, "n1"), Token: noToken, Bootstrap: true, Lifetime: IssuedLifetime}
 	keys, err := opener.Open(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	return keys, asked
+	return keys
+}
+
+func noToken() (*Token, error) { return nil, nil }
+
+// tokenOf returns the text of a new token for the authority of these keys.
+func tokenOf(keys *Keyring) string { return NewToken(issuedBy(keys.side.certificate.Load())).Encode() }
+
+// undated returns a token as releases up to 0.5.0 wrote it.
+func undated(t *testing.T, text string) string {
+	t.Helper()
+	token, err := ParseToken(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text = strings.Join(strings.Split(text, ".")[:3], ".") + "." + base64.RawURLEncoding.EncodeToString(token.authority[:])
+	return text + "." + tokenCheck(text)
+}
+
+// tokenStart is the start of a node that has a certificate and a token. Only the peer answers it.
+type tokenStart struct {
+	node, peer *Keyring
+	token      string
+	accepted   bool
+}
+
+// run reports whether the peer has got the token's secret, and what the node has logged.
+func (s tokenStart) run(t *testing.T) (sent bool, logged string) {
+	t.Helper()
+	var log strings.Builder
+	var serving sync.WaitGroup
+	opener := &KeyringOpener{
+		Folder: s.node.folder, Join: []string{"peer:5100"}, Log: zerolog.New(&log),
+		Token: func() (*Token, error) {
+			token, err := ParseToken(s.token)
+			return &token, err
+		},
+		Accepted: func(context.Context, *TLS) bool { return s.accepted },
+		Dial: func(context.Context, string, string) (net.Conn, error) {
+			client, server := net.Pipe()
+			serving.Go(func() {
+				defer server.Close()
+				sent = readMessage(tls.Server(server, s.peer.TLS().Server()), &atoll.EnrollRequest{}) == nil
+			})
+			return client, nil
+		},
+	}
+	if _, err := opener.Open(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	serving.Wait()
+	return sent, log.String()
 }
 
 // afterRotation returns the record of a new authority.
@@ -42,24 +90,37 @@ func afterRotation(t *testing.T) *atoll.ClusterAuthority {
 
 // Whoever has stolen the old authority's key could answer such a token.
 func TestLeftoverTokenDoesNotUndoARotation(t *testing.T) {
-	m := startMember(t)
-	old := HashOfDER(m.store.LocalAuthority().GetCertificates()[0].GetDer())
-	leftover, fresh := NewToken(old), NewToken(old)
-	keys, _ := reopen(t, m, &leftover)
-	rotated := afterRotation(t)
-	if err := keys.Adopt(rotated); err != nil {
-		t.Fatal(err)
-	}
-	self := &atoll.Node{Id: m.folder.Identity.ID, Name: m.folder.Identity.Name}
-	if err := keys.RenewExpired(self, rotated, IssuedLifetime, zerolog.Nop()); err != nil {
-		t.Fatal(err)
-	}
-	if _, asked := reopen(t, m, &leftover); asked {
-		t.Error("the node has asked for a certificate with the token that it had before the rotation")
-	}
-	if _, asked := reopen(t, m, &fresh); !asked {
-		t.Error("the node has not used a token that an operator has given it since")
-	}
+	synctest.Test(t, func(t *testing.T) {
+		before := foundedKeys(t)
+		leftover := tokenOf(before)
+		time.Sleep(time.Minute)
+		after := foundedKeys(t)
+		time.Sleep(time.Minute)
+		for name, token := range map[string]string{"dated": leftover, "undated": undated(t, leftover)} {
+			sent, logged := tokenStart{node: after, peer: before, token: token}.run(t)
+			if sent || !strings.Contains(logged, "token create --member") {
+				t.Errorf("%s token from before the rotation: sent %v, logged %q", name, sent, logged)
+			}
+		}
+		if sent, logged := (tokenStart{node: after, peer: before, token: tokenOf(before)}).run(t); !sent {
+			t.Errorf("the node has not used a new token of a cluster that has lost the rotation: %s", logged)
+		}
+	})
+}
+
+// A second node that has missed the rotation still accepts the old certificate, so the first start leaves the token unused.
+func TestTokenAfterAMissedRotationStaysUsable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		before := foundedKeys(t)
+		time.Sleep(time.Minute)
+		after := foundedKeys(t)
+		for name, token := range map[string]string{"dated": tokenOf(after), "undated": undated(t, tokenOf(after))} {
+			tokenStart{node: before, peer: before, token: token, accepted: true}.run(t)
+			if sent, logged := (tokenStart{node: before, peer: after, token: token}).run(t); !sent {
+				t.Errorf("the node has not used its %s token: %s", name, logged)
+			}
+		}
+	})
 }
 
 // A recovery makes the node's own state that of the cluster, with its authority.
@@ -74,7 +135,10 @@ func TestRecoveryTakesBackWhatWasGivenUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	adopts := func() bool {
-		keys, _ := reopen(t, m, nil)
+		keys, err := (&KeyringOpener{Folder: m.folder, Token: noToken}).Open(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
 		if err := keys.Adopt(rotated); err != nil {
 			t.Fatal(err)
 		}

@@ -64,8 +64,11 @@ func newTrust(revision uint64, authorities []*x509.Certificate) *trust {
 }
 
 // has reports whether an authority is trusted.
-func (t *trust) has(hash AuthorityHash) bool {
-	return slices.ContainsFunc(t.authorities, func(c *x509.Certificate) bool { return HashOf(c) == hash })
+func (t *trust) has(hash AuthorityHash) bool { return indexOfAuthority(t.authorities, hash) >= 0 }
+
+// indexOfAuthority returns -1 if no certificate has the hash.
+func indexOfAuthority(certificates []*x509.Certificate, hash AuthorityHash) int {
+	return slices.IndexFunc(certificates, func(c *x509.Certificate) bool { return HashOf(c) == hash })
 }
 
 // AuthorityHash is the SHA-256 of an authority's certificate.
