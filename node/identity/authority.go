@@ -65,12 +65,23 @@ func ParseAuthority(record *atoll.ClusterAuthority) (*Authority, error) {
 
 // MakeAuthority creates a new authority, which no node trusts yet.
 func MakeAuthority(cluster string) (*atoll.AuthorityCertificate, error) {
+	return newAuthorityRecord(cluster, authorityLifetime)
+}
+
+// MakeSuccessor creates the authority for a rotation. It expires after this one, even if this one was made by a clock that
+// was ahead, since nodes tell the order of authorities by that.
+func (a *Authority) MakeSuccessor() (*atoll.AuthorityCertificate, error) {
+	lifetime := max(authorityLifetime, time.Until(a.Signer().NotAfter)+time.Second)
+	return newAuthorityRecord(a.Signer().Subject.CommonName, lifetime)
+}
+
+func newAuthorityRecord(cluster string, lifetime time.Duration) (*atoll.AuthorityCertificate, error) {
 	key, err := newKey()
 	if err != nil {
 		return nil, err
 	}
 	// If this clock is ahead, the authority must stay valid after its correction. Nodes renew their own certificates then.
-	der, err := signAuthority(cluster, key, time.Unix(0, 0))
+	der, err := signAuthority(cluster, key, time.Unix(0, 0), lifetime)
 	if err != nil {
 		return nil, fmt.Errorf("make certificate authority: %w", err)
 	}

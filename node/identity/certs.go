@@ -151,7 +151,7 @@ func makeAuthority(cfg CertificatesConfig, certPath string) ([]byte, error) {
 		return nil, err
 	}
 	name := cmp.Or(cfg.Cluster, DefaultClusterName)
-	der, err := signAuthority(name, key, time.Now().Add(-certificateBackdate))
+	der, err := signAuthority(name, key, time.Now().Add(-certificateBackdate), authorityLifetime)
 	if err != nil {
 		return nil, fmt.Errorf("sign %s: %w", certPath, err)
 	}
@@ -253,8 +253,8 @@ func signNode(node Certified, lifetime time.Duration, key any, authority *x509.C
 }
 
 // signAuthority signs an authority's own certificate.
-func signAuthority(cluster string, key *ecdsa.PrivateKey, validFrom time.Time) ([]byte, error) {
-	template := certificateTemplate(cluster, authorityLifetime)
+func signAuthority(cluster string, key *ecdsa.PrivateKey, validFrom time.Time, lifetime time.Duration) ([]byte, error) {
+	template := certificateTemplate(cluster, lifetime)
 	template.NotBefore = validFrom
 	template.IsCA = true
 	template.BasicConstraintsValid = true

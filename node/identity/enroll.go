@@ -182,16 +182,15 @@ func (e *enrollment) exchange(ctx context.Context, address string, question *ato
 	}
 }
 
-// undoesRotation reports whether the token's authority, which the verified chain has, is older than all that the node trusts.
+// undoesRotation reports whether the token's authority, which the verified chain has, came before the one that signs, as far as the node knows.
 // A thief may have its key. A token that is newer than the node's certificate is exempt: its cluster has lost the rotation.
 func (e *enrollment) undoesRotation(chain []*x509.Certificate) bool {
 	if e.held == nil || e.token.createdUnix > e.held.Begins().Add(certificateBackdate).Unix() {
 		return false
 	}
 	offered := chain[indexOfAuthority(chain, e.token.authority)]
-	// All authorities have the same lifetime, so they end in the order in which they were made.
-	oldest := slices.MinFunc(e.held.trust.Load().authorities, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
-	return offered.NotAfter.Before(oldest.NotAfter)
+	signer := e.held.trust.Load().authorities[0]
+	return offered.NotAfter.Before(signer.NotAfter) // see MakeSuccessor
 }
 
 // enrollingTLS accepts only a node whose certificate is signed by the authority with this hash.

@@ -46,12 +46,15 @@ func (t Token) String() string { return "join token " + t.ID }
 func (t Token) GoString() string { return t.String() }
 
 // NewToken creates a token, which is not valid until the state has it.
-func NewToken(authority AuthorityHash) Token {
+func NewToken(authority AuthorityHash) Token { return NewTokenAt(authority, time.Now()) }
+
+// NewTokenAt is NewToken with the cluster's time, in place of this machine's.
+func NewTokenAt(authority AuthorityHash, now time.Time) Token {
 	var id [5]byte
 	_, _ = rand.Read(id[:]) // never fails: see its documentation
 	t := Token{ID: strings.ToLower(base32.StdEncoding.EncodeToString(id[:])), secret: make([]byte, joinSecretBytes), authority: authority}
 	_, _ = rand.Read(t.secret)
-	t.createdUnix = time.Now().Unix()
+	t.createdUnix = now.Unix()
 	return t
 }
 

@@ -95,6 +95,10 @@ func TestLeftoverTokenDoesNotUndoARotation(t *testing.T) {
 		leftover := tokenOf(before)
 		time.Sleep(time.Minute)
 		after := foundedKeys(t)
+		after.saved.Trusted += before.saved.Trusted // The node has stopped before the rotation's last step.
+		if err := after.saved.write(after.folder); err != nil {
+			t.Fatal(err)
+		}
 		time.Sleep(time.Minute)
 		for name, token := range map[string]string{"dated": leftover, "undated": undated(t, leftover)} {
 			sent, logged := tokenStart{node: after, peer: before, token: token}.run(t)

@@ -77,7 +77,7 @@ func (o *Operations) rotateAuthority(ctx context.Context) (string, error) {
 	if state := identity.RotationOf(record); state != identity.RotationSettled {
 		return "", socket.Refusal(fmt.Sprintf("the certificate authority is already being rotated (%s): 'atoll cluster ca status' shows what it waits for", state))
 	}
-	made, err := identity.MakeAuthority(authority.Signer().Subject.CommonName)
+	made, err := authority.MakeSuccessor()
 	if err != nil {
 		return "", err
 	}

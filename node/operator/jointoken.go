@@ -126,8 +126,8 @@ func (o *Operations) createToken(ctx context.Context, request JoinTokenRequest) 
 	if identity.RotationOf(o.Store.LocalAuthority()) == identity.RotationSpreading {
 		return nil, socket.Refusal("the certificate authority is being rotated, which would void the token: wait until 'atoll cluster ca status' shows that the new CA signs")
 	}
-	token := identity.NewToken(identity.HashOf(authority.Signer()))
 	now := o.Peers.Now()
+	token := identity.NewTokenAt(identity.HashOf(authority.Signer()), now)
 	record := &atoll.JoinToken{
 		Id: token.ID, Sha256: token.Hash(), CreatedUnixMs: now.UnixMilli(), ExpiresUnixMs: now.Add(request.TTL).UnixMilli(),
 		Uses: uint32(request.Uses), Member: request.Member, Description: request.Description,
