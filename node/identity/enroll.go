@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"slices"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -54,7 +53,7 @@ var errStranger = errors.New("the node there does not belong to the join token's
 
 // errLeftover says that a token would take the node back to an authority that was replaced.
 var errLeftover = errors.New("the node there has an older CA than this node, and the join token may be from before the rotation, so its secret was not sent. " +
-	"If the other nodes were reset to before the rotation, check the clocks and use a new token ('atoll node token create --member NAME', on an upgraded node)")
+	"If the other nodes were reset to before the rotation, use a new token ('atoll node token create --member NAME' on one of them; docs/tls.md#when-something-is-wrong)")
 
 // dialer opens a TCP connection.
 type dialer = func(ctx context.Context, network, address string) (net.Conn, error)
@@ -126,10 +125,11 @@ func (e *enrollment) askAll(ctx context.Context) (*atoll.IssuedCertificate, erro
 	if len(faults) == 0 {
 		return nil, fmt.Errorf("%w: join lists no other node: add the cluster address of a member", errRefused)
 	}
-	if strangers < len(faults) {
-		faults = slices.DeleteFunc(faults, func(err error) bool { return errors.Is(err, errStranger) })
+	err := errors.Join(faults...)
+	if strangers > 0 && strangers < len(faults) { // The others may be of the token's cluster, so this is no errStranger.
+		return nil, errors.New(err.Error())
 	}
-	return nil, errors.Join(faults...)
+	return nil, err
 }
 
 // ask asks one node for the certificate.

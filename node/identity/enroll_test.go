@@ -320,6 +320,17 @@ func TestManInTheMiddle(t *testing.T) {
 	}
 }
 
+// The node keeps trying, since the dead node may be the right one, but says what the other has shown.
+func TestDeadAddressHidesNoStranger(t *testing.T) {
+	m := startMember(t)
+	e := m.enrolling("n2", NewToken(AuthorityHash{1}))
+	e.addresses = append(e.addresses, "127.0.0.1:0")
+	_, err := e.askAll(t.Context())
+	if err == nil || errors.Is(err, errStranger) || !strings.Contains(err.Error(), "you need a new token") {
+		t.Errorf("error is %v", err)
+	}
+}
+
 func TestTokensThatAreNotWhole(t *testing.T) {
 	token := NewToken(sha256.Sum256([]byte("authority")))
 	text := token.Encode()

@@ -93,8 +93,10 @@ func (o *KeyringOpener) first(ctx context.Context, saved savedIdentity) (savedId
 // replaced.
 func (o *KeyringOpener) later(ctx context.Context, saved savedIdentity) (savedIdentity, error) {
 	token, err := o.Token()
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // A token's file may be removed after the join.
+		o.Log.Warn().Err(err).Msg("could not read the join token: starting with the certificate that this node has")
+	}
 	if err != nil || token == nil {
-		o.Log.Debug().Err(err).Msg("no join token, and none needed")
 		return saved, nil
 	}
 	identity, err := saved.identity(o.Folder)

@@ -158,3 +158,11 @@ func TestRecoveryTakesBackWhatWasGivenUp(t *testing.T) {
 		t.Error("after a recovery, the node does not trust the authority in its state")
 	}
 }
+
+func TestMistypedTokenIsReported(t *testing.T) {
+	keys := foundedKeys(t)
+	_, logged := tokenStart{node: keys, token: tokenOf(keys)[:40]}.run(t)
+	if !strings.Contains(logged, `"warn"`) || !strings.Contains(logged, "mistyped") {
+		t.Errorf("the log has no warning of the token: %s", logged)
+	}
+}
