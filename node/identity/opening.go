@@ -112,7 +112,7 @@ func (o *KeyringOpener) later(ctx context.Context, saved savedIdentity) (savedId
 	defer cancel()
 	// The other nodes may all be down and wait for this one, so it starts without an answer.
 	next, err := o.enroll(ctx, saved, *token, identity)
-	if err != nil && strings.Contains(err.Error(), removedWords) { // With its old certificate, nobody would tell it so.
+	if errors.Is(err, errRefused) && strings.Contains(err.Error(), removedWords) { // With its old certificate, nobody would tell it so.
 		return saved, ErrRemoved
 	}
 	if err != nil {

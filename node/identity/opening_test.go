@@ -2,9 +2,13 @@ package identity
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/base64"
 	"net"
+	"net/http/httptest"
+	"net/url"
 	"strings"
 	"sync"
 	"testing"
@@ -164,5 +168,38 @@ func TestMistypedTokenIsReported(t *testing.T) {
 	_, logged := tokenStart{node: keys, token: tokenOf(keys)[:40]}.run(t)
 	if !strings.Contains(logged, `"warn"`) || !strings.Contains(logged, "mistyped") {
 		t.Errorf("the log has no warning of the token: %s", logged)
+	}
+}
+
+// The error of a failed handshake quotes the server's certificate, in which anybody can write anything.
+func TestOnlyTheClusterSaysThatANodeWasRemoved(t *testing.T) {
+	key, err := newKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	template := certificateTemplate("stranger", time.Hour)
+	template.URIs = []*url.URL{{Opaque: "://" + removedWords}}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	stranger := httptest.NewUnstartedServer(nil)
+	shown := &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}
+	stranger.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return shown, nil }}
+	stranger.StartTLS()
+	defer stranger.Close()
+	var log strings.Builder
+	token := NewToken(AuthorityHash{1})
+	opener := &KeyringOpener{
+		Folder: foundedKeys(t).folder, Join: []string{stranger.Listener.Addr().String()}, Log: zerolog.New(&log),
+		Token:    func() (*Token, error) { return &token, nil },
+		Accepted: func(context.Context, *TLS) bool { return false },
+		Dial:     (&net.Dialer{}).DialContext,
+	}
+	if _, err := opener.Open(t.Context()); err != nil {
+		t.Fatalf("a stranger has kept the node from starting: %v", err)
+	}
+	if !strings.Contains(log.String(), removedWords) {
+		t.Errorf("the handshake has not failed with the stranger's words: %s", &log)
 	}
 }
