@@ -175,6 +175,9 @@ func (s *step) giveMemberTokens(asked *machine) error {
 		if n.State != operator.StateDown || m == nil || !m.isFree() || !status.Works.Quorum {
 			continue
 		}
+		if _, found := m.readCertificate(); !found { // With new disks it is a new node, which needs a plain token.
+			continue
+		}
 		token, err := call(s.world, bySocket(asked), operator.CreateJoinTokenOp, operator.CreateJoinTokenInput{TTL: "2h", Uses: "1", Member: m.name})
 		if err != nil {
 			return err
