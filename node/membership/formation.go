@@ -84,10 +84,9 @@ func (f *Formation) awaitVoters(ctx context.Context) error {
 			return nil
 		}
 		if err := loop.Sleep(ctx, formationInterval); err != nil {
-			// A majority of the voters it should have: with fewer, most nodes may have formed a
-			// cluster without this one, by a list in another order.
-			if errors.Is(err, context.DeadlineExceeded) && voters <= wanted/2 {
-				return fmt.Errorf("only %d of %d nodes joined within %s: give all nodes the same list in join, in the same order, and start again", voters, wanted, votersTimeout)
+			// Without a majority of its list, most nodes may have formed a cluster without this one, by a list in another order.
+			if listed := f.listedVoters(); errors.Is(err, context.DeadlineExceeded) && listed > 0 && voters <= listed/2 {
+				return fmt.Errorf("only %d of %d nodes joined within %s: give all nodes the same list in join, in the same order, and start again", voters, listed, votersTimeout)
 			}
 			if errors.Is(err, context.DeadlineExceeded) {
 				f.Log.Warn().Int("voters", voters).Int("wanted", wanted).Msg("serving with fewer voters than the cluster should have, or before the votes are spread over the zones")
@@ -107,18 +106,22 @@ func (f *Formation) voters() (have, wanted int, settled bool) {
 			have++
 		}
 	}
-	expected := len(f.Config.Join)
-	if f.Credentials.ByToken() {
-		expected = 0 // the others join once an operator gives them a token
-	}
 	var away []string
 	for _, node := range f.Store.LocalNodes() {
 		if node.Liveness != atoll.Liveness_LIVENESS_UNSPECIFIED && node.Id != f.Self.Id {
 			away = append(away, node.Id)
 		}
 	}
-	wanted = min(max(len(members), expected), consensus.DefaultConfig().MaxVoters)
+	wanted = min(max(len(members), f.listedVoters()), consensus.DefaultConfig().MaxVoters)
 	return have, wanted, len(members) >= wanted && InGroup(f.Replica, f.Self.Id) && f.Replica.VotesSettled(away)
+}
+
+// listedVoters is how many voters the list in join promises. With tokens it promises none: the others join once an operator gives them one.
+func (f *Formation) listedVoters() int {
+	if f.Credentials.ByToken() {
+		return 0
+	}
+	return min(len(f.Config.Join), consensus.DefaultConfig().MaxVoters)
 }
 
 // formOrFind decides whether this node, whose folder is empty, forms the cluster. It does
