@@ -33,7 +33,7 @@ func (s *Store) deleteRepositoryForever(ctx context.Context, repository string) 
 		return absent
 	}
 	if released, err := s.dropHistory(ctx, &proto.DropHistory{Scope: repository}); err != nil || released > 0 {
-		return err
+		return cutShort(err)
 	}
 	return absent
 }
@@ -46,7 +46,7 @@ func (s *Store) deleteImageForever(ctx context.Context, repository, digest strin
 	if err := s.deleteManifest(ctx, repository, digest, wanted, true); err != nil && (!IsAbsent(err) || len(targets) == 0) {
 		return err
 	}
-	return s.pruneForever(ctx, repository, digest, targets)
+	return cutShort(s.pruneForever(ctx, repository, digest, targets))
 }
 
 // deleteTagForever ends the tag's history last, so that a call that was cut off can be repeated.
@@ -78,10 +78,10 @@ func (s *Store) deleteTagForever(ctx context.Context, repository, tag string, wa
 		return err
 	}
 	if err := s.pruneForever(ctx, repository, "", targets); err != nil {
-		return err
+		return cutShort(err)
 	}
 	_, err = s.propose(ctx, &proto.Command{Forever: true, Body: &proto.Command_ForgetTag{ForgetTag: &proto.ForgetTag{Repository: repository, Tag: tag}}})
-	return err
+	return cutShort(err)
 }
 
 // historyLooks bounds the changes of a repository that inOtherHistories reads.

@@ -144,8 +144,11 @@ func (s *Store) deleteRepository(ctx context.Context, repository string, forever
 	if err := s.checkNoImmutable(ctx, repository); err != nil {
 		return err
 	}
-	for {
+	for begun := false; ; begun = true {
 		result, err := s.propose(ctx, &proto.Command{Forever: forever, Body: &proto.Command_DeleteRepository{DeleteRepository: &proto.DeleteRepository{Repository: repository}}})
+		if begun {
+			err = cutShort(err)
+		}
 		if err != nil || !result.GetUnfinished() {
 			return err
 		}

@@ -231,3 +231,12 @@ func refusalSentinel(refusal proto.Refusal) error {
 func IsAbsent(err error) bool {
 	return errors.Is(err, ErrBlobUnknown) || errors.Is(err, ErrManifestUnknown) || errors.Is(err, ErrRepositoryUnknown)
 }
+
+// cutShort is for the error of a change whose first command has been applied. If the cluster has stopped taking changes since, the
+// cause is not wrapped: it would say that nothing has changed.
+func cutShort(err error) error {
+	if errors.Is(err, ErrStandby) || errors.Is(err, ErrFrozen) {
+		return fmt.Errorf("%w: only a part of the change was made, so repeat it: %s", ErrOutcomeUnknown, err.Error())
+	}
+	return err
+}

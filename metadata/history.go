@@ -332,8 +332,11 @@ func (c *commandTx) dropImageOf(repository, digest, reason string, onRequest boo
 
 // dropHistory proposes the command until it is done.
 func (s *Store) dropHistory(ctx context.Context, command *proto.DropHistory) (released uint64, err error) {
-	for {
+	for begun := false; ; begun = true {
 		result, err := s.propose(ctx, &proto.Command{Body: &proto.Command_DropHistory{DropHistory: command}})
+		if begun {
+			err = cutShort(err)
+		}
 		if released += result.GetBytes(); err != nil || !result.GetUnfinished() {
 			return released, err
 		}

@@ -333,6 +333,9 @@ func (s *Store) RestoreRepository(ctx context.Context, repository string) (Resto
 		return Restored{}, fmt.Errorf("%w: no deletion of repository %q is on record", ErrNotInHistory, repository)
 	}
 	restored, err := s.restoreMissing(ctx, repository, targets)
+	if restored.Tags+restored.Images > 0 {
+		return restored, cutShort(err)
+	}
 	if err == nil && restored.Skipped == len(targets) {
 		err = fmt.Errorf("%w: the images of repository %q are no longer kept", ErrNotInHistory, repository)
 	}
