@@ -185,7 +185,7 @@ func (e *enrollment) exchange(ctx context.Context, address string, question *ato
 // undoesRotation reports whether the token's authority, which the verified chain has, came before the one that signs, as far as the node knows.
 // A thief may have its key. A token that is newer than the node's certificate is exempt: its cluster has lost the rotation.
 func (e *enrollment) undoesRotation(chain []*x509.Certificate) bool {
-	if e.held == nil || e.token.createdUnix > e.held.Begins().Add(certificateBackdate).Unix() {
+	if e.held == nil || e.token.isNewerThan(e.held) {
 		return false
 	}
 	offered := chain[indexOfAuthority(chain, e.token.authority)]

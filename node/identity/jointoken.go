@@ -65,6 +65,11 @@ func (t Token) Hash() []byte {
 	return sum[:]
 }
 
+// isNewerThan reports whether the token was created after a node's certificate, and so is no leftover.
+func (t Token) isNewerThan(held *TLS) bool {
+	return t.createdUnix > held.Begins().Add(certificateBackdate).Unix()
+}
+
 // Encode returns the token as a string. Secret.
 func (t Token) Encode() string {
 	authority := binary.BigEndian.AppendUint64(t.authority[:], uint64(t.createdUnix))

@@ -88,9 +88,8 @@ func (o *KeyringOpener) first(ctx context.Context, saved savedIdentity) (savedId
 	return foundCluster(o.Folder, o.Lifetime)
 }
 
-// later is for a node that has a certificate. It only uses a join token if the other nodes
-// reject its certificate: it was away for so long that this has expired, or the authority was
-// replaced.
+// later is for a node that has a certificate. It only uses a join token if it was away for so long
+// that the certificate has expired, or the authority was replaced.
 func (o *KeyringOpener) later(ctx context.Context, saved savedIdentity) (savedIdentity, error) {
 	token, err := o.Token()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // A token's file may be removed after the join.
@@ -105,7 +104,11 @@ func (o *KeyringOpener) later(ctx context.Context, saved savedIdentity) (savedId
 	}
 	certificate := identity.certificate.Load()
 	expired := time.Now().After(certificate.Leaf.NotAfter)
-	if !expired && (issuedBy(certificate) == token.authority || o.Accepted(ctx, identity)) {
+	if !expired && issuedBy(certificate) == token.authority {
+		return saved, nil
+	}
+	// A node that accepts the certificate may have missed the same rotation, so that rules out only a leftover token.
+	if !expired && !token.isNewerThan(identity) && o.Accepted(ctx, identity) {
 		return saved, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, enrollAgainTimeout)

@@ -116,17 +116,32 @@ func TestLeftoverTokenDoesNotUndoARotation(t *testing.T) {
 	})
 }
 
-// A second node that has missed the rotation still accepts the old certificate, so the first start leaves the token unused.
-func TestTokenAfterAMissedRotationStaysUsable(t *testing.T) {
+// A second node that has missed the rotation still accepts the old certificate.
+func TestNewTokenIsUsedThoughAnotherNodeAccepts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		before := foundedKeys(t)
+		leftover := tokenOf(before)
+		time.Sleep(time.Minute)
+		after := foundedKeys(t)
+		if sent, logged := (tokenStart{node: before, peer: after, token: tokenOf(after), accepted: true}).run(t); !sent {
+			t.Errorf("the node has not used a token that is newer than its certificate: %s", logged)
+		}
+		if sent, logged := (tokenStart{node: after, peer: after, token: leftover, accepted: true}).run(t); sent || logged != "" {
+			t.Errorf("the node has tried a leftover token: %s", logged)
+		}
+	})
+}
+
+// A token of an earlier release has no date, so the node leaves it unused while another one accepts its certificate.
+func TestUndatedTokenStaysUsable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		before := foundedKeys(t)
 		time.Sleep(time.Minute)
 		after := foundedKeys(t)
-		for name, token := range map[string]string{"dated": tokenOf(after), "undated": undated(t, tokenOf(after))} {
-			tokenStart{node: before, peer: before, token: token, accepted: true}.run(t)
-			if sent, logged := (tokenStart{node: before, peer: after, token: token}).run(t); !sent {
-				t.Errorf("the node has not used its %s token: %s", name, logged)
-			}
+		token := undated(t, tokenOf(after))
+		tokenStart{node: before, peer: before, token: token, accepted: true}.run(t)
+		if sent, logged := (tokenStart{node: before, peer: after, token: token}).run(t); !sent {
+			t.Errorf("the node has not used its token: %s", logged)
 		}
 	})
 }
