@@ -53,6 +53,8 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.StrandedRecord.essence":              RemovalsLevel,
 	"atoll.v1.StrandedRecord.grants":               RemovalsLevel,
 	"atoll.v1.StrandedRecord.account":              RemovalsLevel,
+	"atoll.v1.StrandedRecord.parted_unix_ms":       RemovalsLevel,
+	"atoll.v1.Site.next_epoch":                     RemovalsLevel,
 	"atoll.v1.CHANGE_ACTION_STANDBY_TOKEN_ADDED":   RemovalsLevel,
 	"atoll.v1.CHANGE_ACTION_STANDBY_TOKEN_DELETED": RemovalsLevel,
 

@@ -3,7 +3,6 @@ package metadata
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,24 +12,15 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// What an old primary has removed or moved is repeated at the new one, unless that has written the record since it was promoted.
+// What an old primary has removed or moved is repeated at the new one, unless that has written the record since the sites parted.
 
 // RemovalsLevel is the level from which a rescue brings removals, and the trail has standby tokens.
 const RemovalsLevel = 6
 
 // isUnchanged reports whether this site is sure that nobody has written a record which the other site has not seen.
 func (v view) isUnchanged(promotion *proto.SitePromotion, past pasts, own, theirs *proto.StrandedRecord) (bool, error) {
-	name := pastName(theirs.GetKey())
-	steps := past[name]
-	seen := slices.IndexFunc(steps, func(step pastStep) bool { // After a failback, the other site is this one.
-		return step.unixMS == theirs.GetUnixMs() && step.digest == theirs.GetDigest() && step.removes == theirs.GetRemoved()
-	})
-	isLate := func(step pastStep) bool {
-		return step.unixMS >= theirs.GetUnixMs() || !step.imported && step.unixMS >= promotion.GetUnixMs()
-	}
-	isNews := func(step pastStep) bool { return !step.removes && (seen >= 0 || isLate(step)) }
-	switch {
-	case promotion == nil, slices.ContainsFunc(steps[seen+1:], isNews), theirs.GetRemoved() && slices.ContainsFunc(past[usesOf(name)], isLate):
+	switch name := pastName(theirs.GetKey()); {
+	case promotion == nil, theirs.GetPartedUnixMs() == 0, past.hasUnseenWrite(promotion, theirs):
 		return false, nil
 	case name.bucket == string(bucketManifests):
 		repository, digest := splitRepositoryKey(name.key)
@@ -40,22 +30,44 @@ func (v view) isUnchanged(promotion *proto.SitePromotion, past pasts, own, their
 	case own.GetUnixMs() > apartSince(promotion, theirs): // The trail lacks repeated pushes of tags, and other sites' standby tokens.
 		return false, nil
 	}
-	return v.trailIsWhole(promotion)
+	return v.trailIsWhole(theirs.GetPartedUnixMs())
+}
+
+// hasUnseenWrite reports whether the trail has a write of a record that the other site may not have seen.
+func (p pasts) hasUnseenWrite(promotion *proto.SitePromotion, theirs *proto.StrandedRecord) bool {
+	isLate := func(step pastStep) bool {
+		if step.imported && promotion.GetUnixMs() == theirs.GetPartedUnixMs() { // It is from before the parting, whatever its time says.
+			return step.unixMS >= theirs.GetUnixMs()
+		}
+		return step.unixMS >= apartSince(promotion, theirs)
+	}
+	isTheirs := func(step pastStep) bool {
+		return step.unixMS == theirs.GetUnixMs() && step.digest == theirs.GetDigest() && step.removes == theirs.GetRemoved()
+	}
+	name := pastName(theirs.GetKey())
+	if theirs.GetRemoved() && slices.ContainsFunc(p[usesOf(name)], isLate) {
+		return true
+	}
+	// After a failback, the other site is this one. Only then does the order of the trail say what it had seen.
+	if made := slices.IndexFunc(p[name], func(step pastStep) bool { return isTheirs(step) && !step.imported }); made >= 0 {
+		return slices.ContainsFunc(p[name][made+1:], func(step pastStep) bool { return !step.removes })
+	}
+	return slices.ContainsFunc(p[name], func(step pastStep) bool { return !step.removes && isLate(step) && !isTheirs(step) })
 }
 
 // apartSince returns the time after which the other site may not have seen a write of its record.
 func apartSince(promotion *proto.SitePromotion, theirs *proto.StrandedRecord) int64 {
-	return min(promotion.GetUnixMs(), theirs.GetUnixMs())
+	return min(promotion.GetUnixMs(), theirs.GetPartedUnixMs(), theirs.GetUnixMs())
 }
 
-// trailIsWhole reports whether the trail has all changes since a promotion.
-func (v view) trailIsWhole(promotion *proto.SitePromotion) (whole bool, _ error) {
+// trailIsWhole reports whether the trail has all changes since a time.
+func (v view) trailIsWhole(unixMS int64) (whole bool, _ error) {
 	evicted, err := v.lastEvicted(evictedOfAll)
-	if err != nil || evicted.GetTimeUnixMs() >= promotion.GetUnixMs() {
+	if err != nil || evicted.GetTimeUnixMs() >= unixMS {
 		return false, err
 	}
-	err = scanRecords(v, bucketChanges, span{}, func(key []byte, first *proto.Change) error {
-		whole = first.GetSerial() == 1 || binary.BigEndian.Uint64(key) <= promotion.GetLogIndex()
+	err = scanRecords(v, bucketChanges, span{}, func(_ []byte, first *proto.Change) error {
+		whole = first.GetSerial() == 1 || first.GetTimeUnixMs() <= unixMS
 		return errStop
 	})
 	return whole, err

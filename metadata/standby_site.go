@@ -77,9 +77,21 @@ func (c *commandTx) putSite(command *proto.PutSite) error {
 			return err
 		}
 	}
+	next.NextEpoch = c.nextEpochOf(old)
 	next.Revision = c.At.LogIndex
 	c.site = next // Nothing after this may refuse the command.
 	return siteTable.put(c, next)
+}
+
+// nextEpochOf stays the same while a site has only heard of later epochs.
+func (c *commandTx) nextEpochOf(site *proto.Site) uint64 {
+	switch {
+	case c.level < RemovalsLevel:
+		return 0
+	case site.GetRole() == proto.SiteRole_SITE_ROLE_FENCED, site.GetUncompared():
+		return site.GetNextEpoch()
+	}
+	return site.GetEpoch() + 1
 }
 
 // promote notes where the old primary's history ends, and prepares the work that has rested.

@@ -102,7 +102,9 @@ type Site struct {
 	// The primary before this one, which a rollback would make a primary again.
 	Predecessor *SitePartner `protobuf:"bytes,14,opt,name=predecessor,proto3" json:"predecessor,omitempty"`
 	// It has yet to list what its primary lacks, and adopts nothing until then. From level 5 on.
-	Uncompared    bool `protobuf:"varint,15,opt,name=uncompared,proto3" json:"uncompared,omitempty"`
+	Uncompared bool `protobuf:"varint,15,opt,name=uncompared,proto3" json:"uncompared,omitempty"`
+	// The epoch after the last one in which it has taken writes or followed. From level 6 on.
+	NextEpoch     uint64 `protobuf:"varint,16,opt,name=next_epoch,json=nextEpoch,proto3" json:"next_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -240,6 +242,13 @@ func (x *Site) GetUncompared() bool {
 		return x.Uncompared
 	}
 	return false
+}
+
+func (x *Site) GetNextEpoch() uint64 {
+	if x != nil {
+		return x.NextEpoch
+	}
+	return 0
 }
 
 // SitePartner says how to reach another cluster.
@@ -1216,7 +1225,7 @@ var File_standby_proto protoreflect.FileDescriptor
 const file_standby_proto_rawDesc = "" +
 	"\n" +
 	"\rstandby.proto\x12\batoll.v1\x1a\n" +
-	"seal.proto\"\x89\x04\n" +
+	"seal.proto\"\xa8\x04\n" +
 	"\x04Site\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12&\n" +
@@ -1236,7 +1245,9 @@ const file_standby_proto_rawDesc = "" +
 	"\vpredecessor\x18\x0e \x01(\v2\x15.atoll.v1.SitePartnerR\vpredecessor\x12\x1e\n" +
 	"\n" +
 	"uncompared\x18\x0f \x01(\bR\n" +
-	"uncompared\"\x8a\x01\n" +
+	"uncompared\x12\x1d\n" +
+	"\n" +
+	"next_epoch\x18\x10 \x01(\x04R\tnextEpoch\"\x8a\x01\n" +
 	"\vSitePartner\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x0e\n" +

@@ -49,10 +49,12 @@ type StrandedRecord struct {
 	OnlyMembers bool `protobuf:"varint,13,opt,name=only_members,json=onlyMembers,proto3" json:"only_members,omitempty"`
 	// Who has made the change, if the record or the trail tells. From level 6 on.
 	Account string `protobuf:"bytes,14,opt,name=account,proto3" json:"account,omitempty"`
-	// Of an account, a project or a group of edges. From level 6 on, as is the next.
+	// Of an account, a project or a group of edges. From level 6 on, as are the next.
 	Grants *Grants `protobuf:"bytes,15,opt,name=grants,proto3" json:"grants,omitempty"`
 	// A hash of such a record that is the same at two sites which have made the same change.
-	Essence       uint64 `protobuf:"fixed64,16,opt,name=essence,proto3" json:"essence,omitempty"`
+	Essence uint64 `protobuf:"fixed64,16,opt,name=essence,proto3" json:"essence,omitempty"`
+	// The time of the promotion that has stranded it; 0 if the site does not know that one.
+	PartedUnixMs  int64 `protobuf:"varint,17,opt,name=parted_unix_ms,json=partedUnixMs,proto3" json:"parted_unix_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -195,6 +197,13 @@ func (x *StrandedRecord) GetGrants() *Grants {
 func (x *StrandedRecord) GetEssence() uint64 {
 	if x != nil {
 		return x.Essence
+	}
+	return 0
+}
+
+func (x *StrandedRecord) GetPartedUnixMs() int64 {
+	if x != nil {
+		return x.PartedUnixMs
 	}
 	return 0
 }
@@ -393,7 +402,7 @@ const file_stranded_proto_rawDesc = "" +
 	"\n" +
 	"\x0estranded.proto\x12\batoll.v1\x1a\n" +
 	"edge.proto\x1a\n" +
-	"gate.proto\x1a\rproject.proto\x1a\rstandby.proto\"\x85\x04\n" +
+	"gate.proto\x1a\rproject.proto\x1a\rstandby.proto\"\xab\x04\n" +
 	"\x0eStrandedRecord\x12'\n" +
 	"\x03key\x18\x01 \x01(\v2\x15.atoll.v1.FollowedKeyR\x03key\x12\x17\n" +
 	"\aunix_ms\x18\x02 \x01(\x03R\x06unixMs\x12\x18\n" +
@@ -411,7 +420,8 @@ const file_stranded_proto_rawDesc = "" +
 	"\fonly_members\x18\r \x01(\bR\vonlyMembers\x12\x18\n" +
 	"\aaccount\x18\x0e \x01(\tR\aaccount\x12(\n" +
 	"\x06grants\x18\x0f \x01(\v2\x10.atoll.v1.GrantsR\x06grants\x12\x18\n" +
-	"\aessence\x18\x10 \x01(\x06R\aessence\"\\\n" +
+	"\aessence\x18\x10 \x01(\x06R\aessence\x12$\n" +
+	"\x0eparted_unix_ms\x18\x11 \x01(\x03R\fpartedUnixMs\"\\\n" +
 	"\x06Grants\x12\x16\n" +
 	"\x06hashes\x18\x01 \x03(\x06R\x06hashes\x12:\n" +
 	"\redge_removals\x18\x02 \x03(\v2\x15.atoll.v1.EdgeRemovalR\fedgeRemovals\"l\n" +

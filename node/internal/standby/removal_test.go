@@ -226,7 +226,7 @@ func TestRescueRevokesGrantsAndAddsNone(t *testing.T) {
 				w.says(done.Records, "manual revokes secret leaked, group admins, pull in prod, push in prod;")
 				w.says(done.Records, "(which leaves no password or secret: set a new one)")
 				w.says(done.Records, "change of edge group ship rescued revokes edge stolen, token 1")
-				w.says(done.Records, "NOT revoked, since the primary has changed it too: revoke there what it should not grant of user:lea as reader")
+				w.says(done.Records, "NOT revoked, since the primary may have changed it too: revoke there what it should not grant of user:lea as reader")
 				robot, robotErr := primary.Store.Account(ctx, "ci")
 				user, userErr := primary.Store.Account(ctx, "lea")
 				project, projectErr := primary.Store.LocalProject("pay")

@@ -28,7 +28,7 @@ func (r *rescuer) sendRemoval(ctx context.Context, record *proto.StrandedRecord)
 	return standbys.Rescued, "", err
 }
 
-// sendRevocations leaves a record to the operator if the primary has changed it too, or if it differs in more.
+// sendRevocations leaves a record to the operator if the primary may have changed it too, or if it differs in more.
 func (r *rescuer) sendRevocations(ctx context.Context, record *proto.StrandedRecord, fate *proto.RecordFate) (outcome, reason string, _ error) {
 	offer := &proto.RescueOffer{Record: record, DryRun: r.DryRun || !fate.GetUnchanged()}
 	answer, err := r.primary.ask(ctx, &proto.SiteRequest{From: r.greeting(nil), Rescue: offer})
@@ -39,7 +39,7 @@ func (r *rescuer) sendRevocations(ctx context.Context, record *proto.StrandedRec
 	case err != nil || grants == "":
 		return standbys.Manual, repeatIt, err
 	case !fate.GetUnchanged():
-		return standbys.Manual, "NOT revoked, since the primary has changed it too: revoke there what it should not grant of " + grants, nil
+		return standbys.Manual, "NOT revoked, since the primary may have changed it too: revoke there what it should not grant of " + grants, nil
 	case answer.GetEqual():
 		return standbys.Rescued, "revokes " + grants, nil
 	}

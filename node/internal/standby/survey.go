@@ -50,9 +50,11 @@ func (s *Site) survey(ctx context.Context, to *proto.SitePartner, found func([]*
 		return err
 	}
 	defer primary.close()
-	if answer, err := primary.ask(ctx, &proto.SiteRequest{From: s.greeting(nil)}); err != nil || !answer.GetFrom().GetCompares() {
+	answer, err := primary.ask(ctx, &proto.SiteRequest{From: s.greeting(nil)})
+	if err != nil || !answer.GetFrom().GetCompares() {
 		return cmp.Or(err, errOldRelease)
 	}
+	parted := partedFrom(answer.GetFrom(), s.Store.LocalSite())
 	for _, kind := range listedKinds {
 		if (kind == kindTokens || kind == kindHistory) && s.Store.Level() < metadata.RemovalsLevel {
 			continue
@@ -64,6 +66,9 @@ func (s *Site) survey(ctx context.Context, to *proto.SitePartner, found func([]*
 			}
 			records, err := s.strandedAmong(ctx, primary, keys)
 			records = slices.DeleteFunc(records, isBeyondSurvey)
+			for _, record := range records {
+				record.PartedUnixMs = parted
+			}
 			if err == nil && len(records) > 0 {
 				err = found(records)
 			}
@@ -73,6 +78,15 @@ func (s *Site) survey(ctx context.Context, to *proto.SitePartner, found func([]*
 		}
 	}
 	return nil
+}
+
+// partedFrom returns the time up to which a primary has only what this site has seen. That is its promotion, if it was a standby in
+// this site's last epoch. Otherwise the time is unknown, and 0.
+func partedFrom(primary *proto.SiteGreeting, site *proto.Site) int64 {
+	if primary.GetEpoch() != site.GetNextEpoch() || primary.GetPromotion().GetOldIndex() == 0 {
+		return 0
+	}
+	return primary.GetPromotion().GetUnixMs()
 }
 
 // isBeyondSurvey is true for all of history but deletions for good, and for all of tokens but revocations.
