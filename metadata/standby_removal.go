@@ -30,7 +30,7 @@ func (v view) isUnchanged(promotion *proto.SitePromotion, past pasts, own, their
 	case own.GetUnixMs() > apartSince(promotion, theirs): // The trail lacks repeated pushes of tags, and other sites' standby tokens.
 		return false, nil
 	}
-	return v.trailIsWhole(theirs.GetPartedUnixMs())
+	return v.trailIsWhole(promotion, theirs.GetPartedUnixMs())
 }
 
 // hasUnseenWrite reports whether the trail has a write of a record that the other site may not have seen.
@@ -60,14 +60,14 @@ func apartSince(promotion *proto.SitePromotion, theirs *proto.StrandedRecord) in
 	return min(promotion.GetUnixMs(), theirs.GetPartedUnixMs(), theirs.GetUnixMs())
 }
 
-// trailIsWhole reports whether the trail has all changes since a time.
-func (v view) trailIsWhole(unixMS int64) (whole bool, _ error) {
-	evicted, err := v.lastEvicted(evictedOfAll)
-	if err != nil || evicted.GetTimeUnixMs() >= unixMS {
+// trailIsWhole reports whether the trail has all changes since a time. What it has from a former primary may have lost its beginning.
+func (v view) trailIsWhole(promotion *proto.SitePromotion, unixMS int64) (whole bool, _ error) {
+	evictions, err := recordsIn[*proto.EvictedChange](v, bucketEvictedChanges, span{})
+	if err != nil || slices.ContainsFunc(evictions, func(last *proto.EvictedChange) bool { return last.GetTimeUnixMs() >= unixMS }) {
 		return false, err
 	}
 	err = scanRecords(v, bucketChanges, span{}, func(_ []byte, first *proto.Change) error {
-		whole = first.GetSerial() == 1 || first.GetTimeUnixMs() <= unixMS
+		whole = first.GetTimeUnixMs() <= unixMS || first.GetSerial() == 1 && promotion.GetUnixMs() <= unixMS
 		return errStop
 	})
 	return whole, err

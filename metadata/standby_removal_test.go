@@ -51,3 +51,30 @@ func TestLateWriteRefusesARepeatedRemoval(t *testing.T) {
 		}
 	}
 }
+
+// A write that the trail has lost may be one that the other site has not seen.
+func TestInheritedGapInTheTrailCountsAsAWrite(t *testing.T) {
+	const parted, later = 100, 200
+	for name, c := range map[string]struct {
+		first     *proto.Change
+		promoted  int64
+		unchanged bool
+	}{
+		"it begins before the parting":       {&proto.Change{TimeUnixMs: parted - 1}, later, true},
+		"it begins with the site's own time": {&proto.Change{TimeUnixMs: parted + 1}, parted, true},
+		"it had expired at a former primary": {&proto.Change{TimeUnixMs: parted + 1}, later, false},
+		"a former primary has evicted some":  {&proto.Change{TimeUnixMs: parted - 1, Project: "ci", EvictedUntilUnixMs: parted + 1}, later, false},
+	} {
+		s, _ := openStore(t, StoreConfig{})
+		raiseTo(t, s, RemovalsLevel)
+		c.first.Serial, c.first.Action = 1, proto.ChangeAction_CHANGE_ACTION_COLLECTED
+		noError(t, s.Import(t.Context(), &proto.Import{Changes: []*proto.Change{c.first}}))
+		theirs := &proto.StrandedRecord{Key: &proto.FollowedKey{Kind: string(bucketAccounts), Key: keyOf("lea")}, UnixMs: later, PartedUnixMs: parted}
+		unchanged, err := readLocal(s, func(v view) (bool, error) {
+			return v.isUnchanged(&proto.SitePromotion{UnixMs: c.promoted}, nil, nil, theirs)
+		})
+		if err != nil || unchanged != c.unchanged {
+			t.Errorf("%s: the record counts as unchanged: %t, %v", name, unchanged, err)
+		}
+	}
+}
