@@ -54,7 +54,7 @@ func (s *Site) survey(ctx context.Context, to *proto.SitePartner, found func([]*
 	if err != nil || !answer.GetFrom().GetCompares() {
 		return cmp.Or(err, errOldRelease)
 	}
-	parted := partedFrom(answer.GetFrom(), s.Store.LocalSite())
+	parted := s.partedFrom(answer.GetFrom())
 	for _, kind := range listedKinds {
 		if (kind == kindTokens || kind == kindHistory) && s.Store.Level() < metadata.RemovalsLevel {
 			continue
@@ -80,13 +80,16 @@ func (s *Site) survey(ctx context.Context, to *proto.SitePartner, found func([]*
 	return nil
 }
 
-// partedFrom returns the time up to which a primary has only what this site has seen. That is its promotion, if it was a standby in
-// this site's last epoch. Otherwise the time is unknown, and 0.
-func partedFrom(primary *proto.SiteGreeting, site *proto.Site) int64 {
-	if primary.GetEpoch() != site.GetNextEpoch() || primary.GetPromotion().GetOldIndex() == 0 {
+// partedFrom returns the time up to which a primary has only what this site has seen. That is its promotion, if it has taken over from
+// this site's last epoch, and this site remembers what it has sent there. Otherwise the time is unknown, and 0.
+func (s *Site) partedFrom(primary *proto.SiteGreeting) int64 {
+	promotion := primary.GetPromotion()
+	isSuccessor := promotion.GetOldCluster() == s.Store.ClusterID() && primary.GetEpoch() == s.Store.LocalSite().GetNextEpoch()
+	remembers := promotion.GetOldIndex() > 0 && promotion.GetOldIndex() <= s.reportOf(primary.GetCluster()).GetServedIndex()
+	if !isSuccessor || !remembers {
 		return 0
 	}
-	return primary.GetPromotion().GetUnixMs()
+	return promotion.GetUnixMs()
 }
 
 // isBeyondSurvey is true for all of history but deletions for good, and for all of tokens but revocations.

@@ -56,6 +56,23 @@ func (w *world) switchBackAndForth() {
 	w.awaitEqual(w.second, w.main)
 }
 
+// loseState replaces the first site by one that lacks its last write, and lets that follow the promoted standby.
+func (w *world) loseState(id string) *cluster {
+	w.Helper()
+	w.main.write("kept")
+	w.awaitEqual(w.main, w.second)
+	w.main.stop()
+	anew := w.start("main", id)
+	anew.Must(anew.Store.PutStandbyToken(w.Context(), w.second.Store.LocalStandbyTokens()[0]))
+	anew.Must(anew.Store.PutAccount(w.Context(), &proto.Account{Name: "lea", Kind: proto.AccountKind_ACCOUNT_KIND_USER}, nil))
+	anew.write("stranded")
+	w.second.Must(w.second.site.promote(w.Context(), true))
+	w.within(time.Minute, "a site of the same family is fenced", func() bool { return !anew.Store.IsPrimary() || id != "main" })
+	anew.Must(w.follow(anew, "second", true))
+	w.awaitEqual(w.second, anew)
+	return anew
+}
+
 func TestLateRescueKeepsWhatTheSiteHasNotSeen(t *testing.T) {
 	for name, part := range map[string]func(*world) (stranded, primary *cluster){
 		"the primary wrote first": func(w *world) (_, _ *cluster) {
@@ -98,6 +115,25 @@ func TestLateRescueKeepsWhatTheSiteHasNotSeen(t *testing.T) {
 			w.awaitEqual(third, w.main)
 			return w.main, third
 		},
+		"two sites were promoted in one epoch": func(w *world) (_, _ *cluster) {
+			third := w.start("third", "third")
+			third.Must(w.follow(third, "main", false))
+			w.awaitEqual(w.main, third)
+			w.cuts.Store(linkOf("second", "main"), true)
+			w.cuts.Store(linkOf("second", "third"), true)
+			w.second.Must(w.second.site.promote(w.Context(), true))
+			third.Must(third.site.promote(w.Context(), false))
+			third.write("kept")
+			w.second.write("stranded")
+			w.awaitEqual(third, w.main)
+			w.main.Must(w.main.site.promote(w.Context(), false))
+			w.awaitEqual(w.main, third)
+			w.cuts.Clear()
+			w.within(time.Minute, "the second site is fenced", func() bool { return !w.second.Store.IsPrimary() })
+			return w.second, w.main
+		},
+		"the site was wiped":       func(w *world) (_, _ *cluster) { return w.loseState("other"), w.second },
+		"the site was rolled back": func(w *world) (_, _ *cluster) { return w.loseState("main"), w.second },
 	} {
 		t.Run(name, func(t *testing.T) {
 			run(t, func(w *world) {
