@@ -99,10 +99,15 @@ func (c *commandTx) addAwaited(n *proto.AwaitedName) error {
 // dropAwaited removes some of the entries with a prefix, and reports whether there are more.
 func (c *commandTx) dropAwaited(prefix []byte) (more bool, _ error) {
 	rests, more, err := c.Suffixes(bucketAwaited, span{Prefix: prefix}, MaxAwaitedAtOnce)
-	for _, rest := range rests {
-		err = cmp.Or(err, c.Remove(bucketAwaited, []byte(string(prefix)+rest)))
+	if err != nil {
+		return false, err
 	}
-	return more, err
+	for _, rest := range rests {
+		if err := c.Remove(bucketAwaited, []byte(string(prefix)+rest)); err != nil {
+			return false, err
+		}
+	}
+	return more, nil
 }
 
 // awaitedListOf returns the list's own entry; nil without a list. It outlasts an abandoned restore, which may still be resumed.
@@ -206,16 +211,24 @@ func (c *commandTx) noteRuleChange(change *proto.Change) error {
 	}
 	entry := &proto.AwaitedName{Kind: rule.kind, Name: change.GetSubject(), Written: !rule.removes}
 	before, err := findRecord[*proto.AwaitedName](c.view, bucketAwaited, awaitedKey(entry))
-	entry.Removed = rule.removes || before.GetRemoved() // A new project of that name must not get the old one's robots.
-	err = cmp.Or(err, c.put(bucketAwaited, awaitedKey(entry), entry))
-	hasRepositories := bucket(rule.kind) == upstreamTable.bucket || bucket(rule.kind) == bucketProjects && !c.command.GetDeleteProject().GetLeavesImages()
-	if !rule.removes || !hasRepositories {
+	if err != nil {
 		return err
 	}
-	for more := true; more && err == nil; {
-		more, err = c.dropAwaited(keyOf(AwaitedRepository, entry.GetName()+"/"))
+	entry.Removed = rule.removes || before.GetRemoved() // A new project of that name must not get the old one's robots.
+	if err := c.put(bucketAwaited, awaitedKey(entry), entry); err != nil {
+		return err
 	}
-	return cmp.Or(err, c.noteArrival(entry.GetName(), "", AwaitedRepository))
+	hasRepositories := bucket(rule.kind) == upstreamTable.bucket || bucket(rule.kind) == bucketProjects && !c.command.GetDeleteProject().GetLeavesImages()
+	if !rule.removes || !hasRepositories {
+		return nil
+	}
+	for more := true; more; {
+		more, err = c.dropAwaited(keyOf(AwaitedRepository, entry.GetName()+"/"))
+		if err != nil {
+			return err
+		}
+	}
+	return c.noteArrival(entry.GetName(), "", AwaitedRepository)
 }
 
 // giveUpAwaited takes a repository off the list, unless an immutable tag is awaited in it: a push could then take that name.
@@ -257,7 +270,10 @@ func (c *commandTx) noteSettings() (again bool, _ error) {
 	}
 	entry := &proto.AwaitedName{Kind: awaitedSettings}
 	again, err := c.Has(bucketAwaited, awaitedKey(entry))
-	return again, cmp.Or(err, c.put(bucketAwaited, awaitedKey(entry), entry))
+	if err != nil {
+		return false, err
+	}
+	return again, c.put(bucketAwaited, awaitedKey(entry), entry)
 }
 
 // explainAbsence adds ErrAwaited to the error of a read, if the name may still arrive.

@@ -23,8 +23,11 @@ func (a *Archive) exportDays(ctx context.Context, e *exporter) error {
 	if err == nil && a.Level() >= daysLevel {
 		err = a.eachRecord(ctx, bucketUsageDays, nil, func(_ view, key string, value []byte) error {
 			begins, scope, err := splitTimeKey([]byte(key))
+			if err != nil {
+				return err
+			}
 			day := &proto.ImportedDay{Scope: scope, UnixMs: begins, Day: &proto.UsageDay{}}
-			if err := cmp.Or(err, state.Decode(bucketUsageDays, []byte(key), value, day.GetDay())); err != nil {
+			if err := state.Decode(bucketUsageDays, []byte(key), value, day.GetDay()); err != nil {
 				return err
 			}
 			e.part.Days = append(e.part.Days, day)

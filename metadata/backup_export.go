@@ -45,7 +45,10 @@ func (a *Archive) ExportTrail(ctx context.Context, send func(*proto.Import) erro
 		e.part.Changes = append(e.part.Changes, change.Change)
 		return e.flush(exportPage)
 	})
-	return cmp.Or(err, e.flush(1))
+	if err != nil {
+		return err
+	}
+	return e.flush(1)
 }
 
 // ExportTimes sends the times and counts of all tags, manifests, scopes and days, and the descriptions of repositories, which a restore

@@ -83,7 +83,10 @@ func (c *commandTx) deleteEach(b bucket, repository string, remove func(reposito
 // deleteTagOfRepository takes a running image's signature along with its tag, so that history knows what it signs.
 func (c *commandTx) deleteTagOfRepository(repository, tag string) error {
 	digest, err := c.digestOf(repository, tag)
-	if err := cmp.Or(err, c.deleteAnyTag(repository, tag)); err != nil || c.level < RunningLevel {
+	if err != nil {
+		return err
+	}
+	if err := c.deleteAnyTag(repository, tag); err != nil || c.level < RunningLevel {
 		return err
 	}
 	subject, subjectErr := c.tagSubject(repository, tag, digest)

@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 
@@ -48,7 +47,10 @@ func (c *commandTx) appendChange(what *proto.Change) error {
 	place := ChangePlace{c.At.LogIndex, c.changes}
 	c.changes++
 	c.recorded = true
-	if err := cmp.Or(c.put(bucketChanges, place.key(), what), c.adoptEviction(what)); err != nil {
+	if err := c.put(bucketChanges, place.key(), what); err != nil {
+		return err
+	}
+	if err := c.adoptEviction(what); err != nil {
 		return err
 	}
 	if what.GetSerial()%runChanges == 0 {

@@ -75,10 +75,13 @@ type FoundImage struct{ Repository, Digest, Tag string }
 func (q LayerSearch) each(layer string, visit func(v view, repository string, manifest *proto.Manifest) (bool, error)) (cutShort bool, err error) {
 	err = q.Store.machine.view(func(v view) error {
 		others, more, err := v.Suffixes(bucketRepositoriesByBlob, span{Prefix: keyOf(layer, "")}, q.Looks)
+		if err != nil {
+			return err
+		}
 		others = slices.DeleteFunc(others, func(other string) bool { return other == q.Repository || !q.Among(other) })
 		left, done := q.Looks, false
 		for _, repository := range slices.Insert(others, 0, q.Repository) {
-			err = cmp.Or(err, v.Scan(bucketBlobReferences, span{Prefix: keyOf(repository, layer, "")}, func(digest, _ []byte) error {
+			err := v.Scan(bucketBlobReferences, span{Prefix: keyOf(repository, layer, "")}, func(digest, _ []byte) error {
 				if left--; left < 0 || done {
 					return errStop
 				}
@@ -87,10 +90,13 @@ func (q LayerSearch) each(layer string, visit func(v view, repository string, ma
 					done, err = visit(v, repository, manifest)
 				}
 				return err
-			}))
+			})
+			if err != nil {
+				return err
+			}
 		}
 		cutShort = more || left < 0
-		return err
+		return nil
 	})
 	return cutShort, err
 }

@@ -154,13 +154,16 @@ func (c *commandTx) recordRuling(ruling *proto.Ruling, ofBan, ofException proto.
 // deleteRulingsOf deletes a project's rulings, so that none gets into a later project of that name.
 func (c *commandTx) deleteRulingsOf(project string) error {
 	all, err := c.allRulings()
-	for _, ruling := range all {
-		if ruling.GetProject() == project && c.level >= trustEventsLevel && gate.InForce(ruling, timeOf(c.now)) {
-			err = cmp.Or(err, c.recordRuling(ruling, proto.ChangeAction_CHANGE_ACTION_BAN_REMOVED, proto.ChangeAction_CHANGE_ACTION_EXCEPTION_REMOVED))
-		}
-	}
 	if err != nil {
 		return err
+	}
+	for _, ruling := range all {
+		if ruling.GetProject() == project && c.level >= trustEventsLevel && gate.InForce(ruling, timeOf(c.now)) {
+			err := c.recordRuling(ruling, proto.ChangeAction_CHANGE_ACTION_BAN_REMOVED, proto.ChangeAction_CHANGE_ACTION_EXCEPTION_REMOVED)
+			if err != nil {
+				return err
+			}
+		}
 	}
 	_, err = c.dropRulings(func(ruling *proto.Ruling) bool { return ruling.GetProject() == project })
 	return err
@@ -170,14 +173,17 @@ func (c *commandTx) deleteRulingsOf(project string) error {
 func (c *commandTx) dropRulings(goes func(*proto.Ruling) bool) (left []*proto.Ruling, _ error) {
 	c.rulings = true
 	all, err := c.allRulings()
+	if err != nil {
+		return nil, err
+	}
 	for _, ruling := range all {
-		if goes(ruling) {
-			err = cmp.Or(err, c.Remove(bucketRulings, keyOf(ruling.GetId())))
-		} else {
+		if !goes(ruling) {
 			left = append(left, ruling)
+		} else if err := c.Remove(bucketRulings, keyOf(ruling.GetId())); err != nil {
+			return nil, err
 		}
 	}
-	return left, err
+	return left, nil
 }
 
 func (v view) allRulings() (all []*proto.Ruling, _ error) {

@@ -196,8 +196,11 @@ func (v view) imageFacts(repository string, m *proto.Manifest, countingSince int
 func (s *Store) UntaggedImages(ctx context.Context, repository, after string, limit int) (images []ImageFacts, next string, err error) {
 	limit = max(1, pageLimit(limit))
 	err = s.readNamed(ctx, atLevel(historyLevel, func(v view) error {
+		if err := v.notFound(repository, nil); err != nil {
+			return err
+		}
 		counting, err := v.countingSince()
-		if err := cmp.Or(err, v.notFound(repository, nil)); err != nil {
+		if err != nil {
 			return err
 		}
 		var last []byte

@@ -168,7 +168,10 @@ func (f *finder) followOrder(v view, looks int) (done bool, err error) {
 			return err
 		}
 		value, _, err := v.Value(bucketListings, keyOf(repository))
-		return cmp.Or(err, f.consider(repository, value))
+		if err != nil {
+			return err
+		}
+		return f.consider(repository, value)
 	})
 	return looks >= 0 || f.isFull(), err
 }

@@ -147,7 +147,16 @@ func (c *commandTx) deleteProject(command *proto.DeleteProject) error {
 		return err
 	}
 	others, err := c.endRolesOf(name, robots)
-	if err := cmp.Or(err, c.deleteWebhooksOf(name), c.deleteRulingsOf(name), c.Remove(bucketProjects, keyOf(name))); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := c.deleteWebhooksOf(name); err != nil {
+		return err
+	}
+	if err := c.deleteRulingsOf(name); err != nil {
+		return err
+	}
+	if err := c.Remove(bucketProjects, keyOf(name)); err != nil {
 		return err
 	}
 	c.adoptProjects(others)

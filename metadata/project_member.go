@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -57,7 +56,10 @@ func (c *commandTx) endRolesOf(project string, robots []string) (policy.Projects
 			continue
 		}
 		record.Revision, record.UpdatedUnixMs = c.At.LogIndex, c.now
-		if err := cmp.Or(c.put(bucketProjects, keyOf(other.Name), record), c.recordChange(change)); err != nil {
+		if err := c.put(bucketProjects, keyOf(other.Name), record); err != nil {
+			return policy.Projects{}, err
+		}
+		if err := c.recordChange(change); err != nil {
 			return policy.Projects{}, err
 		}
 		others[i] = policy.CompileProject(record)

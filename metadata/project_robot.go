@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"cmp"
 	"math"
 
 	"github.com/atollregistry/atoll/proto"
@@ -58,8 +57,16 @@ func (c *commandTx) robotsOf(project string) (names []string, _ error) {
 // deleteRobotsOf deletes a project's robots, so that none gets into a later project of that name. It returns their names.
 func (c *commandTx) deleteRobotsOf(project string) ([]string, error) {
 	names, err := c.robotsOf(project)
-	for _, name := range names {
-		err = cmp.Or(err, c.dropAccount(name, project), c.recordGoneWithProject(proto.ChangeAction_CHANGE_ACTION_ACCOUNT_DELETED, name))
+	if err != nil {
+		return nil, err
 	}
-	return names, err
+	for _, name := range names {
+		if err := c.dropAccount(name, project); err != nil {
+			return nil, err
+		}
+		if err := c.recordGoneWithProject(proto.ChangeAction_CHANGE_ACTION_ACCOUNT_DELETED, name); err != nil {
+			return nil, err
+		}
+	}
+	return names, nil
 }

@@ -68,12 +68,20 @@ func (s *Store) EachSighting(order SightingOrder, since time.Time, after string,
 		var page []*proto.Sighting
 		err := s.machine.view(func(v view) (err error) {
 			places, more, err = v.Suffixes(bucketSightingsByTime, span{Prefix: []byte(order), After: []byte(after)}, pageRecords)
+			if err != nil {
+				return err
+			}
 			for i, place := range places {
 				page = append(page, &proto.Sighting{})
-				_, key, keyErr := splitTimeKey([]byte(place))
-				err = cmp.Or(err, keyErr, v.MustRecord(bucketSightings, []byte(key), page[i]))
+				_, key, err := splitTimeKey([]byte(place))
+				if err != nil {
+					return err
+				}
+				if err := v.MustRecord(bucketSightings, []byte(key), page[i]); err != nil {
+					return err
+				}
 			}
-			return err
+			return nil
 		})
 		if err != nil {
 			return err

@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"cmp"
 	"errors"
 
 	"github.com/atollregistry/atoll/proto"
@@ -60,10 +59,15 @@ func (c *commandTx) recordStranding(repository, digest string) error {
 		})
 	}
 	tags, _, err := c.Suffixes(bucketTagsByManifest, span{Prefix: keyOf(repository, digest, "")}, tagsAtOnce)
-	for _, tag := range tags {
-		err = cmp.Or(err, record(proto.ChangeAction_CHANGE_ACTION_TAG_DELETED, tag))
+	if err != nil {
+		return err
 	}
-	return cmp.Or(err, record(proto.ChangeAction_CHANGE_ACTION_MANIFEST_DELETED, ""))
+	for _, tag := range tags {
+		if err := record(proto.ChangeAction_CHANGE_ACTION_TAG_DELETED, tag); err != nil {
+			return err
+		}
+	}
+	return record(proto.ChangeAction_CHANGE_ACTION_MANIFEST_DELETED, "")
 }
 
 func (v view) hasStrandedIn(project string) (found bool, _ error) {

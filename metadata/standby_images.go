@@ -2,7 +2,6 @@ package metadata
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"slices"
 
@@ -120,7 +119,10 @@ func (c *commandTx) ensureLink(repository, digest string) error {
 		return err
 	}
 	referenced, err := c.HasPrefix(bucketBlobReferences, keyOf(repository, digest, ""))
-	return cmp.Or(err, c.claimLink(repository, digest, referenced))
+	if err != nil {
+		return err
+	}
+	return c.claimLink(repository, digest, referenced)
 }
 
 // describeBytes adds a manifest's own bytes, and those of its blobs for which has is true.
@@ -209,7 +211,10 @@ func (c *commandTx) adoptManifest(manifest *proto.Manifest, from *proto.Followed
 	default:
 		err = errors.Join(c.countManifest(repository, old, -1), c.markReferences(repository, old, false), c.dropManifestBytes(repository, old))
 	}
-	if err := cmp.Or(err, c.adoptBytes(manifest, from)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := c.adoptBytes(manifest, from); err != nil {
 		return err
 	}
 	return errors.Join(

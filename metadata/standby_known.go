@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -27,9 +26,11 @@ func (c *commandTx) noteSites(report *proto.StandbyReport) error {
 		wanted = append(wanted, primary)
 	}
 	for _, site := range wanted {
-		err = cmp.Or(err, c.moveSite(tokens, site, report.GetToken()))
+		if err := c.moveSite(tokens, site, report.GetToken()); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 func isSite(cluster string) func(*proto.KnownSite) bool {
@@ -64,6 +65,9 @@ func (c *commandTx) forgetSite(command *proto.ForgetSite) error {
 		return invalid("cluster %.80q", command.GetCluster())
 	}
 	tokens, err := recordsIn[*proto.StandbyToken](c.view, standbyTokenTable.bucket, span{})
+	if err != nil {
+		return err
+	}
 	var known []*proto.KnownSite
 	for _, token := range tokens {
 		known = append(known, token.GetSites()...)
@@ -71,10 +75,15 @@ func (c *commandTx) forgetSite(command *proto.ForgetSite) error {
 	at := slices.IndexFunc(known, isSite(command.GetCluster()))
 	for _, site := range known {
 		if at >= 0 && site.GetUrl() == known[at].GetUrl() { // The clusters that it has replaced would show again.
-			err = cmp.Or(err, c.moveSite(tokens, site, ""), standbyReportTable.remove(c, site.GetCluster()))
+			if err := c.moveSite(tokens, site, ""); err != nil {
+				return err
+			}
+			if err := standbyReportTable.remove(c, site.GetCluster()); err != nil {
+				return err
+			}
 		}
 	}
-	return cmp.Or(err, standbyReportTable.remove(c, command.GetCluster()))
+	return standbyReportTable.remove(c, command.GetCluster())
 }
 
 // ForgetSite forgets a cluster that is gone. Its token stays valid. Errors: ErrStandby, ErrLevel, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.

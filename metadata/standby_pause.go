@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"cmp"
 	"errors"
 
 	pb "google.golang.org/protobuf/proto"
@@ -31,16 +30,22 @@ func (c *commandTx) pauseAll(settings *proto.Settings) error {
 	}
 	mirrors, mirrorsErr := recordsIn[*proto.Mirror](c.view, mirrorTable.bucket, span{})
 	hooks, hooksErr := recordsIn[*proto.Webhook](c.view, webhookTable.bucket, span{})
-	err := errors.Join(mirrorsErr, hooksErr)
+	if err := errors.Join(mirrorsErr, hooksErr); err != nil {
+		return err
+	}
 	for _, mirror := range mirrors {
 		PauseOutdated(mirror)
 		mirror.Revision = c.At.LogIndex
-		err = cmp.Or(err, mirrorTable.put(c, mirror))
+		if err := mirrorTable.put(c, mirror); err != nil {
+			return err
+		}
 	}
 	for _, hook := range hooks {
 		PauseOutdated(hook)
 		hook.Revision = c.At.LogIndex
-		err = cmp.Or(err, webhookTable.put(c, hook))
+		if err := webhookTable.put(c, hook); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }

@@ -87,12 +87,16 @@ func (c *commandTx) releaseStranded(old, seen *proto.StrandedRecord) error {
 	if old == nil || old.GetUnixMs() != seen.GetUnixMs() {
 		return nil
 	}
-	err := errors.Join(c.setPins(old, false), c.Remove(bucketStranded, strandedKey(old)))
-	for _, digest := range old.GetKeeps() {
-		err = cmp.Or(err, c.forgetUnpinned(repositoryOf(old), digest))
-	}
-	if err != nil || isPrimary(c.site) {
+	if err := errors.Join(c.setPins(old, false), c.Remove(bucketStranded, strandedKey(old))); err != nil {
 		return err
+	}
+	for _, digest := range old.GetKeeps() {
+		if err := c.forgetUnpinned(repositoryOf(old), digest); err != nil {
+			return err
+		}
+	}
+	if isPrimary(c.site) {
+		return nil
 	}
 	project, err := c.project(policy.ProjectName(repositoryOf(old)))
 	if err != nil || !project.GetStranded() {

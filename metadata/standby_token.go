@@ -59,7 +59,10 @@ func (c *commandTx) putStandbyToken(command *proto.PutStandbyToken) error {
 	next.Revision = c.At.LogIndex
 	next.CreatedUnixMs = c.now
 	next.CreatedBy = c.tokenCreator()
-	return cmp.Or(standbyTokenTable.put(c, next), c.recordToken(proto.ChangeAction_CHANGE_ACTION_STANDBY_TOKEN_ADDED, next.GetName()))
+	if err := standbyTokenTable.put(c, next); err != nil {
+		return err
+	}
+	return c.recordToken(proto.ChangeAction_CHANGE_ACTION_STANDBY_TOKEN_ADDED, next.GetName())
 }
 
 func (c *commandTx) deleteStandbyToken(command *proto.DeleteStandbyToken) error {
@@ -67,12 +70,20 @@ func (c *commandTx) deleteStandbyToken(command *proto.DeleteStandbyToken) error 
 		return invalid("standby token %q", command.GetName())
 	}
 	reports, err := recordsIn[*proto.StandbyReport](c.view, standbyReportTable.bucket, span{})
+	if err != nil {
+		return err
+	}
 	for _, report := range reports {
 		if report.GetToken() == command.GetName() {
-			err = cmp.Or(err, standbyReportTable.remove(c, report.GetName()))
+			if err := standbyReportTable.remove(c, report.GetName()); err != nil {
+				return err
+			}
 		}
 	}
-	return cmp.Or(err, standbyTokenTable.remove(c, command.GetName()), c.recordToken(proto.ChangeAction_CHANGE_ACTION_STANDBY_TOKEN_DELETED, command.GetName()))
+	if err := standbyTokenTable.remove(c, command.GetName()); err != nil {
+		return err
+	}
+	return c.recordToken(proto.ChangeAction_CHANGE_ACTION_STANDBY_TOKEN_DELETED, command.GetName())
 }
 
 func (c *commandTx) putStandbyReport(command *proto.PutStandbyReport) error {
@@ -97,7 +108,10 @@ func (c *commandTx) putStandbyReport(command *proto.PutStandbyReport) error {
 		next.BackUnixMs = c.now
 	}
 	next.ServedIndex = max(next.GetServedIndex(), old.GetServedIndex())
-	return cmp.Or(c.noteSites(next), standbyReportTable.put(c, next))
+	if err := c.noteSites(next); err != nil {
+		return err
+	}
+	return standbyReportTable.put(c, next)
 }
 
 // LocalStandbyTokens returns the tokens, sorted by name. Callers must not change them.

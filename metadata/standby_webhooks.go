@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"cmp"
 	"errors"
 	"sort"
 
@@ -49,10 +48,15 @@ func (c *commandTx) handOverEvents(old, next *proto.Site) error {
 		return nil
 	}
 	hooks, err := recordsIn[*proto.Webhook](c.view, webhookTable.bucket, span{})
-	for _, hook := range hooks {
-		err = cmp.Or(err, c.skipEvents(hook))
+	if err != nil {
+		return err
 	}
-	return err
+	for _, hook := range hooks {
+		if err := c.skipEvents(hook); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // dropOwedEvents makes all webhooks go on with the next change, and counts the events that they miss. Unless the site was sending, the

@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -81,11 +80,18 @@ func (c *commandTx) checkRoomForWebhook(name string) error {
 // deleteWebhooksOf deletes a project's webhooks, so that none hears of a later project of that name.
 func (c *commandTx) deleteWebhooksOf(project string) error {
 	hooks, err := recordsIn[*proto.Webhook](c.view, webhookTable.bucket, span{Prefix: []byte(project + "+")})
-	for _, hook := range hooks {
-		err = cmp.Or(err, c.deleteWebhook(&proto.DeleteWebhook{Name: hook.GetName(), Revision: hook.GetRevision()}))
-		err = cmp.Or(err, c.recordGoneWithProject(proto.ChangeAction_CHANGE_ACTION_WEBHOOK_DELETED, hook.GetName()))
+	if err != nil {
+		return err
 	}
-	return err
+	for _, hook := range hooks {
+		if err := c.deleteWebhook(&proto.DeleteWebhook{Name: hook.GetName(), Revision: hook.GetRevision()}); err != nil {
+			return err
+		}
+		if err := c.recordGoneWithProject(proto.ChangeAction_CHANGE_ACTION_WEBHOOK_DELETED, hook.GetName()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // LocalWebhooksOf returns those of LocalWebhooks that belong to a project.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"runtime"
 	"slices"
@@ -60,18 +59,27 @@ func scanningBacklog(ctx context.Context, l *lab, c *cluster) ([]finding, error)
 
 // timeAdmission pushes an image to the emptied cluster. It returns the seconds of that, and those until the manifest can be pulled.
 func (c *cluster) timeAdmission(ctx context.Context, pushed *image) (push, wait float64, err error) {
-	err = cmp.Or(
-		empty.do(ctx, c),
-		c.commandOn(ctx, "advisories load", "advisories.zip", seeded.Feed(time.Now())),
-		c.commandOn(ctx, "policy set", "policy.yaml", []byte(gatePolicy)),
-		awaitRestOf(ctx, c.processes()),
-	)
+	if err := empty.do(ctx, c); err != nil {
+		return 0, 0, err
+	}
+	if err := c.commandOn(ctx, "advisories load", "advisories.zip", seeded.Feed(time.Now())); err != nil {
+		return 0, 0, err
+	}
+	if err := c.commandOn(ctx, "policy set", "policy.yaml", []byte(gatePolicy)); err != nil {
+		return 0, 0, err
+	}
+	if err := awaitRestOf(ctx, c.processes()); err != nil {
+		return 0, 0, err
+	}
 	puller := c.anonymous(c.at)
 	resolver, hangUp := newResolver(puller)
 	defer hangUp()
-	fetcher, fetcherErr := resolver.Fetcher(ctx, imageName(puller))
+	fetcher, err := resolver.Fetcher(ctx, imageName(puller))
+	if err != nil {
+		return 0, 0, err
+	}
 	began := time.Now()
-	if err := cmp.Or(err, fetcherErr, pushed.push(ctx, c.registry())); err != nil {
+	if err := pushed.push(ctx, c.registry()); err != nil {
 		return 0, 0, err
 	}
 	push = time.Since(began).Seconds()

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,7 +64,10 @@ func cpuTimes(processes []*process) (times []time.Duration, _ error) {
 func coreShares(ctx context.Context, processes []*process, d time.Duration) (shares []float64, _ error) {
 	began := time.Now()
 	before, err := cpuTimes(processes)
-	if err := cmp.Or(err, sleep(ctx, d)); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := sleep(ctx, d); err != nil {
 		return nil, err
 	}
 	after, err := cpuTimes(processes)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,7 +43,10 @@ type modelDisk struct {
 func (d *modelDisk) mount(ctx context.Context, folder string) (err error) {
 	served := folder + ".fuse"
 	d.content, err = os.Create(folder + ".content")
-	if err := cmp.Or(err, d.content.Truncate(diskBytes), os.Mkdir(served, 0o700), os.Mkdir(folder, 0o700)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(d.content.Truncate(diskBytes), os.Mkdir(served, 0o700), os.Mkdir(folder, 0o700)); err != nil {
 		return err
 	}
 	root := &fs.Inode{}

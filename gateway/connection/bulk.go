@@ -41,7 +41,8 @@ func WriteBulk(w io.Writer, r *http.Request, p []byte) (int, error) {
 	}
 	conn.out.Hold(len(p))
 	n, err := w.Write(p)
-	return n, cmp.Or(err, conn.out.Release())
+	releaseErr := conn.out.Release()
+	return n, cmp.Or(err, releaseErr)
 }
 
 // SendForParty has the response to the request of ctx count for its party when the node's link is full.

@@ -171,5 +171,8 @@ func (s sightedSource) review(ctx context.Context, name string) error {
 		return err
 	}
 	vanished, err := repository.Vanished(ctx, listed)
-	return cmp.Or(err, repository.Review(ctx, vanished, nil))
+	if err != nil {
+		return err
+	}
+	return repository.Review(ctx, vanished, nil)
 }

@@ -100,13 +100,19 @@ func (u *Upstreams) watchRepository(ctx context.Context, q question) error {
 	observe := u.pacedObserver(ctx, q.source)
 	repository.From = atUpstream{q, observe}
 	cached, err := u.cachedTags(ctx, q.repository)
-	if err := cmp.Or(err, repository.AdoptUntagged(ctx)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := repository.AdoptUntagged(ctx); err != nil {
 		return err
 	}
 	var listed, vanished []string
 	if repository.MinAge > 0 {
 		list, listErr := gather(func(page func([]string) error) error { return q.remote(q.repository).Tags(ctx, "", page) })
-		if err = cmp.Or(observe("list", listErr), json.Unmarshal(list, &listed)); err == nil {
+		if err = observe("list", listErr); err == nil {
+			err = json.Unmarshal(list, &listed)
+		}
+		if err == nil {
 			vanished, err = repository.Vanished(ctx, listed)
 		}
 	}
@@ -122,7 +128,8 @@ func (u *Upstreams) watchRepository(ctx context.Context, q question) error {
 	if errors.Is(reviewErr, errSparing) {
 		return reviewErr
 	}
-	return cmp.Or(reviewErr, u.leaveWithdrawn(ctx, q, cached), err)
+	leaveErr := u.leaveWithdrawn(ctx, q, cached) // A review that failed halfway may have found withdrawals too.
+	return cmp.Or(reviewErr, leaveErr, err)
 }
 
 // pacedObserver counts the requests of a round, and rests after each. They are no clients', so the upstream's state stays as it is.

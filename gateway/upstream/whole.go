@@ -87,7 +87,8 @@ func (u *Upstreams) leaveWithdrawn(ctx context.Context, q question, tags []strin
 			return err
 		}
 		if withdrawn && len(seen.GetDigests()) > 0 && u.Store.TakesImages() {
-			first = cmp.Or(first, u.moveToWhole(ctx, q, here))
+			err := u.moveToWhole(ctx, q, here)
+			first = cmp.Or(first, err)
 		}
 	}
 	return first

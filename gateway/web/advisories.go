@@ -100,7 +100,10 @@ type advisoriesPage struct {
 func (p *Pages) showAdvisories(w http.ResponseWriter, r *http.Request, fault error) {
 	var page advisoriesPage
 	var tasks api.List[task]
-	err := cmp.Or(p.ask(r, http.MethodGet, "/tasks", nil, &tasks), call(p, r, vulnerabilities.GetAdvisories, api.None{}, &page.Status))
+	err := p.ask(r, http.MethodGet, "/tasks", nil, &tasks)
+	if err == nil {
+		err = call(p, r, vulnerabilities.GetAdvisories, api.None{}, &page.Status)
+	}
 	if i := slices.IndexFunc(tasks.Items, func(t task) bool { return t.Kind == "advisories" }); i >= 0 && tasks.Items[i].State != "done" {
 		page.Load = &tasks.Items[i]
 	}

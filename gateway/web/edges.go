@@ -35,7 +35,9 @@ func (p *Pages) showEdgesWith(w http.ResponseWriter, r *http.Request, group, mad
 	err := call(p, r, edges.ListEdges, edges.ListEdgesInput{Group: group, Page: api.Page{After: r.URL.Query().Get("after")}}, &page.Edges)
 	if named := (edges.NamedGroup{Group: group}); err == nil && group != "" {
 		title = "Edges of " + group
-		err = cmp.Or(call(p, r, edges.GetEdgeGroup, named, &page.Group), call(p, r, edges.ListWarm, named, &page.Warm))
+		if err = call(p, r, edges.GetEdgeGroup, named, &page.Group); err == nil {
+			err = call(p, r, edges.ListWarm, named, &page.Warm)
+		}
 	} else if err == nil {
 		err = call(p, r, edges.ListEdgeGroups, api.Page{Limit: 1000}, &page.Groups) // A page has as many as a cluster can.
 	}

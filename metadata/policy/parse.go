@@ -2,7 +2,6 @@ package policy
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -35,8 +34,9 @@ func Parse(text []byte) (*proto.Policy, error) {
 	root, err := parseYAML(text)
 	if err == nil {
 		r.document(root, p)
+		err = r.err()
 	}
-	if err := cmp.Or(err, r.err()); err != nil {
+	if err != nil {
 		return nil, yamltext.Explain(string(text), err)
 	}
 	return p, yamltext.Explain(string(text), Check(p))

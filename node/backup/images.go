@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,7 +54,10 @@ type losses map[string]bool
 
 // add takes the result for a manifest or its tag, and returns why it is not whole.
 func (l losses) add(manifest *atoll.Manifest, err error) error {
-	if err = cmp.Or(err, l.within(manifest)); err != nil && !errors.Is(err, errDeletedSince) {
+	if err == nil {
+		err = l.within(manifest)
+	}
+	if err != nil && !errors.Is(err, errDeletedSince) {
 		l[manifest.GetDigest()] = true
 	}
 	return err

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,7 +63,10 @@ func (r *restore) listNames(ctx context.Context) error {
 		}
 		return nil
 	}
-	if err := cmp.Or(r.listRules(add), r.listContent(ctx, add)); err != nil {
+	if err := r.listRules(add); err != nil {
+		return err
+	}
+	if err := r.listContent(ctx, add); err != nil {
 		return err
 	}
 	return send()
@@ -80,8 +82,11 @@ func (r *restore) listRules(add func(*atoll.AwaitedName) error) error {
 			err = add(&atoll.AwaitedName{Kind: kind, Name: d.Name})
 		}
 	}
+	if err != nil {
+		return err
+	}
 	var accounts []string
-	err = cmp.Or(err, r.archive.VisitLocalAccounts(func(account *atoll.Account) { accounts = append(accounts, account.GetName()) }))
+	err = r.archive.VisitLocalAccounts(func(account *atoll.Account) { accounts = append(accounts, account.GetName()) })
 	for i := 0; i < len(accounts) && err == nil; i++ {
 		err = add(&atoll.AwaitedName{Kind: metadata.AwaitedAccount, Name: accounts[i]})
 	}
@@ -98,14 +103,18 @@ func (r *restore) listContent(ctx context.Context, add func(*atoll.AwaitedName) 
 		manifests := func(after string) ([]string, bool, error) {
 			return r.archive.Manifests(ctx, repository, after, listPage)
 		}
-		return cmp.Or(
-			adder(metadata.AwaitedRepository, repository)(""),
-			r.eachLink(ctx, repository, adder(metadata.AwaitedBlob, repository)),
-			verify.EachPage(manifests, adder(metadata.AwaitedManifest, repository)),
-			eachTag(ctx, r.archive.Store, repository, func(tag string, manifest *atoll.Manifest) error {
-				return add(&atoll.AwaitedName{Kind: metadata.AwaitedTag, Repository: repository, Name: tag, Digest: manifest.GetDigest()})
-			}),
-		)
+		if err := adder(metadata.AwaitedRepository, repository)(""); err != nil {
+			return err
+		}
+		if err := r.eachLink(ctx, repository, adder(metadata.AwaitedBlob, repository)); err != nil {
+			return err
+		}
+		if err := verify.EachPage(manifests, adder(metadata.AwaitedManifest, repository)); err != nil {
+			return err
+		}
+		return eachTag(ctx, r.archive.Store, repository, func(tag string, manifest *atoll.Manifest) error {
+			return add(&atoll.AwaitedName{Kind: metadata.AwaitedTag, Repository: repository, Name: tag, Digest: manifest.GetDigest()})
+		})
 	})
 	if err != nil {
 		return err

@@ -1,7 +1,6 @@
 package edge
 
 import (
-	"cmp"
 	"crypto/ed25519"
 	"fmt"
 	"io"
@@ -142,7 +141,10 @@ func (c *cluster) answerCall(w http.ResponseWriter, r *http.Request, path string
 		}
 		c.edge = credentials.Edge
 		c.refusal = ""
-		return cmp.Or(err, edgewire.WriteJSON(w, credentials))
+		if err != nil {
+			return err
+		}
+		return edgewire.WriteJSON(w, credentials)
 	case edgewire.PathReport:
 		c.lastReport = in.Report
 		orders := c.orders

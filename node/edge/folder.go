@@ -1,7 +1,6 @@
 package edge
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -74,10 +73,10 @@ func (f folder) delete(names ...string) (err error) {
 		return nil
 	}
 	for _, name := range names {
-		err = cmp.Or(err, os.RemoveAll(f.path(name)))
+		err = errors.Join(err, os.RemoveAll(f.path(name)))
 	}
 	if synced := durable.SyncFolder(string(f)); !errors.Is(synced, os.ErrNotExist) {
-		return cmp.Or(err, synced)
+		return errors.Join(err, synced)
 	}
 	return err
 }

@@ -92,7 +92,8 @@ func (i importer) start(ctx context.Context, in *struct{ Body Import }) (*operat
 		if caveat := client.Caveat(); caveat != "" {
 			t.Found(&atoll.TaskFault{Kind: string(transfer.Partial), Error: caveat})
 		}
-		return cmp.Or(err, conclude(t, report))
+		faults := conclude(t, report) // The task also shows what a failed import has done.
+		return cmp.Or(err, faults)
 	})
 }
 

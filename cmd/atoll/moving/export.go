@@ -1,7 +1,6 @@
 package moving
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -146,7 +145,7 @@ func (f *exportFlags) carried(ctx context.Context) (map[string]bool, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%w (it takes an export, or a list from 'atoll image layers')", err)
 		}
-		if err := cmp.Or(earlier.NamedBlobs(ctx, blobs), earlier.Close()); err != nil {
+		if err := errors.Join(earlier.NamedBlobs(ctx, blobs), earlier.Close()); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
@@ -174,10 +173,13 @@ func writeLayout(name string, fill func(*layout.Writer) error) error {
 	if err := fill(layout.NewTar(file)); err != nil {
 		return err
 	}
-	if err := cmp.Or(file.Sync(), file.Close()); err != nil {
+	if err := errors.Join(file.Sync(), file.Close()); err != nil {
 		return err
 	}
-	return cmp.Or(os.Rename(file.Name(), name), durable.SyncFolder(filepath.Dir(name)))
+	if err := os.Rename(file.Name(), name); err != nil {
+		return err
+	}
+	return durable.SyncFolder(filepath.Dir(name))
 }
 
 // exportNotice returns the time and the bans for an export. A cluster of an earlier release has none.

@@ -2,7 +2,6 @@
 package upstreams
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -72,7 +71,10 @@ after 'atoll repository delete'. For a new URL or login, use 'atoll upstream cha
 		Example: "  atoll upstream remove docker.io", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			images, err := reporter.BeforeDeleting(cmd, running.ListInput{Repository: args[0] + "/**"})
-			if err := cmp.Or(err, reporter.ConfirmDeleting(cmd, images, yes)); err != nil {
+			if err != nil {
+				return err
+			}
+			if err := reporter.ConfirmDeleting(cmd, images, yes); err != nil {
 				return err
 			}
 			removed, err := cli.Run(cmd, upstreams.RemoveUpstream, upstreams.Named{Name: args[0]})

@@ -103,9 +103,14 @@ func (d *dating) compare(repository, name string, isHere bool) int64 {
 }
 
 func (d *dating) judge(ctx context.Context, images []ImportedImage) (verdict ImportVerdict, _ error) {
-	err := cmp.Or(d.store.CatchUp(ctx), d.store.RequireTakesImages(ctx))
-	exists, existsErr := d.store.HasRepository(ctx, d.repository)
-	if err := cmp.Or(err, existsErr); err != nil {
+	if err := d.store.CatchUp(ctx); err != nil {
+		return verdict, err
+	}
+	if err := d.store.RequireTakesImages(ctx); err != nil {
+		return verdict, err
+	}
+	exists, err := d.store.HasRepository(ctx, d.repository)
+	if err != nil {
 		return verdict, err
 	}
 	isNewest := d.compare(policy.ProjectName(d.repository), wholeProject, true) <= d.unixMS

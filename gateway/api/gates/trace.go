@@ -124,7 +124,9 @@ func (r *routes) tracePulls(ctx context.Context, trace *ImageTrace, repositories
 		return r.api.Operates(ctx) || r.owns(ctx, policy.ProjectName(repository))
 	}
 	if recorder, can := r.keeper.(pullRecorder); can && fresh && slices.ContainsFunc(repositories, seesAccounts) {
-		if cmp.Or(recorder.RecordPulls(ctx), r.store.CatchUp(metadata.WithBarrier(ctx))) != nil {
+		recordErr := recorder.RecordPulls(ctx) // Some nodes may have recorded theirs although it fails.
+		catchUpErr := r.store.CatchUp(metadata.WithBarrier(ctx))
+		if recordErr != nil || catchUpErr != nil {
 			trace.Warnings = append(trace.Warnings, "the pulls of the last minute may be missing")
 		}
 	}

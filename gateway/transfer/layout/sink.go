@@ -82,7 +82,10 @@ func (t *tarSink) add(name string, size int64, open func() (io.ReadCloser, error
 	if err = entry.WriteHeader(&tar.Header{Name: name, Mode: 0o644, Size: size}); err == nil {
 		_, err = io.Copy(entry, content)
 	}
-	if err = cmp.Or(err, entry.Flush()); err == nil {
+	if err == nil {
+		err = entry.Flush()
+	}
+	if err == nil {
 		t.sizes[name] = size
 	} else if !back() {
 		t.err = broken(fmt.Errorf("%s: %w", name, err))
@@ -157,7 +160,10 @@ func (f folderSink) add(name string, _ int64, open func() (io.ReadCloser, error)
 	if _, err := io.Copy(breaking{file}, content); err != nil {
 		return err
 	}
-	if err := cmp.Or(file.Sync(), file.Close(), os.MkdirAll(filepath.Dir(f.path(name)), 0o777)); err != nil {
+	if err := errors.Join(file.Sync(), file.Close()); err != nil {
+		return broken(err)
+	}
+	if err := os.MkdirAll(filepath.Dir(f.path(name)), 0o777); err != nil {
 		return broken(err)
 	}
 	return broken(os.Rename(file.Name(), f.path(name)))
@@ -173,5 +179,5 @@ func (f folderSink) finish() error {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(os.RemoveAll(f.path(partialFolder)), durable.SyncFolder(f.path()), durable.SyncFolder(f.path("..")))
+	return errors.Join(os.RemoveAll(f.path(partialFolder)), durable.SyncFolder(f.path()), durable.SyncFolder(f.path("..")))
 }

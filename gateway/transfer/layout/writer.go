@@ -117,7 +117,10 @@ func (w *Writer) Finish() error {
 	if err := w.annotate(&index); err != nil {
 		return err
 	}
-	if err := cmp.Or(w.addJSON(v1.ImageLayoutFile, v1.ImageLayout{Version: v1.ImageLayoutVersion}), w.addJSON(dockerFile, w.dockerImages(index))); err != nil {
+	if err := w.addJSON(v1.ImageLayoutFile, v1.ImageLayout{Version: v1.ImageLayoutVersion}); err != nil {
+		return err
+	}
+	if err := w.addJSON(dockerFile, w.dockerImages(index)); err != nil {
 		return err
 	}
 	if err := w.addJSON(v1.ImageIndexFile, index); err != nil {

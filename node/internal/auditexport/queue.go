@@ -2,7 +2,6 @@
 package auditexport
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"sync/atomic"
@@ -83,7 +82,10 @@ func (q *Queue) Run(ctx context.Context, log zerolog.Logger) {
 
 func (q *Queue) sendAll(ctx context.Context) error {
 	for {
-		err := cmp.Or(ctx.Err(), q.receiver.Connect(ctx))
+		err := ctx.Err()
+		if err == nil {
+			err = q.receiver.Connect(ctx)
+		}
 		if err == nil && q.next != "" {
 			err = q.receiver.Send(q.next)
 		}

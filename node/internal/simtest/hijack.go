@@ -105,7 +105,8 @@ func (s *step) banWithdrawn(*machine) error {
 	for _, image := range list.Items {
 		if image.State == "served" {
 			ban := gates.NewRuling{Image: image.Repository + "@" + image.Digest, Reason: "hijacked", WithDerived: true}
-			err = cmp.Or(err, request(s, c, gates.AddBan, api.WithBody(ban))())
+			banErr := request(s, c, gates.AddBan, api.WithBody(ban))()
+			err = cmp.Or(err, banErr)
 		}
 	}
 	return err

@@ -208,7 +208,8 @@ func (r *blobReader) readOnce(p []byte) (n int, err error) {
 	n, err = r.body.Read(p)
 	r.offset += uint64(n)
 	if r.pace != nil {
-		err = cmp.Or(err, r.pace.WaitN(r.ctx, n))
+		waitErr := r.pace.WaitN(r.ctx, n) // Bytes that came with an error count too.
+		err = cmp.Or(err, waitErr)
 	}
 	if err != nil {
 		r.disconnect()

@@ -1,7 +1,6 @@
 package standby
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,7 +71,10 @@ func (s *Site) rescue(ctx context.Context, options standbys.RescueOptions) (repo
 	if err == nil {
 		err = r.rescueKinds(ctx, lastKinds, true)
 	}
-	return r.report, cmp.Or(err, r.conclude(ctx))
+	if err == nil {
+		err = r.conclude(ctx)
+	}
+	return r.report, err
 }
 
 func (r *rescuer) rescueKinds(ctx context.Context, kinds []string, last bool) error {

@@ -36,7 +36,9 @@ func (s *Site) fencedAdvice(primary string) string {
 func (s *Site) status() (standbys.SiteStatus, error) {
 	stored := newListing()
 	status, err := s.briefStatus()
-	err = cmp.Or(err, s.eachStranded(listedKinds, stored.add))
+	if err == nil {
+		err = s.eachStranded(listedKinds, stored.add)
+	}
 	return withListing(status, stored), err
 }
 

@@ -3,7 +3,6 @@
 package check
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -60,7 +59,13 @@ func (o *options) run(cmd *cobra.Command, args []string) (err error) {
 	if err := c.parseArguments(args); err != nil {
 		return err
 	}
-	if err := cmp.Or(cli.NotBoth(cmd, "user", "anonymous"), o.parsePush(cmd, c), o.parseAddresses(c)); err != nil {
+	if err := cli.NotBoth(cmd, "user", "anonymous"); err != nil {
+		return err
+	}
+	if err := o.parsePush(cmd, c); err != nil {
+		return err
+	}
+	if err := o.parseAddresses(c); err != nil {
 		return err
 	}
 	if c.engines, err = thisMachine().engines(o.engines, c.host()); err != nil {

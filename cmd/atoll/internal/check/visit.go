@@ -105,7 +105,9 @@ func (v *visit) judgeTrust(trial *diagnosis.Trial) {
 	for _, engine := range v.engines {
 		detail, err := engine.judge(v.chains[0].chain, v.host(), v.address)
 		for _, target := range v.chains[1:] {
-			err = cmp.Or(err, v.judgeTarget(engine, target))
+			if err == nil {
+				err = v.judgeTarget(engine, target)
+			}
 		}
 		trial.Note(engine.name, detail, err)
 	}

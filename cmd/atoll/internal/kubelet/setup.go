@@ -45,7 +45,10 @@ standard output. It requires Kubernetes 1.34 or later.`,
   atoll kubelet setup registry.example.net --dry-run | kubectl apply -f -`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p := provider{registry: args[0], audience: cmp.Or(f.audience, args[0])}
-			if err := cmp.Or(p.check(), f.makeAbsolute()); err != nil {
+			if err := p.check(); err != nil {
+				return err
+			}
+			if err := f.makeAbsolute(); err != nil {
 				return err
 			}
 			return f.run(cmd, p)

@@ -1,7 +1,6 @@
 package pull
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -70,7 +69,7 @@ func (f *folder) forgetAllBut(layers []layer) error {
 	entries, err := fs.ReadDir(f.root.FS(), workFolder)
 	for _, entry := range entries {
 		if !keep[entry.Name()] || !entry.Type().IsRegular() {
-			err = cmp.Or(err, f.root.Remove(path.Join(workFolder, entry.Name())))
+			err = errors.Join(err, f.root.Remove(path.Join(workFolder, entry.Name())))
 		}
 	}
 	return err
@@ -106,15 +105,22 @@ func (f *folder) has(ctx context.Context, wanted file) (bool, error) {
 
 // place gives a part its name, durably.
 func (f *folder) place(p *part, name string) error {
-	if err := cmp.Or(p.file.Sync(), p.file.Close(), f.root.MkdirAll(path.Dir(name), folderMode)); err != nil {
+	if err := errors.Join(p.file.Sync(), p.file.Close()); err != nil {
 		return errors.Join(err, f.discard(p)) // After a failed sync, reading it would not show what the disk has.
 	}
-	err := f.root.Rename(p.name, name)
+	if err := f.root.MkdirAll(path.Dir(name), folderMode); err != nil {
+		return errors.Join(err, f.discard(p))
+	}
+	if err := f.root.Rename(p.name, name); err != nil {
+		return err
+	}
 	for range strings.Count(name, "/") + 1 {
 		name = path.Dir(name)
-		err = cmp.Or(err, durable.SyncFolder(filepath.Join(f.root.Name(), name)))
+		if err := durable.SyncFolder(filepath.Join(f.root.Name(), name)); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 func (f *folder) discard(p *part) error {

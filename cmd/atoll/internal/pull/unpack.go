@@ -2,7 +2,6 @@ package pull
 
 import (
 	"archive/tar"
-	"cmp"
 	"compress/gzip"
 	"context"
 	"errors"
@@ -85,7 +84,7 @@ func (j *job) unpackEntry(ctx context.Context, l layer, header *tar.Header, cont
 		there, err = j.folder.has(ctx, f)
 	}
 	if err != nil || there {
-		return f, cmp.Or(err, j.folder.discard(entry))
+		return f, errors.Join(err, j.folder.discard(entry))
 	}
 	return f, j.folder.place(entry, f.Name)
 }

@@ -114,7 +114,10 @@ func (l *list) addAny(fields map[string]json.RawMessage) error {
 		return errUnknownJSON
 	}
 	encoded, err := json.Marshal(fields)
-	if err := cmp.Or(err, json.Unmarshal(encoded, entry)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(encoded, entry); err != nil {
 		return fmt.Errorf("%w: %w", errUnknownJSON, err)
 	}
 	return entry.addTo(l)

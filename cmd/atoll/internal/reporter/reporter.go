@@ -33,7 +33,10 @@ func newListCommand() *cobra.Command {
 what it or its template would start next.`,
 		Example: "  atoll running list shop/web:1.4\n  atoll running list --missing",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := cmp.Or(cli.NotBoth(cmd, "missing", "elsewhere"), narrow(cmd, args, &in)); err != nil {
+			if err := cli.NotBoth(cmd, "missing", "elsewhere"); err != nil {
+				return err
+			}
+			if err := narrow(cmd, args, &in); err != nil {
 				return err
 			}
 			columns := []string{"IMAGE", "REPORTER", "PLACES"}
