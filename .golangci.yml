@@ -15,6 +15,7 @@ linters:
     - depguard     # libraries stay in the one place that knows them
     - errcheck     # an unchecked error from a disk is lost data
     - errorlint    # errors are wrapped on their way up, so == and type switches miss them
+    - gocritic     # only for the rules in cmd/internal/lintrules
     - govet        # what the Go team found to be wrong most of the time
     - ineffassign  # a value that nobody reads is a mistake or noise
     - nolintlint   # whoever silences a linter names it and says why
@@ -109,6 +110,13 @@ linters:
         # A client that has gone does not read the answer.
         - (net/http.ResponseWriter).Write
         - os.Remove
+    gocritic:
+      disable-all: true
+      enabled-checks: [ruleguard]
+      settings:
+        ruleguard:
+          rules: ${base-path}/cmd/internal/lintrules/rules.go
+          failOn: all
     nolintlint:
       require-explanation: true
       require-specific: true
