@@ -21,12 +21,14 @@ import (
 	"github.com/atollregistry/atoll/cmd/bench"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/addresses"
+	"github.com/atollregistry/atoll/gateway/api/backups"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/copies"
 	"github.com/atollregistry/atoll/gateway/api/edges"
 	"github.com/atollregistry/atoll/gateway/api/entries"
 	"github.com/atollregistry/atoll/gateway/api/events"
+	"github.com/atollregistry/atoll/gateway/api/freeze"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/gateway/api/issuers"
 	"github.com/atollregistry/atoll/gateway/api/keys"
@@ -34,6 +36,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/packages"
 	"github.com/atollregistry/atoll/gateway/api/permissions"
 	"github.com/atollregistry/atoll/gateway/api/projects"
+	"github.com/atollregistry/atoll/gateway/api/running"
 	"github.com/atollregistry/atoll/gateway/api/signers"
 	"github.com/atollregistry/atoll/gateway/api/standbys"
 	"github.com/atollregistry/atoll/gateway/api/uploads"
@@ -225,6 +228,19 @@ func printedJSONs(policyFile string) []printedJSON {
 		{"atoll upgrade replicas", nil, struct{}{}},
 		{"atoll upload list", []string{}, []uploads.Upload{}},
 		{"atoll upload cancel", nil, uploads.CancelledUploads{}},
+		{"atoll backup now", nil, []backups.NodeBackups{}},
+		{"atoll cluster freeze", []string{"--reason=a move"}, freeze.Freeze{}},
+		{"atoll cluster unfreeze", []string{}, freeze.Freeze{}},
+		{"atoll cluster refill", nil, cluster.ShownTask{}},
+		{"atoll cluster seal status", []string{}, keys.Sealing{}},
+		{"atoll cluster seal rotate", nil, keys.Sealing{}},
+		{"atoll image trace", []string{"app:one"}, gates.ImageTrace{}},
+		{"atoll running report", nil, running.Reported{}},
+		{"atoll running list", []string{}, []running.RunningImage{}},
+		{"atoll running reporter list", []string{}, []running.Reporter{}},
+		{"atoll running reporter remove", nil, running.Reporter{}},
+		{"atoll upstream waiting", []string{}, []upstreams.SightedImage{}},
+		{"atoll upstream withdrawn", []string{}, []upstreams.SightedImage{}},
 	}
 }
 

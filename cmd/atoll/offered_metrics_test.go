@@ -14,7 +14,7 @@ var (
 	metricType   = regexp.MustCompile(`(?m)^# TYPE (\S+) (\S+)$`)
 	metricSample = regexp.MustCompile(`(?m)^([a-z_]+)(?:\{(.*)\})? \S+$`)
 	metricLabel  = regexp.MustCompile(`([a-z_]+)="((?:[^"\\]|\\.)*)"`)
-	metricName   = regexp.MustCompile(`"(atoll_(?:address|advisories_ecosystem|clients|edge|gateway_ca|heal|issuer|redirects|standby)_[a-z_]*[a-z])"`)
+	metricName   = regexp.MustCompile(`"(atoll_(?:address|advisories_ecosystem|audit|clients|edge|gateway_ca|heal|images|issuer|log|redirects|reporters|scrub|secrets|standby)_[a-z_]*[a-z])"`)
 )
 
 // metricWords are the labels whose values are a few words that alerts are written with.

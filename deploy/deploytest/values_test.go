@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// releasedCommit has the chart of 0.5.0.
-const releasedCommit = "c161a513"
+// releasedCommit has the chart of 0.6.0.
+const releasedCommit = "7af95923"
 
 // The released values give the same objects, pods and immutable fields, also with the released defaults, as after --reuse-values.
 func TestHelmUpgradesTheReleasedChart(t *testing.T) {

@@ -32,8 +32,7 @@ func (c *releasedCluster) wantShown(words, line string) {
 	}
 }
 
-// A standby of the last release follows an upgraded primary, whose upgrade waits for it. Once it is upgraded too, it takes over in a
-// planned switch.
+// A standby of the last release goes on following a primary whose upgrade is final, and takes over in a planned switch.
 func TestStandbyOfTheLastRelease(t *testing.T) {
 	besideOthers(t)
 	released, present := lastRelease.program(t), program(t, "atoll")
@@ -46,7 +45,8 @@ func TestStandbyOfTheLastRelease(t *testing.T) {
 	primary.stop(primary.nodes...)
 	primary.startAll(present)
 	standby.awaitPrimary()
-	primary.wantFailure(primary.nodes[0], "a standby has a lower level", "upgrade finish")
+	primary.operate("upgrade", "finish")
+	primary.waitLevel(newestLevel)
 	must(t, primary.client("ci", secret).pushImage(releasedRepository, "after", after))
 	primary.operate("gate", "ban", releasedRepository+":before", "--reason=it has a key")
 	standby.awaitPrimary()
@@ -55,6 +55,24 @@ func TestStandbyOfTheLastRelease(t *testing.T) {
 	if err := client.pullImage(releasedRepository, "before", before); statusOf(err) != http.StatusForbidden {
 		t.Errorf("a pull of a banned image from a standby: %v", err)
 	}
+
+	standby.waitLevel(lastRelease.level)
+	standby.operate("standby", "promote")
+	must(t, standby.client("ci", secret).pushImage(releasedRepository, "last", last))
+	primary.awaitPrimary()
+	must(t, primary.client("ci", secret).pullImage(releasedRepository, "last", last))
+}
+
+// The upgrade of a primary waits for a standby that would misread its records, until that one is upgraded too.
+func TestUpgradeWaitsForAnOlderStandby(t *testing.T) {
+	besideOthers(t)
+	released, present := fifthRelease.program(t), program(t, "atoll")
+	primary := foundCluster(t, released, 1)
+	standby := primary.startStandby(released, "second")
+	primary.stop(primary.nodes...)
+	primary.startAll(present)
+	standby.awaitPrimary()
+	primary.wantFailure(primary.nodes[0], "a standby has a lower level", "upgrade finish")
 
 	standby.stop(standby.nodes...)
 	standby.startAll(present)
@@ -67,10 +85,6 @@ func TestStandbyOfTheLastRelease(t *testing.T) {
 	primary.operate("upgrade", "finish")
 	primary.waitLevel(newestLevel)
 	standby.awaitPrimary()
-	standby.operate("standby", "promote")
-	must(t, standby.client("ci", secret).pushImage(releasedRepository, "last", last))
-	primary.awaitPrimary()
-	must(t, primary.client("ci", secret).pullImage(releasedRepository, "last", last))
 }
 
 // startStandby founds a cluster of one node that follows this one, and waits for its first copy.

@@ -53,6 +53,7 @@ func TestUpgradeNodeByNode(t *testing.T) {
 	content.level3.check(c)
 	c.checkLevel4()
 	c.checkLevel5()
+	c.checkLevel6()
 	c.checkEdges(content, edge, c.startEdge(released, content.level3.edgeToken, "late"))
 
 	last := c.nodes[len(c.nodes)-1]
@@ -72,7 +73,7 @@ func TestUpgradeNodeByNode(t *testing.T) {
 // edge of the release works, and a backup of it goes into a new cluster.
 func TestUpgradeAllAtOnce(t *testing.T) {
 	besideOthers(t)
-	for _, r := range []*release{firstRelease, secondRelease, thirdRelease, fourthRelease, lastRelease} {
+	for _, r := range []*release{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, lastRelease} {
 		t.Run(r.version, func(t *testing.T) {
 			t.Parallel()
 			upgradeAllAtOnce(t, r)
@@ -128,6 +129,10 @@ func upgradeAllAtOnce(t *testing.T, r *release) {
 		c.checkLevel5()
 		c.wantShown("maintenance", "status --history") // Backups leave out the timeline.
 		restored.checkLevel5()
+	}
+	if r.level >= 6 {
+		c.checkLevel6()
+		restored.checkLevel6()
 	}
 }
 
