@@ -18,10 +18,7 @@ func (s *Sweeps) Keep(sizes map[uint64]bool) {
 		return
 	}
 	for _, sweep := range s.all {
-		select {
-		case sweep.wake <- struct{}{}:
-		default:
-		}
+		nudge(sweep.wake)
 	}
 }
 

@@ -67,10 +67,7 @@ func (s *Sweeps) Replaced(shards []*proto.ShardRef) {
 			continue
 		}
 		r.told = append(r.told, id)
-		select {
-		case r.wake <- struct{}{}:
-		default:
-		}
+		nudge(r.wake)
 	}
 }
 

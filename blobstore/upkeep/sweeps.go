@@ -118,10 +118,7 @@ func (s *Sweeps) addDropped(extent *proto.Extent, shard droppedShard) {
 			s.dropped = append(s.dropped, shard)
 		}
 		s.mu.Unlock()
-		select {
-		case s.wake <- struct{}{}:
-		default:
-		}
+		nudge(s.wake)
 	}
 }
 
@@ -212,4 +209,12 @@ func (s *sweep) countSuspects(shards int, bytes int64) {
 	s.count += shards
 	s.waiting.Add(int64(shards))
 	s.waitingBytes.Add(bytes)
+}
+
+// nudge wakes the loop that waits on a channel. It does nothing if a request is there already.
+func nudge(wake chan<- struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
 }
