@@ -133,7 +133,7 @@ func (h *holder) feed(ctx context.Context) error {
 			return fmt.Errorf("write: %w", err)
 		}
 	}
-	// A write to a local disk does not fail when ctx ends.
+	// Don't commit a shard that is no longer wanted. The writes above succeed on a local disk even after ctx has ended.
 	if ctx.Err() != nil || h.dropped {
 		return context.Canceled
 	}
@@ -177,7 +177,8 @@ func (h *holder) gather(first *cell) []*cell {
 			if !ok {
 				return batch
 			}
-			batch, size = append(batch, c), size+len(c.data)
+			batch = append(batch, c)
+			size += len(c.data)
 		default:
 			return batch
 		}

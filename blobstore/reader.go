@@ -171,8 +171,10 @@ func (r *reader) next() ([]byte, error) {
 			r.err = fmt.Errorf("read blob: %w", context.Cause(r.ctx))
 			continue
 		}
-		if errors.Is(first.err, ErrTooFewShards) && r.relocate(first.source) {
-			continue
+		if errors.Is(first.err, ErrTooFewShards) { // Repair may have put the bytes elsewhere since the read began.
+			if relocated := r.relocate(first.source); relocated {
+				continue
+			}
 		}
 		if first.err != nil {
 			r.err = fmt.Errorf("read extent %x at byte %d: %w", first.source.id, first.offset, first.err)
@@ -193,7 +195,8 @@ func (r *reader) next() ([]byte, error) {
 	return nil, r.err
 }
 
-// wantsGroup reports whether another group should be under way. Distant holders need more, within half of the reader's share.
+// wantsGroup reports whether to fetch one more group ahead. Distant holders need enough groups to cover a round trip,
+// which may take up to half of this reader's memory.
 func (r *reader) wantsGroup() bool {
 	if len(r.ahead) <= groupsAhead {
 		return true
@@ -207,7 +210,8 @@ func (r *reader) wantsGroup() bool {
 func (r *reader) fetchAhead() {
 	for len(r.parts) > 0 && r.wantsGroup() {
 		if layout.IsInline(r.parts[0].extent) {
-			r.ahead, r.parts = append(r.ahead, inlineGroup(r.parts[0])), r.parts[1:]
+			r.ahead = append(r.ahead, inlineGroup(r.parts[0]))
+			r.parts = r.parts[1:]
 			continue
 		}
 		g := r.store.newGroup(&r.parts[0], len(r.ahead) == 0)

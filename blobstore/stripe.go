@@ -19,8 +19,7 @@ type stripe struct {
 	filled int
 	// acquired is when the memory was acquired.
 	acquired time.Time
-	// room has a place for each stripe that the transfer may have in flight. The stripe's place is freed with its
-	// memory.
+	// room is the semaphore that bounds the transfer's stripes in flight. The last release frees this stripe's slot.
 	room chan struct{}
 	refs atomic.Int32
 	// tainted is set if a hanging call may go on reading the memory forever.

@@ -128,11 +128,11 @@ type appender struct {
 	offset, inlineEnd uint64
 	// hasher is nil if the bytes were hashed before.
 	hasher *hasher
-	// room has a place for each stripe that may be in flight.
+	// room is a semaphore that bounds the stripes in flight.
 	room chan struct{}
 	// avoid are the nodes that failed in the last extent, and full those without room for one.
 	avoid, full []string
-	// again is the plan when an existing extent is stored again.
+	// again is the plan when an existing extent is stored again, and zero for new bytes.
 	again extentPlan
 	// rescues is how often extents may still be rescued.
 	rescues int
@@ -166,8 +166,8 @@ func (a *appender) gather() error {
 // headMemory returns how many bytes the first stripe needs: just those that have arrived if there are no more.
 func (a *appender) headMemory(l layout.Layout) int {
 	small := a.store.cfg.SmallBlobBytes
-	if come := a.intake.to - a.intake.from; a.intake.ended && come <= small {
-		return come
+	if arrived := a.intake.to - a.intake.from; a.intake.ended && arrived <= small {
+		return arrived
 	}
 	return max(stripeMemory(l), small)
 }
@@ -185,13 +185,13 @@ func (a *appender) appendExtent(ctx context.Context) ([]*proto.Extent, error) {
 	if err != nil {
 		return nil, err
 	}
-	l, small := placed.layout, a.store.cfg.SmallBlobBytes
-	st, err := a.acquire(ctx, a.headMemory(l))
+	small := a.store.cfg.SmallBlobBytes
+	st, err := a.acquire(ctx, a.headMemory(placed.layout))
 	if err != nil {
 		return nil, err
 	}
 	// The head shows whether the extent is small, which must be known before it is placed.
-	if _, err := a.fill(st, min(len(st.buf.Data), a.store.cfg.CellBytes, l.StripeBytes(), small+1)); err != nil {
+	if _, err := a.fill(st, min(len(st.buf.Data), a.store.cfg.CellBytes, placed.layout.StripeBytes(), small+1)); err != nil {
 		st.release()
 		return nil, err
 	}
@@ -229,7 +229,8 @@ func (a *appender) plan(small bool) extentPlan {
 // never holds one stripe while it waits for another.
 func (a *appender) recut(ctx context.Context, st *stripe, l layout.Layout) (*stripe, error) {
 	fits := stripeMemory(l) <= len(st.buf.Data)
-	if fits || a.ended && l.Mirrored() && st.filled <= l.Cell {
+	needsNoMore := a.ended && l.Mirrored() && st.filled <= l.Cell // All shards are copies of the bytes that it has.
+	if fits || needsNoMore {
 		return st, nil
 	}
 	head := slices.Clone(st.buf.Data[:st.filled])
@@ -264,8 +265,8 @@ func (a *appender) stream(ctx context.Context, w *extentWriter, st *stripe) erro
 	}
 }
 
-// shareCell returns a cell size at which so many appends can share the budget. A stripe always has room for more than a
-// small blob.
+// shareCell halves the cell size until that many appends fit into the memory budget together. It stops at minCellBytes,
+// and before a stripe would hold no more than a small blob.
 func shareCell(l layout.Layout, cfg Config, appends int64) int {
 	l.Cell = cfg.CellBytes
 	for {
@@ -321,8 +322,8 @@ func (a *appender) fill(st *stripe, bytes int) (slow bool, err error) {
 	return slow, nil
 }
 
-// readMore reads once. It reads straight into the stripe unless too many readers do, since that can't be interrupted;
-// otherwise into the intake.
+// readMore reads once. Reading straight into the stripe saves a copy but can't be interrupted, so directReads bounds the
+// memory that such reads hold. Other reads go into the intake, and return slow if they keep others waiting for memory.
 func (a *appender) readMore(st *stripe, bytes int) (slow bool, err error) {
 	direct := a.store.directReads
 	if !a.intake.reading && direct.TryAcquire(st.buf.Charge) {

@@ -16,8 +16,8 @@ type reader struct {
 	ctx     context.Context
 	request Request
 	blob    *blob
-	// These are offsets in the blob: position is that of the next byte, until the end of what is wanted of the current
-	// piece, and end that of the request.
+	// These are offsets in the blob. The next byte is at position. The wanted part of the current piece ends at until,
+	// and the whole request at end.
 	position, until, end uint64
 	// file has the current piece. If it is nil, direct reads the source from position on. It does so across pieces, so
 	// that the source can read ahead.
@@ -55,9 +55,11 @@ func (r *reader) advance() error {
 
 // openFile opens the file of a piece after its fill, if any, has ended. It releases the piece if either fails.
 func (r *reader) openFile(p *piece, running *fill) {
-	if running == nil || running.await(r.ctx) {
+	filled := running == nil || running.await(r.ctx)
+	if filled {
 		var err error
-		if r.file, err = r.cache.openOrGiveUp(p); err != nil && !isShortage(err) {
+		r.file, err = r.cache.openOrGiveUp(p)
+		if err != nil && !isShortage(err) {
 			r.cache.dropDamaged(p, err)
 		}
 	}
@@ -154,13 +156,15 @@ type passer struct {
 
 // Write implements io.Writer.
 func (w passer) Write(p []byte) (written int, err error) {
-	for r := w.reader; written < len(p) && err == nil; {
+	r := w.reader
+	for written < len(p) && err == nil {
 		if r.position == r.end {
 			return written, errSize
 		}
 		var n int
 		n, err = w.to.Write(p[written:min(len(p), written+int(r.until-r.position))])
-		written, r.position = written+n, r.position+uint64(n)
+		written += n
+		r.position += uint64(n)
 		if err == nil {
 			err = r.advance()
 		}
@@ -175,8 +179,9 @@ func (w passer) Write(p []byte) (written int, err error) {
 func (r *reader) WriteTo(w io.Writer) (written int64, err error) {
 	start := r.position
 	for err == nil && r.position < r.end {
-		switch err = r.advance(); {
-		case err != nil:
+		err = r.advance()
+		switch {
+		case err != nil: // ends the loop
 		case r.file != nil:
 			err = r.fromFile(w, r.until-r.position)
 		default:
@@ -200,6 +205,7 @@ func (r *reader) Read(p []byte) (int, error) {
 		if err := r.fromFile(into, uint64(len(p))); err != nil || into.Len() > 0 {
 			return into.Len(), err
 		}
+		// The file was damaged and gave no bytes, so the source takes over.
 	}
 	if err := r.openDirect(); err != nil {
 		return 0, err
