@@ -131,7 +131,9 @@ func (p *Pool) Load() (taken, waiting int64) {
 	return p.taken, p.waiting
 }
 
-// admits is the rule. first says that nobody waits who should be served before.
+// admits reports whether a grant can be given now. first says that nobody waits who should be served before: then it
+// only has to fit into the pool. Otherwise its party may hold no more than is left of pool and reserve together, so each
+// party leaves room for the next. Operators have a second reserve, and what they hold of that counts against nobody else.
 func (p *Pool) admits(g Grant, first bool) bool {
 	if first && p.taken+g.amount <= p.size {
 		return true
@@ -208,7 +210,7 @@ func (p *Pool) dequeue(q *queue, i int) *request {
 	return r
 }
 
-// serve grants all that the rule admits.
+// serve grants all waiting requests that admits lets in.
 func (p *Pool) serve() {
 	for p.waiting > 0 {
 		lightestFirst := slices.SortedFunc(maps.Values(p.queues), func(a, b *queue) int {
