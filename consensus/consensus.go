@@ -177,8 +177,8 @@ func Open(cfg Config, sm StateMachine, network Network) (r *Replica, err error) 
 	index, _ := sm.Applied()
 	r.applied = &progress{}
 	r.applied.advance(index)
-	r.leaderReads = newRounds(cfg.ConfirmTimeout, r.provenIndex)
-	r.localReads = newRounds(cfg.ConfirmTimeout, r.fetchIndex)
+	r.leaderReads = &rounds{timeout: cfg.ConfirmTimeout, ask: r.provenIndex}
+	r.localReads = &rounds{timeout: cfg.ConfirmTimeout, ask: r.fetchIndex}
 	r.autopilot = newPilot(r)
 	if err := r.start(sm); err != nil {
 		if r.raft != nil {

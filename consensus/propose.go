@@ -27,7 +27,7 @@ func (r *Replica) Propose(ctx context.Context, command []byte) (result []byte, l
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.ProposeTimeout)
 	defer cancel()
 	for {
-		elected := r.election.Next() // first: an election may be what ends the attempt
+		elected := r.election.Next() // Taken before the attempt, so that pause sees an election during it.
 		result, logIndex, err = r.proposeOnce(ctx, command)
 		if err == nil {
 			return result, logIndex, nil
@@ -113,7 +113,8 @@ func (r *Replica) appendEntry(ctx context.Context, data []byte) (outcome, error)
 	}})
 	select {
 	case a := <-answered:
-		if r.handover.isStuck(a.err, 2*(r.cfg.ElectionTimeout+r.cfg.NetworkTimeout)) {
+		stuck := r.handover.isStuck(a.err, 2*(r.cfg.ElectionTimeout+r.cfg.NetworkTimeout))
+		if stuck { // Raft keeps refusing entries for a transfer of leadership that has long ended.
 			go r.life.Fail(errHandoverStuck)
 		}
 		if a.outcome.abandoned {

@@ -27,7 +27,7 @@ func (r *Replica) ReadIndex(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadTimeout)
 	defer cancel()
 	for {
-		elected := r.election.Next() // first: an election may be what ends the attempt
+		elected := r.election.Next() // Taken before the attempt, so that pause sees an election during it.
 		index, err := r.localReads.join(ctx)
 		if err == nil {
 			r.lastReadIndex.Store(index)
@@ -90,7 +90,7 @@ func (r *Replica) fetchIndex(ctx context.Context) (uint64, error) {
 	return response.Index, nil
 }
 
-// provenIndex returns a commit index of this node once it is proved that the node led when it was noted.
+// provenIndex notes this node's commit index, and returns it once a majority has confirmed that the node still led then.
 func (r *Replica) provenIndex(ctx context.Context) (uint64, error) {
 	term, _ := r.lead.get()
 	if !r.leads(term) {
@@ -112,8 +112,9 @@ func (r *Replica) provenIndex(ctx context.Context) (uint64, error) {
 // witnessedIndex is provenIndex for another node that sent its term with the question. If the two are a majority of the voters, as
 // in a group of three, no others are asked. Otherwise it returns 0.
 func (r *Replica) witnessedIndex(node string, term uint64) uint64 {
-	open, _ := r.lead.get()
-	if node == r.cfg.NodeID || open != term || !r.leads(term) || r.guard.CheckSound() != nil {
+	ownTerm, _ := r.lead.get()
+	leadsThatTerm := ownTerm == term && r.leads(term)
+	if node == r.cfg.NodeID || !leadsThatTerm || r.guard.CheckSound() != nil {
 		return 0
 	}
 	index := r.raft.CommitIndex()
@@ -159,7 +160,8 @@ func (r *Replica) confirm(ctx context.Context, term uint64) error {
 		voter raft.ServerID
 		err   error
 	}
-	answers, asked := make(chan answer, len(others)), 0
+	answers := make(chan answer, len(others))
+	asked := 0
 	ask := func(count int) {
 		for ; asked < min(count, len(others)); asked++ {
 			server := others[asked]
@@ -170,7 +172,7 @@ func (r *Replica) confirm(ctx context.Context, term uint64) error {
 	hedge := time.NewTimer(confirmHedge)
 	defer hedge.Stop()
 	var refusals []error
-	for len(refusals)+needed <= voters {
+	for len(refusals)+needed <= voters { // while a majority is still possible
 		select {
 		case one := <-answers:
 			if one.err != nil {
@@ -179,7 +181,8 @@ func (r *Replica) confirm(ctx context.Context, term uint64) error {
 				continue
 			}
 			r.responders.note(one.voter)
-			if agree++; agree >= needed {
+			agree++
+			if agree >= needed {
 				return nil
 			}
 		case <-hedge.C:
@@ -248,10 +251,6 @@ type round struct {
 	done  chan struct{} // closed when index and err are set
 	index uint64
 	err   error
-}
-
-func newRounds(timeout time.Duration, ask func(ctx context.Context) (uint64, error)) *rounds {
-	return &rounds{timeout: timeout, ask: ask}
 }
 
 // join returns the answer of a round that begins after the call.

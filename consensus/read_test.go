@@ -166,12 +166,12 @@ func testReadsGoOnThroughAnElection(t *testing.T) {
 func TestRoundsAreSharedAndNeverStale(t *testing.T) {
 	var asked atomic.Uint64
 	begun, goOn := make(chan struct{}), make(chan struct{})
-	s := newRounds(testTimeout, func(context.Context) (uint64, error) {
+	s := &rounds{timeout: testTimeout, ask: func(context.Context) (uint64, error) {
 		n := asked.Add(1)
 		begun <- struct{}{}
 		<-goOn
 		return n, nil
-	})
+	}}
 	var running sync.WaitGroup
 	join := func(want uint64) {
 		running.Go(func() {

@@ -323,6 +323,7 @@ func (j *journal) readArea(content []byte) (turn areaTurn, err error) {
 		}
 		end = roundUp(begin+int64(len(record)), recordAlign)
 	}
+	// Search the rest for intact records, by which read tells damage from a torn last write.
 	magic := binary.BigEndian.AppendUint32(nil, recordMagicNumber)
 	for rest := content[end:]; ; rest = rest[len(magic):] {
 		at := bytes.Index(rest, magic)
