@@ -123,10 +123,7 @@ func checkEdgeGroup(g *proto.EdgeGroup) error {
 }
 
 func (c *commandTx) deleteEdgeGroup(command *proto.DeleteEdgeGroup) error {
-	if _, err := edgeGroupTable.unchanged(c, command.GetName(), command.GetRevision()); err != nil {
-		return err
-	}
-	return edgeGroupTable.remove(c, command.GetName())
+	return edgeGroupTable.removeUnchanged(c, command.GetName(), command.GetRevision())
 }
 
 // invalidateEdgeCaches counts the commands after which edges may hold something that they must drop: what is deleted for good, and

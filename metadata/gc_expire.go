@@ -265,11 +265,8 @@ func (s *Store) expireBefore(ctx context.Context, command *proto.Expire, rounds 
 	for range rounds {
 		// This node's state is good enough: what is not in it yet waits for the next interval. Proposing without a look
 		// would write to the log of an idle cluster forever.
-		due := false
-		if err := s.machine.view(func(v view) error {
-			due, err = v.expires(command)
-			return err
-		}); err != nil {
+		due, err := readLocal(s, func(v view) (bool, error) { return v.expires(command) })
+		if err != nil {
 			return dropped, fmt.Errorf("expire records: %w", err)
 		}
 		if !due {

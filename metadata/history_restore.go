@@ -236,10 +236,9 @@ func (s *Store) RestoreTag(ctx context.Context, wanted TagRestore) (digest strin
 			return "", err
 		}
 	}
-	var signatures []*proto.Target // Now that the image is there, retention takes no more of them.
-	err = s.read(ctx, func(v view) (err error) {
-		signatures, err = s.lostSignatures(v, wanted.Repository, command.GetDigest())
-		return err
+	// Now that the image is there, retention takes no more of its signatures.
+	signatures, err := readCurrent(ctx, s, func(v view) ([]*proto.Target, error) {
+		return s.lostSignatures(v, wanted.Repository, command.GetDigest())
 	})
 	if err == nil {
 		_, err = s.restoreMissing(ctx, wanted.Repository, signatures)

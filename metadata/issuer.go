@@ -123,10 +123,7 @@ func RequiredClaims(issuer *proto.Issuer) map[string][]string {
 }
 
 func (c *commandTx) deleteIssuer(command *proto.DeleteIssuer) error {
-	if _, err := issuerTable.unchanged(c, command.GetName(), command.GetRevision()); err != nil {
-		return err
-	}
-	return issuerTable.remove(c, command.GetName())
+	return issuerTable.removeUnchanged(c, command.GetName(), command.GetRevision())
 }
 
 // LocalIssuers returns all issuers by name, without asking other nodes. Callers must not change them.

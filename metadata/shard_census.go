@@ -49,11 +49,8 @@ func (s *Store) CountBlobsAndDisks(ctx context.Context, unhealthy func(nodeID st
 			return BlobCensus{}, fmt.Errorf("count blobs: %w", err)
 		}
 	}
-	var total uint64
-	if err := s.machine.view(func(v view) error {
-		total, err = v.Number(bucketCluster, keyBlobCount)
-		return err
-	}); err != nil {
+	total, err := readLocal(s, func(v view) (uint64, error) { return v.Number(bucketCluster, keyBlobCount) })
+	if err != nil {
 		return BlobCensus{}, fmt.Errorf("count blobs: %w", err)
 	}
 	counts = census.counts

@@ -84,10 +84,7 @@ func checkSigner(signer *proto.Signer) error {
 }
 
 func (c *commandTx) deleteSigner(command *proto.DeleteSigner) error {
-	if _, err := signerTable.unchanged(c, command.GetName(), command.GetRevision()); err != nil {
-		return err
-	}
-	return signerTable.remove(c, command.GetName())
+	return signerTable.removeUnchanged(c, command.GetName(), command.GetRevision())
 }
 
 // LocalSigners returns all signers by name, without asking other nodes. Callers must not change them.

@@ -75,6 +75,14 @@ func (t *table[R]) unchanged(c *commandTx, name string, seen uint64) (R, error) 
 	return record, err
 }
 
+// removeUnchanged removes a record, unless the proposer has seen another revision of it.
+func (t *table[R]) removeUnchanged(c *commandTx, name string, seen uint64) error {
+	if _, err := t.unchanged(c, name, seen); err != nil {
+		return err
+	}
+	return t.remove(c, name)
+}
+
 // checkRoom refuses a new record in a full table.
 func (t *table[R]) checkRoom(c *commandTx) error {
 	names, _, err := c.Suffixes(t.bucket, span{}, t.limit)

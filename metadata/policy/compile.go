@@ -90,9 +90,14 @@ func compileRule(number int, rule *proto.PolicyRule) compiledRule {
 	return compiled
 }
 
-func compileRepositories(texts []string) (patterns []repositoryPattern) {
+func compileRepositories(texts []string) []repositoryPattern {
+	return compilePatterns(texts, parseRepositoryPattern)
+}
+
+// compilePatterns parses texts, and leaves out those that are no patterns.
+func compilePatterns[P any](texts []string, parse func(string) (P, error)) (patterns []P) {
 	for _, text := range texts {
-		if pattern, err := parseRepositoryPattern(text); err == nil {
+		if pattern, err := parse(text); err == nil {
 			patterns = append(patterns, pattern)
 		}
 	}

@@ -97,14 +97,7 @@ func parseRegex(text, expression string) (tagPattern, error) {
 	return tagPattern{text: text, expression: whole}, nil
 }
 
-func compileTags(texts []string) (patterns []tagPattern) {
-	for _, text := range texts {
-		if pattern, err := parseTagPattern(text); err == nil {
-			patterns = append(patterns, pattern)
-		}
-	}
-	return patterns
-}
+func compileTags(texts []string) []tagPattern { return compilePatterns(texts, parseTagPattern) }
 
 // HasPrefixedPatterns reports whether a policy has patterns like regex:... or semver:any, which releases before 0.3.0 refuse.
 func HasPrefixedPatterns(p *proto.Policy) bool {
