@@ -266,7 +266,8 @@ func (c *commandTx) enterLevel(level uint32) error {
 		return fmt.Errorf("%w: the cluster has gone on to level %d, and this atoll knows levels %d to %d: use the release that the other nodes run",
 			ErrUnknownCommand, level, OldestLevel, NewestLevel)
 	}
-	c.level, c.republish = level, true
+	c.level = level
+	c.republish = true
 	if err := c.BeginLevel(level); err != nil {
 		return err
 	}
@@ -302,7 +303,7 @@ func eachName(m protoreflect.Message, visit func(protoreflect.FullName)) {
 			if known := field.Enum().Values().ByNumber(value.Enum()); known != nil {
 				visit(known.FullName())
 			}
-		case field.Message() == nil:
+		case field.Message() == nil: // a scalar has no names inside
 		case field.IsList():
 			for i := range value.List().Len() {
 				eachName(value.List().Get(i).Message(), visit)

@@ -3,6 +3,7 @@ package metadata
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/atollregistry/atoll/proto"
 )
@@ -22,7 +23,7 @@ func (c *commandTx) commitBlob(command *proto.CommitBlob) error {
 		return err
 	}
 	switch upload.GetFinishedDigest() {
-	case "":
+	case "": // The upload is still open.
 	case command.GetDigest():
 		return c.commitAgain(command)
 	default:
@@ -88,9 +89,9 @@ func (c *commandTx) skipExtents(ids [][]byte, bytes uint64) (rest [][]byte, err 
 }
 
 // uploadToCommit returns the upload that becomes the blob, or an empty one if the command names none.
-func (c *commandTx) uploadToCommit(command *proto.CommitBlob) (upload *proto.UploadRecord, stored bool, err error) {
+func (c *commandTx) uploadToCommit(command *proto.CommitBlob) (upload, stored *proto.UploadRecord, err error) {
 	if command.GetUploadId() == "" {
-		return &proto.UploadRecord{Repository: command.GetRepository()}, false, nil
+		return &proto.UploadRecord{Repository: command.GetRepository()}, nil, nil
 	}
 	return c.uploadIn(command.GetRepository(), command.GetUploadId(), command.GetBegin())
 }
@@ -116,8 +117,8 @@ func (c *commandTx) commitAgain(command *proto.CommitBlob) error {
 	return c.linkCommitted(command)
 }
 
-// linkCommitted links a blob. That of a standby only begins its grace, since the primary may have dropped the link meanwhile.
-// A refill leaves all links as they are.
+// linkCommitted links a blob in the command's repository. A refill leaves all links as they are. A standby makes no link
+// either, since the primary may have dropped it meanwhile: it adds and drops a reference, which begins the blob's grace.
 func (c *commandTx) linkCommitted(command *proto.CommitBlob) error {
 	if c.command.GetRefillSource() != "" {
 		return nil
@@ -171,7 +172,7 @@ func (c *commandTx) storeBlob(content blobContent) error {
 	if err := c.checkContent(content); err != nil {
 		return err
 	}
-	record.ExtentIds = append(content.recorded[:len(content.recorded):len(content.recorded)], idsOf(content.fresh)...)
+	record.ExtentIds = append(slices.Clip(content.recorded), idsOf(content.fresh)...)
 	if len(record.ExtentIds) > MaxExtents {
 		return invalid("blob %s has %d extents, more than %d", content.digest, len(record.ExtentIds), MaxExtents)
 	}
@@ -243,12 +244,13 @@ func (s *Store) StoredBlob(ctx context.Context, digest string) (blob *proto.Blob
 	}
 	err = s.readContent(ctx, func(v view) error {
 		known, err := v.Record(bucketBlobs, keyOf(digest), &proto.BlobRecord{})
-		if err == nil && !known {
+		if err != nil {
+			return err
+		}
+		if !known {
 			return ErrBlobUnknown
 		}
-		if err == nil {
-			blob, err = v.blob(digest)
-		}
+		blob, err = v.blob(digest)
 		return err
 	})
 	return blob, err

@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/sha512"
@@ -29,7 +28,10 @@ func (c *commandTx) putManifest(command *proto.PutManifest) error {
 	if err := checkManifest(command); err != nil {
 		return err
 	}
-	if err := cmp.Or(c.checkPut(command), c.checkListed(command)); err != nil {
+	if err := c.checkPut(command); err != nil {
+		return err
+	}
+	if err := c.checkListed(command); err != nil {
 		return err
 	}
 	if err := c.checkTagMoves(repository, command.GetTags(), manifest.GetDigest()); err != nil {
@@ -46,8 +48,9 @@ func (c *commandTx) putManifest(command *proto.PutManifest) error {
 	if !known && command.GetMustBeKnown() {
 		return refuse(proto.Refusal_REFUSAL_MANIFEST_UNKNOWN, "%s in repository %q", manifest.GetDigest(), repository)
 	}
-	if known && old.GetMediaType() != manifest.GetMediaType() {
-		// Content without a media type of its own can be pushed again as another type.
+	changesType := known && old.GetMediaType() != manifest.GetMediaType()
+	if changesType {
+		// Content without a media type of its own can be pushed again as another type, unless it is immutable.
 		if err := c.checkDeletable(repository, manifest.GetDigest()); err != nil {
 			return err
 		}
@@ -71,13 +74,14 @@ func (c *commandTx) putManifest(command *proto.PutManifest) error {
 	if err := c.put(bucketManifests, keyOf(repository, header.GetDigest()), header); err != nil {
 		return err
 	}
-	if !known || old.GetMediaType() != header.GetMediaType() {
+	if !known || changesType {
 		err := c.recordChange(&proto.Change{Action: proto.ChangeAction_CHANGE_ACTION_MANIFEST_PUSHED, Repository: repository, NewDigest: header.GetDigest(), Tagged: !known && len(command.GetTags()) > 0})
 		if err != nil {
 			return err
 		}
 	}
-	if known && !sameReferences(&old, header) {
+	changesReferences := known && !sameReferences(&old, header)
+	if changesReferences {
 		if err := c.markReferences(repository, &old, false); err != nil {
 			return err
 		}
@@ -87,7 +91,7 @@ func (c *commandTx) putManifest(command *proto.PutManifest) error {
 			return err
 		}
 	}
-	if !known || !sameReferences(&old, header) {
+	if !known || changesReferences {
 		if err := c.markReferences(repository, header, true); err != nil {
 			return err
 		}
@@ -232,8 +236,10 @@ func (v view) missingOf(b bucket, repository string, descriptors []*proto.Descri
 func (c *commandTx) storeManifest(command *proto.PutManifest, asBlob, known bool) error {
 	manifest := command.GetManifest()
 	switch {
-	case !asBlob && known, asBlob && !manifest.GetStoredAsBlob():
-		return nil // the bytes are stored
+	case !asBlob && known:
+		return nil // Its record has the bytes already.
+	case asBlob && !manifest.GetStoredAsBlob():
+		return nil // It is stored as a blob already, and this push brings no shards to heal that with.
 	case !asBlob:
 		return c.PutValue(bucketManifestContents, keyOf(command.GetRepository(), manifest.GetDigest()), manifest.GetContent())
 	}
@@ -246,7 +252,10 @@ func (c *commandTx) storeManifest(command *proto.PutManifest, asBlob, known bool
 
 func (c *commandTx) deleteManifest(command *proto.DeleteManifest) error {
 	repository, digest := command.GetRepository(), command.GetDigest()
-	if err := cmp.Or(c.checkArrived(repository, digest, ""), c.requireRepository(repository)); err != nil {
+	if err := c.checkArrived(repository, digest, ""); err != nil {
+		return err
+	}
+	if err := c.requireRepository(repository); err != nil {
 		return err
 	}
 	if err := c.checkManifestPrecondition(command.GetPrecondition(), repository, digest); err != nil {
@@ -260,7 +269,10 @@ func (c *commandTx) deleteManifest(command *proto.DeleteManifest) error {
 	if !found {
 		return refuse(proto.Refusal_REFUSAL_MANIFEST_UNKNOWN, "%s in repository %q", digest, repository)
 	}
-	if err := cmp.Or(c.spareFeed(repository, digest), c.checkDeletable(repository, digest)); err != nil {
+	if err := c.spareFeed(repository, digest); err != nil {
+		return err
+	}
+	if err := c.checkDeletable(repository, digest); err != nil {
 		return err
 	}
 	return c.dropManifest(repository, &proto.DeletedManifest{Manifest: &manifest, SinceUnixMs: c.now, SingledOut: true}, proto.ChangeAction_CHANGE_ACTION_MANIFEST_DELETED)
@@ -293,7 +305,8 @@ func (c *commandTx) dropManifest(repository string, deleted *proto.DeletedManife
 		return err
 	}
 	kept, err := c.keepDeleted(repository, deleted)
-	if err == nil && (!kept || c.level < keptAdmissionsLevel) {
+	keepsAdmission := kept && c.level >= keptAdmissionsLevel
+	if err == nil && !keepsAdmission {
 		err = c.dropAdmission(repository, digest)
 	}
 	if err != nil || kept {
@@ -336,11 +349,9 @@ func (s *Store) DeleteManifest(ctx context.Context, repository, digest string, w
 
 func (s *Store) deleteManifest(ctx context.Context, repository, digest string, wanted *proto.Precondition, forever bool) error {
 	for {
-		many := false
-		err := s.machine.view(func(v view) error {
+		many, err := readLocal(s, func(v view) (bool, error) {
 			_, more, err := v.Suffixes(bucketTagsByManifest, span{Prefix: keyOf(repository, digest, "")}, tagsAtOnce)
-			many = more
-			return err
+			return more, err
 		})
 		if err != nil {
 			return fmt.Errorf("delete manifest %s: %w", digest, err)

@@ -40,7 +40,7 @@ const (
 )
 
 var (
-	// bucketSightings has them by repository 0 reference 0 source.
+	// bucketSightings holds the sightings. Key: repository NUL reference NUL source.
 	bucketSightings = declareBucket("sightings", SightingsLevel, &proto.Sighting{}, restored(), NotDumped)
 	// bucketSightingsByTime has an empty value for a SightingOrder, a time and such a key.
 	bucketSightingsByTime = declareRawBucket("sightings-by-time", SightingsLevel, restored())

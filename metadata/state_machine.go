@@ -151,7 +151,7 @@ func (m *Machine) publish(w state.Writer, after *commandTx) error {
 		if err != nil {
 			return err
 		}
-		if after == nil { // Otherwise announce has seen to them.
+		if after == nil { // After a transaction, the feed and the rulings are up to date already.
 			m.feed.restart(at.LogIndex)
 			err = m.publishRulings(v)
 		}
@@ -210,7 +210,8 @@ func (m *Machine) applySome(entries []consensus.Entry, results [][]byte) (applie
 			c = m.beginCommands(tx)
 			return guardCommands(func() (err error) {
 				applied, err = c.applyAll(entries, results)
-				if err == nil && c.feed == nil { // before readers can see what the feed lacks
+				if err == nil && c.feed == nil {
+					// The feed for standbys has not noted these writes. Restart it before the commit makes them visible.
 					m.feed.restart(c.At.LogIndex)
 				}
 				return err
@@ -247,7 +248,7 @@ func (m *Machine) beginCommands(tx *state.Tx) *commandTx {
 	return c
 }
 
-// announce tells those who wait for it what a transaction has done.
+// announce publishes what a transaction has changed, and wakes those who wait for changes.
 func (m *Machine) announce(w state.Writer, c *commandTx) (err error) {
 	m.names.note(c.names)
 	if c.rulings {
@@ -282,7 +283,8 @@ var errNoChange = errors.New("nothing to apply")
 
 // applyAll carries out entries until the transaction has done enough work.
 func (c *commandTx) applyAll(entries []consensus.Entry, results [][]byte) (applied int, err error) {
-	before, work := c.At.LogIndex, 0
+	before := c.At.LogIndex
+	work := 0
 	for i, entry := range entries {
 		if work >= transactionWork {
 			break

@@ -108,21 +108,14 @@ func NewStore(m *Machine, log Log, cfg StoreConfig) *Store {
 	if cfg.Passed == nil {
 		cfg.Passed = func() (time.Time, bool) { return cfg.Now(), true }
 	}
-	for _, d := range []struct {
-		field  *time.Duration
-		preset time.Duration
-	}{
-		{&cfg.WriteTimeout, 20 * time.Second},
-		{&cfg.ReadTimeout, 10 * time.Second},
-		{&cfg.LocalReadAfter, 2 * time.Second},
-		{&cfg.UploadTTL, 24 * time.Hour},
-		{&cfg.FinishedTTL, time.Hour},
-		{&cfg.BlobGrace, 24 * time.Hour},
-		{&cfg.ChangeAge, 7 * 24 * time.Hour},
-		{&cfg.ExpireInterval, time.Minute},
-	} {
-		*d.field = cmp.Or(*d.field, d.preset)
-	}
+	cfg.WriteTimeout = cmp.Or(cfg.WriteTimeout, 20*time.Second)
+	cfg.ReadTimeout = cmp.Or(cfg.ReadTimeout, 10*time.Second)
+	cfg.LocalReadAfter = cmp.Or(cfg.LocalReadAfter, 2*time.Second)
+	cfg.UploadTTL = cmp.Or(cfg.UploadTTL, 24*time.Hour)
+	cfg.FinishedTTL = cmp.Or(cfg.FinishedTTL, time.Hour)
+	cfg.BlobGrace = cmp.Or(cfg.BlobGrace, 24*time.Hour)
+	cfg.ChangeAge = cmp.Or(cfg.ChangeAge, 7*24*time.Hour)
+	cfg.ExpireInterval = cmp.Or(cfg.ExpireInterval, time.Minute)
 	return &Store{storeCore: &storeCore{machine: m, log: log, cfg: cfg, opened: time.Now()}}
 }
 
@@ -186,14 +179,14 @@ func (s *Store) readContent(ctx context.Context, read func(view) error) error {
 	indexErr := s.readIndex(short)
 	err := s.machine.view(read)
 	switch {
-	case indexErr == nil:
+	case indexErr == nil: // The state is current, so its answer stands.
 		return err
-	case err == nil:
+	case err == nil: // The state may be old, but it has the content.
 		noteStale(ctx, errors.Is(indexErr, ErrBehind))
 		return nil
 	case !IsAbsent(err):
 		return err
-	case short.Err() == nil || ctx.Err() != nil:
+	case short.Err() == nil || ctx.Err() != nil: // The read index has failed outright, or the caller has given up.
 		return unavailable(ctx, indexErr)
 	default: // Only the short wait is over, perhaps because of an election.
 		return s.read(ctx, read)
@@ -270,28 +263,25 @@ func (s *Store) proposeOnce(ctx context.Context, command *proto.Command) (*proto
 	if err != nil {
 		return nil, err
 	}
-	unknown := false
+	if err := ctx.Err(); err != nil {
+		return nil, unavailable(ctx, err)
+	}
+	mayBeInLog := false // Once an attempt may have reached the log, no later error proves that the command has failed.
 	for pause := retryPauses.First; ; pause = retryPauses.Next(pause) {
-		if err := ctx.Err(); err != nil && !unknown {
-			return nil, unavailable(ctx, err)
-		}
 		answer, _, err := s.log.Propose(ctx, data)
-		if err == nil {
+		switch {
+		case err == nil:
 			endBarrier(ctx)
-			return knownResult(answer, unknown)
-		}
-		if errors.Is(err, consensus.ErrCommandRefused) && !unknown {
+			return knownResult(answer, mayBeInLog)
+		case errors.Is(err, consensus.ErrCommandRefused) && !mayBeInLog:
 			return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
-		}
-		if !errors.Is(err, consensus.ErrNoLeader) {
-			unknown = true
-		} else if !unknown {
+		case errors.Is(err, consensus.ErrNoLeader) && !mayBeInLog:
 			return nil, unavailable(ctx, err)
-		}
-		if errors.Is(err, consensus.ErrClosed) {
+		case errors.Is(err, consensus.ErrClosed):
 			return nil, fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
 		}
-		if loop.Sleep(ctx, pause) != nil {
+		mayBeInLog = true
+		if ended := loop.Sleep(ctx, pause); ended != nil {
 			return nil, fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
 		}
 	}
@@ -303,8 +293,9 @@ func (s *Store) stamp(ctx context.Context, command *proto.Command) ([]byte, erro
 	level := s.Level()
 	kind := kindOf(command)
 	s.stampOrigin(ctx, command, level)
-	if level >= historyLevel {
-		command.KeepHistory = command.GetKeepHistory() || kind.deletesManifests && !command.GetForever() && s.Ages().History > 0
+	restorable := kind.deletesManifests && !command.GetForever()
+	if level >= historyLevel && restorable && s.Ages().History > 0 {
+		command.KeepHistory = true
 	}
 	if level >= deflateLevel {
 		deflateExtents(command)
@@ -326,7 +317,7 @@ func (s *Store) stamp(ctx context.Context, command *proto.Command) ([]byte, erro
 	applied, _ := s.machine.Applied()
 	command.RequestId = id[:]
 	command.TimeUnixMs = s.commandTime().UnixMilli()
-	if command.GetRedeemJoinToken() != nil { // In doubt, the token has expired.
+	if command.GetRedeemJoinToken() != nil { // Take the later time, so that a lagging one lets no expired token in.
 		command.TimeUnixMs = max(command.GetTimeUnixMs(), s.cfg.Now().UnixMilli())
 	}
 	command.NotAfterIndex = applied + requestWindow
@@ -336,14 +327,14 @@ func (s *Store) stamp(ctx context.Context, command *proto.Command) ([]byte, erro
 	return encodeCommand(command)
 }
 
-// knownResult decodes the answer to a command. If the last copy came too late, an earlier one may still have been
-// carried out.
-func knownResult(answer []byte, unknown bool) (*proto.Result, error) {
+// knownResult decodes the answer to a command. If a retry was refused as too old, the outcome is unknown: an earlier
+// attempt may have been carried out.
+func knownResult(answer []byte, retried bool) (*proto.Result, error) {
 	result := &proto.Result{}
 	if err := pb.Unmarshal(answer, result); err != nil {
 		return nil, fmt.Errorf("%w: decode result: %w", ErrOutcomeUnknown, err)
 	}
-	if unknown && result.GetRefusal() == proto.Refusal_REFUSAL_EXPIRED {
+	if retried && result.GetRefusal() == proto.Refusal_REFUSAL_EXPIRED {
 		return nil, fmt.Errorf("%w: its answer is no longer kept", ErrOutcomeUnknown)
 	}
 	return result, nil

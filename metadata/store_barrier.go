@@ -41,7 +41,7 @@ func barrierOf(ctx context.Context) (b *barrier, has bool) {
 	return b, b != nil && !b.ended.Load()
 }
 
-// endBarrier has all further reads in ctx ask for a read index of their own.
+// endBarrier makes each further read in ctx ask for a read index of its own.
 func endBarrier(ctx context.Context) {
 	if b, has := barrierOf(ctx); has {
 		b.ended.Store(true)

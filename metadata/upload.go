@@ -15,20 +15,20 @@ func init() {
 }
 
 // uploadIn returns the record of an upload to the repository, or a refusal. If there is none yet and begin allows it,
-// it returns a new record, which is not stored.
-func (c *commandTx) uploadIn(repository, id string, begin *proto.UploadBegin) (record *proto.UploadRecord, stored bool, err error) {
+// it returns a new record. stored is the same record if the state has it, and nil otherwise, as putUpload wants it.
+func (c *commandTx) uploadIn(repository, id string, begin *proto.UploadBegin) (record, stored *proto.UploadRecord, err error) {
 	record = &proto.UploadRecord{}
-	stored, err = c.Record(bucketUploads, keyOf(id), record)
+	found, err := c.Record(bucketUploads, keyOf(id), record)
 	switch {
 	case err != nil:
-		return nil, false, err
-	case !stored && begin != nil && mayBegin(id, repository, begin.GetOwner(), c.now, begin.GetAgeLimitMs()):
+		return nil, nil, err
+	case !found && begin != nil && mayBegin(id, repository, begin.GetOwner(), c.now, begin.GetAgeLimitMs()):
 		record, err = c.beginUpload(repository, id, begin)
-		return record, false, err
-	case !stored || record.GetRepository() != repository || record.GetCancelled():
-		err = refuse(proto.Refusal_REFUSAL_UPLOAD_UNKNOWN, "upload %q in repository %q", id, repository)
+		return record, nil, err
+	case !found || record.GetRepository() != repository || record.GetCancelled():
+		return nil, nil, refuse(proto.Refusal_REFUSAL_UPLOAD_UNKNOWN, "upload %q in repository %q", id, repository)
 	}
-	return record, stored, err
+	return record, record, nil
 }
 
 // beginUpload counts a new upload for its owner and returns its record.
@@ -43,7 +43,7 @@ func (c *commandTx) beginUpload(repository, id string, begin *proto.UploadBegin)
 }
 
 // openUploadIn is uploadIn for uploads that are not finished.
-func (c *commandTx) openUploadIn(repository, id string, begin *proto.UploadBegin) (record *proto.UploadRecord, stored bool, err error) {
+func (c *commandTx) openUploadIn(repository, id string, begin *proto.UploadBegin) (record, stored *proto.UploadRecord, err error) {
 	record, stored, err = c.uploadIn(repository, id, begin)
 	if err == nil && record.GetFinishedDigest() != "" {
 		err = refuse(proto.Refusal_REFUSAL_UPLOAD_FINISHED, "upload %s became %s", id, record.GetFinishedDigest())
@@ -73,7 +73,9 @@ func (c *commandTx) extendUpload(command *proto.ExtendUpload) error {
 	}
 	kept := record.GetSize() - command.GetRewrittenBytes()
 	size, ok := sizeOf(kept, command.GetExtents())
-	if !ok || size < record.GetSize() || c.level < uploadExtentsLevel && len(record.GetExtentIds())+len(command.GetExtents()) > MaxExtents {
+	// From uploadExtentsLevel on, growUpload checks the number of extents.
+	tooManyExtents := c.level < uploadExtentsLevel && len(record.GetExtentIds())+len(command.GetExtents()) > MaxExtents
+	if !ok || size < record.GetSize() || tooManyExtents {
 		return invalid("upload %s would become too large, or shrink", command.GetId())
 	}
 	if err := c.checkExtents(command.GetExtents(), kept); err != nil {
@@ -88,7 +90,7 @@ func (c *commandTx) extendUpload(command *proto.ExtendUpload) error {
 	if err := c.recordExtents(command.GetExtents(), &proto.ExtentRecord{Owner: owner}); err != nil {
 		return err
 	}
-	return c.putUpload(command.GetId(), ifStored(record, stored), &proto.UploadRecord{
+	return c.putUpload(command.GetId(), stored, &proto.UploadRecord{
 		Repository:    record.GetRepository(),
 		Size:          size,
 		HashStates:    command.GetHashStates(),
@@ -99,23 +101,15 @@ func (c *commandTx) extendUpload(command *proto.ExtendUpload) error {
 	})
 }
 
-// ifStored returns the record to pass to putUpload as the old one: nil unless it is stored.
-func ifStored(record *proto.UploadRecord, stored bool) *proto.UploadRecord {
-	if !stored {
-		return nil
-	}
-	return record
-}
-
 // finishUpload replaces the upload by a marker, so that a commit gets the same answer again if the first was lost.
-func (c *commandTx) finishUpload(id string, record *proto.UploadRecord, stored bool, digest string) error {
+func (c *commandTx) finishUpload(id string, record, stored *proto.UploadRecord, digest string) error {
 	if err := c.uncountUpload(record.GetOwner()); err != nil {
 		return err
 	}
 	if err := c.unlistUploadExtents(id, 0); err != nil {
 		return err
 	}
-	return c.putUpload(id, ifStored(record, stored), &proto.UploadRecord{
+	return c.putUpload(id, stored, &proto.UploadRecord{
 		Repository:     record.GetRepository(),
 		Size:           record.GetSize(),
 		CreatedUnixMs:  record.GetCreatedUnixMs(),
@@ -127,21 +121,21 @@ func (c *commandTx) finishUpload(id string, record *proto.UploadRecord, stored b
 // cancelUpload deletes an upload. It leaves a marker as long as the upload's id could begin it again.
 func (c *commandTx) cancelUpload(command *proto.CancelUpload) error {
 	id, repository := command.GetId(), command.GetRepository()
-	begun := mayBegin(id, repository, command.GetOwner(), c.now, command.GetAgeLimitMs())
+	canBegin := mayBegin(id, repository, command.GetOwner(), c.now, command.GetAgeLimitMs())
 	recorded, err := c.Has(bucketUploads, keyOf(id))
 	if err != nil {
 		return err
 	}
-	if recorded || !begun {
+	if recorded || !canBegin { // With neither a record nor a valid id, openUploadIn refuses the command.
 		record, _, err := c.openUploadIn(repository, id, nil)
-		if err == nil {
-			err = c.dropUpload(id, record)
-		}
 		if err != nil {
 			return err
 		}
+		if err := c.dropUpload(id, record); err != nil {
+			return err
+		}
 	}
-	if !begun {
+	if !canBegin {
 		return nil
 	}
 	return c.putUpload(id, nil, &proto.UploadRecord{Repository: repository, CreatedUnixMs: c.now, Cancelled: true})
@@ -223,7 +217,7 @@ func (s *Store) NewUpload(ctx context.Context, repository, owner string, ownerLi
 		if err != nil {
 			return err
 		}
-		now = latest(now, time.UnixMilli(clock)) // The upload's age is measured by the state's clock: see setClock.
+		now = time.UnixMilli(max(now.UnixMilli(), clock)) // The state's clock measures the upload's age: see setClock.
 		return s.checkUploadCount(v, owner, ownerLimit)
 	})
 	if err != nil {
@@ -246,7 +240,7 @@ func (s *Store) checkUploadCount(v view, owner string, limit int) error {
 	if err != nil || count < uint64(limit) {
 		return err
 	}
-	if s.Level() >= ownerUploadsLevel {
+	if s.Level() >= ownerUploadsLevel { // At the limit, an upload that has been idle for UploadRest makes room.
 		if _, rests, err := v.restingUpload(owner, s.cfg.Now().Add(-UploadRest).UnixMilli()); err != nil || rests {
 			return err
 		}
@@ -254,14 +248,7 @@ func (s *Store) checkUploadCount(v view, owner string, limit int) error {
 	return fmt.Errorf("%w: %s has %d in progress", ErrTooManyUploads, owner, count)
 }
 
-func latest(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
-}
-
-// limitAge sets the age up to which an upload can get its record, and the idle time after which another one gives way.
+// limitAge sets the age up to which an upload can get its record, and the idle time after which an older one is evicted for it.
 func (s *Store) limitAge(begin *proto.UploadBegin) {
 	if begin == nil {
 		return

@@ -61,8 +61,8 @@ func uploadCheck(id uuid.UUID, repository, owner string) (check [uploadCheckByte
 	return check
 }
 
-// mayBegin reports whether an upload without a record can still get one, within ageLimitMS milliseconds of its
-// beginning. If a clock that was ahead began it, it counts as begun now.
+// mayBegin reports whether an upload without a record can still get one: its id is the owner's, and younger than
+// ageLimitMS milliseconds. An id from the future was made on a node whose clock is ahead, and counts as new.
 func mayBegin(id, repository, owner string, nowUnixMS int64, ageLimitMS uint64) bool {
 	begun, ok := uploadBegun(id, repository, owner)
 	return ok && (begun > nowUnixMS || uint64(nowUnixMS-begun) < ageLimitMS)

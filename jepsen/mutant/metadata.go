@@ -59,7 +59,7 @@ func brokenCommands() []Mutant {
 		Name:   "marker-forgotten",
 		Breaks: "a finished upload leaves no marker, so that its PUT can't be repeated",
 		Patches: []Patch{{File: "metadata/upload.go",
-			Old: `	return c.putUpload(id, ifStored(record, stored), &proto.UploadRecord{
+			Old: `	return c.putUpload(id, stored, &proto.UploadRecord{
 		Repository:     record.GetRepository(),
 		Size:           record.GetSize(),
 		CreatedUnixMs:  record.GetCreatedUnixMs(),

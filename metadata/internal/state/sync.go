@@ -42,7 +42,8 @@ func (d *DB) commitPending() error {
 // setPending publishes the pending records, and schedules their commit if they are the first since the last one. d.writing is held, or
 // d.lock for writing.
 func (d *DB) setPending(p *pending) {
-	switch before := d.pending.Swap(p); {
+	before := d.pending.Swap(p)
+	switch {
 	case p != nil && before == nil:
 		d.syncTimer = time.AfterFunc(d.SyncAfter, func() { d.reportFatal(d.Sync()) })
 	case p == nil && d.syncTimer != nil:

@@ -70,7 +70,7 @@ func (t *Tx) Savepoint() { t.undo = t.undo[:0] }
 
 // RollBack undoes what PutValue and Remove have written since the savepoint.
 func (t *Tx) RollBack() error {
-	steps := slices.Clone(t.undo)
+	steps := slices.Clone(t.undo) // The writes below add to t.undo.
 	for _, step := range slices.Backward(steps) {
 		var err error
 		if step.found {
@@ -114,7 +114,8 @@ func (t *Tx) change(b Bucket, key, sealed []byte, difference Hash) error {
 	return t.write(b, key, sealed)
 }
 
-// write is writeRecord, but leaves the record pending while the transaction allows that.
+// write keeps a record pending in memory, or puts it into the database after WriteThrough. Too many pending records
+// cause a WriteThrough, except during a scan, whose cursor would not survive it.
 func (t *Tx) write(b Bucket, key, sealed []byte) error {
 	if t.reader.pending == nil {
 		return t.db.cfg.Schema.writeRecord(t.reader.tx, b, key, sealed)
@@ -132,7 +133,7 @@ func (t *Tx) WriteThrough() error {
 		return nil
 	}
 	err := t.reader.pending.writeTo(t.reader.tx, t.db.cfg.Schema)
-	clear(t.reader.pending.buckets) // for copies of the view
+	clear(t.reader.pending.buckets) // Copies of the view still point at these.
 	t.reader.pending = nil
 	return err
 }
