@@ -35,7 +35,7 @@ func (s *Schedule) isPending() bool {
 	return s.request.pending
 }
 
-// takeRequest has the step that begins make the backup that is wanted, without the pause after a failure.
+// takeRequest returns the latest request. If it is pending, it makes that backup due and cancels the retry delay.
 func (s *Schedule) takeRequest() request {
 	s.mu.Lock()
 	defer s.mu.Unlock()

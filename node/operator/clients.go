@@ -72,6 +72,12 @@ func (s *Status) judgeUnserved() {
 	}
 }
 
+// takesClients reports whether clients can connect to the node, as far as any node knows.
+func (n NodeStatus) takesClients() bool {
+	answers := n.runs || !n.isSilent()
+	return answers && !n.Witness && !n.isUnserved()
+}
+
 // concludeClients corrects a conclusion that takes the clients' connections for granted.
 func (s *Status) concludeClients() {
 	var deadAddresses []string
@@ -85,7 +91,7 @@ func (s *Status) concludeClients() {
 	if len(deadNodes)+len(deadAddresses) == 0 {
 		return
 	}
-	noNode := !slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return !n.Witness && !n.isUnserved() && (!n.isSilent() || n.runs) })
+	noNode := !slices.ContainsFunc(s.Nodes, NodeStatus.takesClients)
 	noAddress := len(deadAddresses) > 0 && len(deadAddresses) == len(s.Addresses)
 	condition := conditionUnavailable
 	switch {

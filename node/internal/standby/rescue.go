@@ -79,7 +79,8 @@ func (s *Site) rescue(ctx context.Context, options standbys.RescueOptions) (repo
 
 func (r *rescuer) rescueKinds(ctx context.Context, kinds []string, last bool) error {
 	waits := func(record *proto.StrandedRecord) bool {
-		return r.leavesOut(record) || last != (record.GetRemoved() && slices.Contains(lastKinds, record.GetKey().GetKind()))
+		belongsInLastPass := record.GetRemoved() && slices.Contains(lastKinds, record.GetKey().GetKind())
+		return r.leavesOut(record) || belongsInLastPass != last
 	}
 	return r.eachStranded(kinds, func(records []*proto.StrandedRecord) error {
 		for some := range slices.Chunk(slices.DeleteFunc(records, waits), rescuedAtOnce) {
