@@ -68,7 +68,7 @@ func (b backupRequests) askAll(ctx context.Context, question *atoll.AskBackupReq
 		}
 	})
 	slices.SortFunc(nodes, func(x, y backups.NodeBackups) int { return strings.Compare(x.Node, y.Node) })
-	return slices.DeleteFunc(nodes, func(n backups.NodeBackups) bool { return n.Place+n.Error == "" })
+	return slices.DeleteFunc(nodes, func(n backups.NodeBackups) bool { return n.Place == "" && n.Error == "" })
 }
 
 func (b backupRequests) askNode(ctx context.Context, id string, question *atoll.AskBackupRequest) (answer *atoll.AskBackupResponse, err error) {

@@ -86,7 +86,7 @@ func (c *Config) complete() error {
 			text = "https://" + text
 		}
 		u, err := url.Parse(strings.TrimSuffix(strings.TrimRight(text, "/"), "/v2"))
-		if err != nil || u.Hostname() == "" || u.User != nil || u.RawQuery+u.Fragment != "" || u.Scheme != "https" && u.Scheme != "http" {
+		if err != nil || u.Hostname() == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" || u.Scheme != "https" && u.Scheme != "http" {
 			need(false, "--join has something that is no URL of a registry: write one like https://registry.example.net, without a login")
 			continue
 		}

@@ -57,7 +57,7 @@ func (c AuditConfig) SyslogTLS() (_ *tls.Config, err error) {
 
 func (c AuditConfig) validate() []error {
 	switch {
-	case c.Syslog == "" && c.SyslogCA+c.SyslogCert+c.SyslogKey != "":
+	case c.Syslog == "" && (c.SyslogCA != "" || c.SyslogCert != "" || c.SyslogKey != ""):
 		return []error{errors.New("audit.syslog: no server is given, though files for one are")}
 	case c.Syslog != "" && (strings.Contains(c.Syslog, "/") || checkAddress(c.SyslogAddress(), false) != nil):
 		return []error{fmt.Errorf("audit.syslog: %q is not HOST or HOST:PORT; records are always sent by TLS", c.Syslog)}

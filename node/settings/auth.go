@@ -207,7 +207,7 @@ func (c *IssuerConfig) validate() (faults []error) {
 	if c.Audience == "" && c.ClientID == "" {
 		faults = append(faults, errors.New("audience: none given: tokens meant for other services would be accepted"))
 	}
-	if c.ClientID == "" && c.ClientSecretFile+c.Scopes+c.Name != "" {
+	if c.ClientID == "" && (c.ClientSecretFile != "" || c.Scopes != "" || c.Name != "") {
 		faults = append(faults, errors.New("client-id: none given, so that client-secret-file, scopes and name do nothing: people can't log in there with a browser"))
 	}
 	if err := checkPrefix(c.Prefix); err != nil {

@@ -105,7 +105,7 @@ func (c *RegistryConfig) validateTLS() (faults []error) {
 func (c *ACMEConfig) validate() (faults []error) {
 	fault := func(format string, args ...any) { faults = append(faults, fmt.Errorf(format, args...)) }
 	if len(c.Domains) == 0 {
-		if c.Email != "" || c.Directory != "" || c.CA != "" || c.EABKeyID+c.EABKeyFile != "" {
+		if c.Email != "" || c.Directory != "" || c.CA != "" || c.EABKeyID != "" || c.EABKeyFile != "" {
 			fault("registry.tls.acme.domains: no names given, though other settings of registry.tls.acme are")
 		}
 		return faults

@@ -39,7 +39,7 @@ The last line says how many images were not examined. They may have it, too.`,
 			if limit < 0 {
 				return errors.New("--limit is negative: give 0 for all images")
 			}
-			switch isArgument := len(args) == 1 && wanted+vulnerability == ""; {
+			switch isArgument := len(args) == 1 && wanted == "" && vulnerability == ""; {
 			case isArgument && advisoryID.MatchString(args[0]):
 				vulnerability = args[0]
 			case isArgument:

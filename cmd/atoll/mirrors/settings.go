@@ -29,7 +29,7 @@ the source is a different cluster than before.`,
 		Example: "  atoll mirror add west --from https://west.example.net --repositories 'team/**' --tags 'v*' --on-change",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if f.From+f.To == "" || len(f.Repositories) == 0 {
+			if (f.From == "" && f.To == "") || len(f.Repositories) == 0 {
 				return errors.New("say what to copy: give --from URL or --to URL, and --repositories, like 'team/**' or '**' for all")
 			}
 			return save(cmd, mirrors.AddMirror, api.WithBody(mirrors.NewMirror{Name: args[0], MirrorSettings: f.MirrorSettings}))

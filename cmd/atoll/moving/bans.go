@@ -68,7 +68,7 @@ func (d *datedFile) bans() (all []layout.CarriedBan) {
 
 // addBan makes a ban as wide as at its site, if the importer may and keeps the names. Otherwise it is for the imported repositories.
 func (d *datedFile) addBan(cmd *cobra.Command, ban layout.CarriedBan, repositories []string, older bool) (err error) {
-	if len(repositories) > 0 && ban.Everywhere && d.prefix+d.as == "" {
+	if len(repositories) > 0 && ban.Everywhere && d.prefix == "" && d.as == "" {
 		if err := d.addBanIn(cmd, ban, "**", older); !isRefused(err) {
 			return err
 		}

@@ -72,7 +72,7 @@ func (k *Keeper) recordsFor(ctx context.Context, in *running.ListInput) (records
 		return nil, nil, api.Invalid("%v", err)
 	case in.Reporter != "" && k.api.Operates(ctx) && k.Store.LocalReporter(in.Reporter) == nil:
 		return nil, nil, unknownReporter(in.Reporter)
-	case in.Show == running.ShowElsewhere && in.Repository+in.Reference != "":
+	case in.Show == running.ShowElsewhere && (in.Repository != "" || in.Reference != ""):
 		return nil, nil, api.Invalid("images from other registries are in no repository here: name none")
 	case in.Show == running.ShowElsewhere:
 		return k.Store.LocalRunning(metadata.Elsewhere, after, isElsewhere), nil, nil

@@ -55,7 +55,7 @@ func loadSigner(record *proto.Signer) (s *signer, err error) {
 	}
 	hasKey, hasRoot, hasCA := record.GetKey() != "", record.GetTrustedRoot() != "", record.GetAuthorities() != ""
 	switch {
-	case hasKey && !hasRoot && !hasCA && record.GetIssuer()+record.GetIdentity() == "":
+	case hasKey && !hasRoot && !hasCA && record.GetIssuer() == "" && record.GetIdentity() == "":
 		s.key, s.summary, err = loadKey(record.GetKey())
 	case hasRoot && !hasKey && !hasCA:
 		s.keyless, s.summary, err = loadKeyless(record.GetTrustedRoot(), record.GetIssuer(), record.GetIdentity())

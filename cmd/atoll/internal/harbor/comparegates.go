@@ -44,7 +44,7 @@ func (k *comparer) compareGates(ctx context.Context) error {
 
 func isExcepted(exceptions []gates.Ruling, project, vulnerability string) bool {
 	return slices.ContainsFunc(exceptions, func(e gates.Ruling) bool {
-		return e.Vulnerability == vulnerability && e.Digest+e.Package == "" && (e.Repositories == "**" || e.Repositories == project+"/**")
+		return e.Vulnerability == vulnerability && e.Digest == "" && e.Package == "" && (e.Repositories == "**" || e.Repositories == project+"/**")
 	})
 }
 

@@ -47,7 +47,7 @@ type criContainer struct {
 }
 
 func (c criContainer) addTo(l *list) error {
-	if c.Image.Image+c.ImageRef == "" {
+	if c.Image.Image == "" && c.ImageRef == "" {
 		return errUnknownJSON
 	}
 	place := cmp.Or(path.Join(c.Labels["io.kubernetes.pod.namespace"], c.Labels["io.kubernetes.pod.name"]), c.Metadata.Name)

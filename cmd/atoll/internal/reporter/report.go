@@ -88,7 +88,7 @@ func (f *reportFlags) gather(cmd *cobra.Command, files []string) (*list, error) 
 func (f *reportFlags) send(cmd *cobra.Command, in running.ReportInput) (*running.Reported, error) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), reportTimeout)
 	defer cancel()
-	if f.passwordFile+f.username+f.ca == "" {
+	if f.passwordFile == "" && f.username == "" && f.ca == "" {
 		cmd.SetContext(ctx)
 		return cli.RunLong(cmd, running.Report, in)
 	}

@@ -50,7 +50,7 @@ func newChangeCommand() *cobra.Command {
 key stop counting at once. To move to a new key step by step, add it as a second signer.`,
 		Example: "  atoll security signer change github --root trusted_root.json", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if f.Key+f.Root+f.CA+f.Issuer+f.Identity == "" && len(f.Repositories) == 0 {
+			if f.Key == "" && f.Root == "" && f.CA == "" && f.Issuer == "" && f.Identity == "" && len(f.Repositories) == 0 {
 				return errors.New("say what to change, with --key, --root, --ca, --issuer, --identity or --repositories")
 			}
 			return save(cmd, signers.ChangeSigner, signers.ChangeSignerInput{Name: args[0], Body: f.SignerSettings})
