@@ -39,17 +39,16 @@ type cachedPull struct {
 }
 
 // orCached returns a handler for both kinds of repositories. A pull of an own one looks nothing else up, unless it has ns.
-func (g *gateway) orCached(own, cached handler) handler {
-	own = g.givingWay(own)
+func (g *gateway) orCached(plain, cached handler) handler {
+	own := g.givingWay(plain)
 	return func(ctx context.Context, x *exchange) error {
-		if g.cfg.Upstreams == nil || metadata.IsFromBackup(ctx) {
-			return own(ctx, x)
+		if g.cfg.Upstreams == nil || x.restores {
+			return plain(ctx, x)
 		}
 		if x.operation == opBlob && redirect.IsSigned(x.query) {
 			// own checks the signature before it looks for the blob. ollama has a signed URL while the blob is still arriving.
 			err := own(ctx, x)
-			missing := errors.Is(err, metadata.ErrBlobUnknown) || errors.Is(err, metadata.ErrRepositoryUnknown)
-			if !missing || g.cfg.Upstreams.Names().Prefixed(x.repository) != x.repository {
+			if !isMissing(err) || g.cfg.Upstreams.Names().Prefixed(x.repository) != x.repository {
 				return err
 			}
 			x.cached = &cachedPull{asked: x.repository}
@@ -216,7 +215,7 @@ func (g *gateway) forgiveLogin(x *exchange, scopes []scope, err error) bool {
 // unlessCached refuses a push to a cached repository before its bytes come. The state machine has the last word.
 func (g *gateway) unlessCached(push handler) handler {
 	return func(ctx context.Context, x *exchange) error {
-		if g.cfg.Upstreams.Names().Prefixed(x.repository) == "" || metadata.IsFromBackup(ctx) {
+		if g.cfg.Upstreams.Names().Prefixed(x.repository) == "" || x.restores {
 			return push(ctx, x)
 		}
 		if err := g.cfg.Upstreams.Store.CatchUp(ctx); err != nil {
@@ -256,7 +255,7 @@ func (g *gateway) getCachedBlob(ctx context.Context, x *exchange) error {
 
 // withoutCached keeps cached repositories from the patterns of copies, which would fetch all their platforms.
 func (g *gateway) withoutCached(x *exchange, repositories []string) []string {
-	if !x.copies() || metadata.IsFromBackup(x.r.Context()) {
+	if !x.copies() || x.restores {
 		return repositories
 	}
 	return slices.DeleteFunc(repositories, func(name string) bool { return g.cfg.Upstreams.Names().Prefixed(name) != "" })

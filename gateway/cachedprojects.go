@@ -54,7 +54,7 @@ func (x *exchange) asksForAnother() bool {
 func (g *gateway) givingWay(own handler) handler {
 	return func(ctx context.Context, x *exchange) error {
 		switch project := g.projectOf(x.repository); {
-		case project == nil || !project.SelfService || metadata.IsFromBackup(ctx) || x.operation == opBlob && redirect.IsSigned(x.query):
+		case project == nil || !project.SelfService || x.operation == opBlob && redirect.IsSigned(x.query):
 			return own(ctx, x)
 		case x.asksForAnother():
 			return metadata.ErrRepositoryUnknown
@@ -95,7 +95,7 @@ func (g *gateway) unlessTaken(next handler) handler {
 }
 
 func (g *gateway) checkName(ctx context.Context, x *exchange) error {
-	if metadata.IsFromBackup(ctx) {
+	if x.restores {
 		return nil
 	}
 	return g.cfg.Upstreams.CheckName(ctx, x.repository)

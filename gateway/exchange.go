@@ -53,6 +53,8 @@ type exchange struct {
 	mountedFrom string
 	// edge has passed the request on; nil if the client asks directly.
 	edge Edge
+	// restores says that the request is part of the restore of a backup, to which neither upstreams nor gates apply.
+	restores bool
 	// cached is nil for an own repository.
 	cached *cachedPull
 	// exemption is why the client gets a manifest that gates refuse, for the audit log; empty if it does not.
@@ -105,6 +107,7 @@ func (g *gateway) newExchange(w http.ResponseWriter, r *http.Request) *exchange 
 		},
 
 		methodLabel: "other",
+		restores:    metadata.IsFromBackup(r.Context()),
 		tellsOffset: g.tellsOffsets(),
 		uploadLimit: g.cfg.UploadsPerAccount, usage: g.cfg.Usage,
 	}

@@ -6,7 +6,6 @@ import (
 	"net/http"
 
 	"github.com/atollregistry/atoll/gateway/refusal"
-	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
@@ -33,7 +32,7 @@ func (g *gateway) checkGates(ctx context.Context, x *exchange, manifest *proto.M
 		return false, nil
 	}
 	c, passes, err := g.cfg.Gates.Look(x.repository, manifest.GetDigest())
-	if err != nil || passes || metadata.IsFromBackup(ctx) || x.r.Method == http.MethodHead && g.mayPush(x) {
+	if err != nil || passes || x.restores || x.r.Method == http.MethodHead && g.mayPush(x) {
 		return c != nil, err
 	}
 	banned := c.Ban() != nil
