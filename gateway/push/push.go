@@ -54,9 +54,6 @@ func NewReceiver(records Records, blobs Store, turns *limit.Limiter, buffers *sy
 
 // Upload returns an upload with only its extents at an offset or later.
 func (r *Receiver) Upload(ctx context.Context, repository, id, owner string, offset uint64) (*proto.Upload, error) {
-	if store, ok := r.records.(*metadata.Store); ok {
-		return store.UploadFrom(ctx, repository, id, owner, offset)
-	}
 	//nolint:staticcheck // Records is released, so the offset has no other way through a program's wrapper of the Store.
 	return r.records.Upload(metadata.WithExtentsFrom(ctx, offset), repository, id, owner)
 }
