@@ -167,7 +167,10 @@ func New(cfg Config, metadata Metadata, blobs Blobs) http.Handler {
 	g := &gateway{cfg: cfg, metadata: metadata, blobs: blobs, metrics: newMetrics(cfg.Metrics, cfg.Logger), now: time.Now}
 	g.redirects = &redirect.Redirects{
 		Homes: cfg.Homes, Mode: cfg.Redirect, MinBytes: cfg.RedirectMinBytes, Life: cfg.RedirectTTL, Keys: metadata,
-		Popularity: redirect.NewPopularity(), Crowds: &redirect.Crowds{}, //nolint:staticcheck // For Homes of release 0.3.0.
+		Popularity: redirect.NewPopularity(),
+	}
+	if cfg.Backlog == nil {
+		g.redirects.Crowds = &redirect.Crowds{} //nolint:staticcheck // For Homes of release 0.3.0. A node has a Backlog.
 	}
 	g.uploads = g.newTransferLimit("uploads", cfg.MaxConcurrentUploads, refusal.ErrUploadsBusy)
 	if cfg.Places != nil {

@@ -349,9 +349,15 @@ func (c stalledClient) Write([]byte) (int, error) {
 }
 
 func TestRunningPullsMakeACrowd(t *testing.T) {
+	t.Run("with a backlog", func(t *testing.T) { testCrowd(t, &redirect.Backlog{}) })
+	t.Run("as in release 0.3.0", func(t *testing.T) { testCrowd(t, nil) })
+}
+
+func testCrowd(t *testing.T, backlog *redirect.Backlog) {
+	t.Helper()
 	r, content := newRedirecting(t), make([]byte, 16<<20)
 	digest := reference.DigestOf(reference.SHA256, content)
-	handler := New(Config{Homes: crowdedHome{oneHome{Self: true, Keeps: true}}, Backlog: &redirect.Backlog{}}, r.metadata, r.blobs)
+	handler := New(Config{Homes: crowdedHome{oneHome{Self: true, Keeps: true}}, Backlog: backlog}, r.metadata, r.blobs)
 	handler.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/v2/app/blobs/uploads/?digest="+digest, bytes.NewReader(content)))
 	pull := func(w http.ResponseWriter) {
 		handler.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://n1.test/v2/app/blobs/"+digest, nil))

@@ -87,7 +87,7 @@ func Deal(turn, nodes, home int) int {
 // the node whose turn it is; empty for this one.
 func (r *Redirects) deal(p Pull, home Home) (to string, crowded bool) {
 	around, known := r.Homes.(Neighbourhood)
-	if !known || r.Crowds == nil || !home.Keeps {
+	if !known || !home.Keeps {
 		return "", false
 	}
 	turn, crowded := r.Crowds.Next(p.Digest)

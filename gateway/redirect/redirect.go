@@ -156,6 +156,9 @@ func (r *Redirects) choose(p Pull, blob *proto.Blob, part float64, now time.Time
 	if sharer, shares := r.Homes.(LoadSharer); shares && p.Transfer != nil {
 		return findTaker(sharer, p, to, home.Keeps), why
 	}
+	if r.Crowds == nil {
+		return to, why
+	}
 	if dealt, crowded := r.deal(p, home); crowded {
 		return dealt, DecidedCrowd
 	}
