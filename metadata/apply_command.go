@@ -28,7 +28,7 @@ func encodeCommand(command *proto.Command) ([]byte, error) {
 		return nil, fmt.Errorf("encode command: %w", err)
 	}
 	if len(encoded) > maxCommandBytes {
-		return nil, fmt.Errorf("%w: it has %d bytes, and the log takes at most %d", ErrInvalid, len(encoded), maxCommandBytes)
+		return nil, invalidError{fmt.Errorf("it has %d bytes, and the log takes at most %d", len(encoded), maxCommandBytes)}
 	}
 	return binary.BigEndian.AppendUint32(encoded, checksumOf(encoded)), nil
 }

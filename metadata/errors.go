@@ -136,6 +136,26 @@ func (e *ReferenceUnknownError) Error() string {
 // Is makes the error match ErrReferenceUnknown.
 func (e *ReferenceUnknownError) Is(target error) bool { return target == ErrReferenceUnknown }
 
+// invalidError is the ErrInvalid of a command, with its reason.
+type invalidError struct{ reason error }
+
+func (e invalidError) Error() string   { return fmt.Sprintf("%v: %v", ErrInvalid, e.reason) }
+func (e invalidError) Unwrap() []error { return []error{ErrInvalid, e.reason} }
+
+// invalidReason is an invalidError whose text is the reason alone.
+type invalidReason struct{ invalidError }
+
+func (e invalidReason) Error() string { return e.reason.Error() }
+
+// ReasonOnly rewords the ErrInvalid of a command for a user, who has sent no command: it still matches ErrInvalid, but its text is
+// only the reason. Any other error, and nil, is returned as it is.
+func ReasonOnly(err error) error {
+	if invalid, ok := errors.AsType[invalidError](err); ok {
+		return invalidReason{invalid}
+	}
+	return err
+}
+
 // refusalError returns the error for a refusal, or nil if the command was carried out.
 func refusalError(result *proto.Result) error {
 	switch result.GetRefusal() {
@@ -157,6 +177,9 @@ func refusalError(result *proto.Result) error {
 	sentinel := refusalSentinel(result.GetRefusal())
 	if result.GetDetail() == "" {
 		return sentinel
+	}
+	if errors.Is(sentinel, ErrInvalid) {
+		return invalidError{errors.New(result.GetDetail())}
 	}
 	return fmt.Errorf("%w: %s", sentinel, result.GetDetail())
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
-	"fmt"
 	"slices"
 
 	pb "google.golang.org/protobuf/proto"
@@ -124,7 +123,7 @@ func (s *Store) sealCommand(command *proto.Command) (*proto.Command, error) {
 	}
 	sealed := pb.CloneOf(command)
 	if err := s.SealKeys().SealFields(id, sealed); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+		return nil, invalidError{err}
 	}
 	return sealed, nil
 }

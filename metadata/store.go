@@ -274,7 +274,7 @@ func (s *Store) proposeOnce(ctx context.Context, command *proto.Command) (*proto
 			endBarrier(ctx)
 			return knownResult(answer, mayBeInLog)
 		case errors.Is(err, consensus.ErrCommandRefused) && !mayBeInLog:
-			return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+			return nil, invalidError{err}
 		case errors.Is(err, consensus.ErrNoLeader) && !mayBeInLog:
 			return nil, unavailable(ctx, err)
 		case errors.Is(err, consensus.ErrClosed):

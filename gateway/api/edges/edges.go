@@ -3,11 +3,9 @@ package edges
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
@@ -236,10 +234,7 @@ func (r *routes) edit(ctx context.Context, name string, creates bool, change fun
 		return err
 	})
 	api.Record(ctx, name, what, err)
-	if errors.Is(err, metadata.ErrInvalid) {
-		return &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: strings.TrimPrefix(err.Error(), metadata.ErrInvalid.Error()+": ")}
-	}
-	return err
+	return metadata.ReasonOnly(err)
 }
 
 func unknownGroup(name string) error {

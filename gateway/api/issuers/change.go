@@ -3,11 +3,9 @@ package issuers
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"reflect"
-	"strings"
 
 	pb "google.golang.org/protobuf/proto"
 
@@ -47,7 +45,7 @@ func (r routes) put(ctx context.Context, name string, settings IssuerSettings, o
 		return Issuer{}, api.Invalid("%v", err)
 	}
 	if err := r.store.Precheck(&proto.Command{Body: &proto.Command_PutIssuer{PutIssuer: &proto.PutIssuer{Issuer: next}}}); err != nil {
-		return Issuer{}, explain(err)
+		return Issuer{}, metadata.ReasonOnly(err)
 	}
 	if needsFetch(old, next) {
 		if next.Keys, err = r.keeper.Fetch(ctx, next); err != nil {
@@ -59,20 +57,13 @@ func (r routes) put(ctx context.Context, name string, settings IssuerSettings, o
 	}
 	shown := r.show(next)
 	api.Record(ctx, name, audited(shown), err)
-	return shown, explain(err)
+	return shown, metadata.ReasonOnly(err)
 }
 
 // needsFetch is false for a change of the terms alone, which must work while the issuer is away.
 func needsFetch(old, next *proto.Issuer) bool {
 	sameSource := old.GetUrl() == next.GetUrl() && old.GetCa() == next.GetCa() && old.GetToken() == next.GetToken()
 	return next.GetUrl() != "" && (!sameSource || pb.Equal(old, next))
-}
-
-func explain(err error) error {
-	if errors.Is(err, metadata.ErrInvalid) {
-		return api.Invalid("%s", strings.TrimPrefix(err.Error(), metadata.ErrInvalid.Error()+": "))
-	}
-	return err
 }
 
 // audited says for the audit log whom the cluster trusts.

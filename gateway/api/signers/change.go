@@ -3,7 +3,6 @@ package signers
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -110,14 +109,11 @@ func (r *routes) put(ctx context.Context, next, old *proto.Signer, dryRun bool) 
 		err = r.store.PutSigner(ctx, next, old.GetRevision())
 		api.Record(ctx, next.GetName(), audited(next, summary), err)
 	}
-	if errors.Is(err, metadata.ErrInvalid) {
-		err = api.Invalid("%s", strings.TrimPrefix(err.Error(), metadata.ErrInvalid.Error()+": "))
-	}
 	if err == nil && !dryRun {
 		next, err = r.find(ctx, next.GetName()) // with the time of the change
 	}
 	if err != nil {
-		return Signer{}, err
+		return Signer{}, metadata.ReasonOnly(err)
 	}
 	shown := r.show(ctx, next)
 	shown.Warnings = warnings

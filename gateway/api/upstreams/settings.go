@@ -81,9 +81,7 @@ func (r *routes) put(ctx context.Context, u *proto.Upstream, settings UpstreamSe
 	former := r.Names().Default()
 	err := r.Store.PutUpstream(ctx, u)
 	api.Record(ctx, u.GetName(), fmt.Sprintf("%s from %s as %s", strings.Join(u.GetRepositories(), ", "), u.GetUrl(), cmp.Or(u.GetUser(), "anonymous")), err)
-	if errors.Is(err, metadata.ErrInvalid) {
-		err = api.Invalid("%s", strings.TrimPrefix(err.Error(), metadata.ErrInvalid.Error()+": "))
-	}
+	err = metadata.ReasonOnly(err)
 	shown := r.describe(upstream.Report{Upstream: u})
 	if err == nil && u.GetDefault() && (former.GetName() != u.GetName() || former.GetUrl() != u.GetUrl()) {
 		shown.Warnings = r.uncheckedProjects(u.GetName())

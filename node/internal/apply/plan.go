@@ -5,10 +5,8 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/atollregistry/atoll/consensus/brief"
@@ -117,10 +115,7 @@ func complete[T any](p *plan, at configfile.Path, written, old T, exists bool) T
 
 // allows reports whether the state machine would take a command as far as that depends on the command alone, and notes a mistake if not.
 func (p *plan) allows(at configfile.Path, command *proto.Command) bool {
-	err := p.Store.Precheck(command)
-	if errors.Is(err, metadata.ErrInvalid) {
-		err = errors.New(strings.TrimPrefix(err.Error(), metadata.ErrInvalid.Error()+": "))
-	}
+	err := metadata.ReasonOnly(p.Store.Precheck(command))
 	return !p.in.Refuse(at, err)
 }
 
