@@ -7,6 +7,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -40,7 +41,7 @@ func (r *Refiller) refill(ctx context.Context, source Source, digest string) err
 		defer r.countCopy(source.Name, -1)
 		to.CloseWithError(source.Copy(ctx, blob, to))
 	}()
-	return r.writer.store(ctx, source.Name, blob, impatientReader{from, to})
+	return r.writer.store(ctx, source.Name, blob, watchPipe(from, to))
 }
 
 func (r *Refiller) countCopy(source string, more int) int {
@@ -50,15 +51,10 @@ func (r *Refiller) countCopy(source string, more int) int {
 	return r.copying[source]
 }
 
-// impatientReader breaks its pipe if a Read takes too long.
-type impatientReader struct {
-	from *io.PipeReader
-	to   *io.PipeWriter
-}
-
-func (i impatientReader) Read(p []byte) (int, error) {
-	defer time.AfterFunc(stallTimeout, func() { i.to.CloseWithError(errStalled) }).Stop()
-	return i.from.Read(p)
+// watchPipe returns a reader that breaks the pipe if a Read takes too long.
+func watchPipe(from *io.PipeReader, to *io.PipeWriter) io.Reader {
+	watchdog := flow.NewWatchdog(nil, func() { to.CloseWithError(errStalled) })
+	return watchdog.WatchReads(from, stallTimeout)
 }
 
 // whileTrue returns a context that ends within a second once a condition does not hold.
@@ -109,7 +105,9 @@ func (r *Refiller) ByRepository(open func(ctx context.Context, repository, diges
 			if err == nil {
 				return content, nil
 			}
-			if failure, asked = err, asked+1; asked == maxAsked {
+			failure = err
+			asked++
+			if asked == maxAsked {
 				break
 			}
 		}

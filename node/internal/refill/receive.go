@@ -32,7 +32,7 @@ func (r *Refiller) Receive(w http.ResponseWriter, request *http.Request, source,
 	}
 	connection := http.NewResponseController(w)
 	until := time.Now().Add(stallTimeout + time.Duration(blob.GetSize()/slowestRate)*time.Second)
-	err = r.writer.store(request.Context(), source, blob, patientBody{request.Body, connection, until})
+	err = r.writer.store(request.Context(), source, blob, PatientBody{request.Body, connection, until})
 	_ = connection.SetWriteDeadline(time.Now().Add(stallTimeout)) // Every connection of a node has deadlines.
 	return err
 }
@@ -53,17 +53,18 @@ func (r *Refiller) endReceiving(digest string) {
 	delete(r.receiving, digest)
 }
 
-// patientBody lets a request go on while its bytes move, until a time.
-type patientBody struct {
-	io.Reader
-	connection *http.ResponseController
-	until      time.Time
+// PatientBody lets a request go on while its bytes move.
+type PatientBody struct {
+	io.ReadCloser
+	Connection *http.ResponseController
+	// Until ends the request even if its bytes move; zero for never.
+	Until time.Time
 }
 
-func (b patientBody) Read(p []byte) (int, error) {
-	if time.Now().After(b.until) {
+func (b PatientBody) Read(p []byte) (int, error) {
+	if !b.Until.IsZero() && time.Now().After(b.Until) {
 		return 0, os.ErrDeadlineExceeded
 	}
-	_ = b.connection.SetReadDeadline(time.Now().Add(stallTimeout)) // Every connection of a node has deadlines.
-	return b.Reader.Read(p)
+	_ = b.Connection.SetReadDeadline(time.Now().Add(stallTimeout)) // Every connection of a node has deadlines.
+	return b.ReadCloser.Read(p)
 }

@@ -40,7 +40,7 @@ func TestSilentSourceIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		from, to := io.Pipe()
 		go func() { _, _ = to.Write([]byte("x")) }()
-		reader := impatientReader{from, to}
+		reader := watchPipe(from, to)
 		<-time.After(10 * stallTimeout) // The reader's own pauses don't count.
 		began := time.Now()
 		if got, err := io.ReadAll(reader); string(got) != "x" || !errors.Is(err, errStalled) || time.Since(began) != stallTimeout {

@@ -16,6 +16,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/node/internal/refill"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -199,18 +200,8 @@ func (s *Site) receiveBlob(w http.ResponseWriter, r *http.Request, token string)
 		return errNotPrimary
 	}
 	connection := http.NewResponseController(w)
-	err := ownReceiver{s}.push(metadata.WithAccount(r.Context(), "standby:"+nameOfToken(token)), repository, digest, patientBody{r.Body, connection})
+	body := refill.PatientBody{ReadCloser: r.Body, Connection: connection}
+	err := ownReceiver{s}.push(metadata.WithAccount(r.Context(), "standby:"+nameOfToken(token)), repository, digest, body)
 	_ = connection.SetWriteDeadline(time.Now().Add(stallTimeout)) // Every connection of a node has deadlines.
 	return err
-}
-
-// patientBody lets a request take any time while its bytes move.
-type patientBody struct {
-	io.ReadCloser
-	connection *http.ResponseController
-}
-
-func (b patientBody) Read(p []byte) (int, error) {
-	_ = b.connection.SetReadDeadline(time.Now().Add(stallTimeout)) // Every connection of a node has deadlines.
-	return b.ReadCloser.Read(p)
 }
