@@ -52,27 +52,27 @@ func (g *gateway) authorize(ctx context.Context, x *exchange) (context.Context, 
 		return ctx, nil // CheckSignature authorizes these
 	}
 	ctx, err := g.permit(ctx, x)
-	switch reason := challengeReason(err); {
-	case reason == nil:
-		return ctx, err
-	default:
+	if reason := challengeReason(err); reason != nil {
 		return ctx, x.challenge(g.auth, reason, err)
 	}
+	return ctx, err
 }
 
-// permitInside checks the rights of somebody who has logged in before, and for whom the node works.
+// permitInside checks the rights for a request that the node makes itself, on behalf of somebody who has logged in.
 func (g *gateway) permitInside(x *exchange) error {
 	x.who, _ = inprocess.Sender(x.r)
-	if g.auth == nil || isOperator(x.r) || x.operation == opBase || x.operation == opCatalog { // whose list goes by their rights
-		return nil
+	if g.auth == nil || isOperator(x.r) || x.operation == opBase || x.operation == opCatalog {
+		return nil // The catalog lists only what the sender may pull.
 	}
 	return g.checkRights(x.who, x.repository, neededRights[x.operation][x.r.Method])
 }
 
 // permit is authorize without the challenge.
 func (g *gateway) permit(ctx context.Context, x *exchange) (context.Context, error) {
-	needed, about := neededRights[x.operation][x.r.Method]
-	if len(x.r.Header["Authorization"]) == 0 && x.login.Certified == "" && !about && !x.searchesAnonymously() {
+	needed, ofRepository := neededRights[x.operation][x.r.Method]
+	anonymous := len(x.r.Header["Authorization"]) == 0 && x.login.Certified == ""
+	needsLogin := !ofRepository && !x.searchesAnonymously()
+	if anonymous && needsLogin {
 		// No policy grants these to anonymous clients. The catalog is refused too, so that a client with credentials
 		// sends them and gets its whole list.
 		return ctx, login.ErrUnauthenticated
@@ -81,7 +81,8 @@ func (g *gateway) permit(ctx context.Context, x *exchange) (context.Context, err
 	if err != nil {
 		return ctx, err
 	}
-	if x.who, err = g.auth.Authenticate(ctx, &x.login); err != nil {
+	x.who, err = g.auth.Authenticate(ctx, &x.login)
+	if err != nil {
 		return ctx, g.permitStale(ctx, x, needed, err)
 	}
 	switch x.operation {
@@ -111,14 +112,15 @@ func (g *gateway) permit(ctx context.Context, x *exchange) (context.Context, err
 // extra: each request that bears it looks up its subject and policy again.
 func (g *gateway) catchUp(ctx context.Context, x *exchange) (context.Context, error) {
 	catchUp := g.auth.Accounts.CatchUp
-	switch reading := isReading(x.r.Method); {
-	case x.operation == opToken, x.operation == opBase, reading && (x.operation == opAPI || x.operation == opPages),
-		reading && (x.operation == opBlob || x.operation == opManifest && x.byDigest()):
+	reading := isReading(x.r.Method)
+	content := x.operation == opBlob || x.operation == opManifest && x.byDigest()
+	switch {
+	case x.operation == opToken, x.operation == opBase, reading && (content || x.operation == opAPI || x.operation == opPages):
 		catchUp = g.auth.Accounts.CatchUpForContent
-	case reading && (x.operation == opManifest || x.operation == opTags || x.operation == opReferrers || x.operation == opCatalog || x.operation == opSearch):
+	case reading && slices.Contains([]operation{opManifest, opTags, opReferrers, opCatalog, opSearch}, x.operation):
 		catchUp = g.auth.Accounts.CatchUpForNames
 	}
-	if isReading(x.r.Method) || x.operation == opUploads || x.operation == opUpload {
+	if reading || x.operation == opUploads || x.operation == opUpload {
 		ctx = metadata.WithBarrier(ctx)
 	}
 	watched, stale := metadata.WatchStale(ctx)
@@ -146,29 +148,28 @@ func (g *gateway) rights(who login.Identity, repository string) policy.Rights {
 // no response can reveal it.
 func (g *gateway) checkRights(who login.Identity, repository string, needed policy.Rights) error {
 	current := g.auth.Accounts.LocalPolicy()
-	granted := current.Rights(who.Subject, repository)
+	granted := current.Rights(who.Subject, repository).Has(needed)
+	inScope := who.Claims == nil || claimedRights(who.Claims, repository).Has(needed)
 	switch {
 	case needed == 0:
 		return fmt.Errorf("%w: no permission allows this", refusal.ErrDenied)
-	case granted.Has(needed) && (who.Claims == nil || claimedRights(who.Claims, repository).Has(needed)):
+	case granted && inScope:
 		return nil
 	case !who.Presented:
 		return login.ErrUnauthenticated
-	case who.Subject.Kind == policy.Anonymous && !granted.Has(needed):
-		return refusal.New(refusal.ErrInsufficientScope, who.Explained("the token is anonymous: log in first"), nil)
-	case !granted.Has(needed) && who.Claims.LacksGroupsFor(current.Revision()):
-		return refusal.New(refusal.ErrInsufficientScope, "the token has only the groups that an earlier policy named: request a new one", nil)
-	case !granted.Has(needed):
-		advice := refusal.WhoGrants
-		if who.Subject.Kind == policy.Robot {
-			advice = "an operator, or an admin of the repository, can grant it"
-		}
-		return refusal.New(refusal.ErrDenied, who.Explained(fmt.Sprintf("%s lacks the permission to %s in %s: %s", who.Subject, needed, repository, advice)),
-			map[string]string{"name": repository, "needed": needed.String()})
-	case who.Claims != nil:
+	case granted: // The policy allows it, but the token was issued for less.
 		return refusal.ErrInsufficientScope
+	case who.Subject.Kind == policy.Anonymous:
+		return refusal.New(refusal.ErrInsufficientScope, who.Explained("the token is anonymous: log in first"), nil)
+	case who.Claims.LacksGroupsFor(current.Revision()):
+		return refusal.New(refusal.ErrInsufficientScope, "the token has only the groups that an earlier policy named: request a new one", nil)
 	}
-	return login.ErrUnauthenticated
+	advice := refusal.WhoGrants
+	if who.Subject.Kind == policy.Robot {
+		advice = "an operator, or an admin of the repository, can grant it"
+	}
+	message := fmt.Sprintf("%s lacks the permission to %s in %s: %s", who.Subject, needed, repository, advice)
+	return refusal.New(refusal.ErrDenied, who.Explained(message), map[string]string{"name": repository, "needed": needed.String()})
 }
 
 // checkCatalog fails unless the client may list repositories. The list itself is filtered by the client's rights.

@@ -26,56 +26,71 @@ type Gates interface {
 	Decide(ctx context.Context, c *gate.Case, cutOff bool) (string, error)
 }
 
-// checkGates fails unless the client may have the manifest. gated says that the answer may be another one next time.
+// checkGates fails unless the client may have the manifest. gated says that a gate or a ban applies, so that the
+// answer may change and must not be cached.
 func (g *gateway) checkGates(ctx context.Context, x *exchange, manifest *proto.Manifest, cutOff bool) (gated bool, err error) {
 	if g.cfg.Gates == nil {
 		return false, nil
 	}
 	c, passes, err := g.cfg.Gates.Look(x.repository, manifest.GetDigest())
-	if err != nil || passes || x.restores || x.r.Method == http.MethodHead && g.mayPush(x) {
+	if err != nil || passes || x.restores {
 		return c != nil, err
 	}
+	if x.r.Method == http.MethodHead && g.mayPush(x) {
+		return c != nil, nil // A push asks whether the manifest is there already, and gets none of its content.
+	}
+	return true, g.checkHeld(ctx, x, c, manifest, cutOff)
+}
+
+// checkHeld is checkGates for a manifest that does not pass. Of the ways around a gate, only the right to bypass lifts a ban.
+func (g *gateway) checkHeld(ctx context.Context, x *exchange, c *gate.Case, manifest *proto.Manifest, cutOff bool) error {
 	banned := c.Ban() != nil
 	if !banned {
-		if evidence, err := g.cfg.Gates.IsEvidence(ctx, x.repository, manifest); err != nil || evidence {
-			return true, err
+		evidence, err := g.cfg.Gates.IsEvidence(ctx, x.repository, manifest)
+		if err != nil || evidence {
+			return err
 		}
 	}
 	var isCache bool
 	if !banned && g.cfg.IsBuildCache != nil {
+		var err error
 		isCache, err = g.cfg.IsBuildCache(ctx, x.repository, manifest)
-		if x.forPushers = isCache && g.mayPush(x); err != nil || x.forPushers {
-			return true, err
+		x.forPushers = isCache && g.mayPush(x)
+		if err != nil || x.forPushers {
+			return err
 		}
 	}
-	if g.auth != nil && x.who.Subject.Kind != policy.Anonymous {
-		if !banned && !isInside(x.r) && g.mayPush(x) { // The first pusher may sign the image, but not promote it.
-			if pusher, err := g.cfg.Gates.FirstPusher(x.repository, manifest); err != nil {
-				return true, err
-			} else if pusher != "" && pusher == x.who.Name() {
-				return true, g.exempt(ctx, x, c, false, cutOff)
-			}
+	loggedIn := g.auth != nil && x.who.Subject.Kind != policy.Anonymous
+	// The first pusher may read the image to sign it, but may not have the node copy it elsewhere.
+	maySign := !banned && g.auth != nil && !isInside(x.r) && g.mayPush(x)
+	if loggedIn && maySign {
+		pusher, err := g.cfg.Gates.FirstPusher(x.repository, manifest)
+		if err != nil {
+			return err
 		}
-		if g.auth.Accounts.LocalPolicy().BypassesGates(x.who.Subject, x.repository) {
-			return true, g.exempt(ctx, x, c, true, cutOff)
+		if pusher != "" && pusher == x.who.Name() {
+			return g.exempt(ctx, x, c, false, cutOff)
 		}
+	}
+	if loggedIn && g.auth.Accounts.LocalPolicy().BypassesGates(x.who.Subject, x.repository) {
+		return g.exempt(ctx, x, c, true, cutOff)
 	}
 	sentence, err := g.cfg.Gates.Decide(ctx, c, cutOff)
 	if err != nil || sentence == "" {
-		return true, err
+		return err
 	}
 	switch {
 	case isCache:
 		sentence = fmt.Sprintf("%s@%s is a build cache, which gates serve only to accounts that may push there: use one, or leave its tag out",
 			c.Repository, c.Digest)
-	case !banned && g.auth != nil && !isInside(x.r) && g.mayPush(x):
+	case maySign:
 		sentence += "; a job that has to read it first, as to sign it, needs the permission " + policy.RightBypass
 	}
 	detail := map[string]string{refusal.DetailBy: refusal.ByGate}
 	if banned {
 		detail[refusal.DetailBan] = c.Ban().GetId()
 	}
-	return true, refusal.New(refusal.ErrDenied, sentence, detail)
+	return refusal.New(refusal.ErrDenied, sentence, detail)
 }
 
 // mayPush goes by the account and not by its token, since clients ask for no more than a pull to look at a manifest.
@@ -95,7 +110,8 @@ func (g *gateway) exempt(ctx context.Context, x *exchange, c *gate.Case, byRight
 			return fmt.Errorf("record the read of %s: %w", c.Digest, err)
 		}
 	}
-	if x.exemption = "first pusher"; byRight {
+	x.exemption = "first pusher"
+	if byRight {
 		x.exemption = policy.RightBypass
 	}
 	return nil
