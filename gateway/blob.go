@@ -36,7 +36,7 @@ func (g *gateway) getBlob(ctx context.Context, x *exchange) error {
 	return g.sendBlob(ctx, x, blob, stale, nil)
 }
 
-// sendBlob answers with a blob. arriving reads one that has no extents yet.
+// sendBlob answers with a blob, or redirects. If the blob is still arriving from an upstream, arriving reads it; else it is nil.
 func (g *gateway) sendBlob(ctx context.Context, x *exchange, blob *proto.Blob, stale *metadata.Stale, arriving opener) error {
 	size := blob.GetSize()
 	etag := x.blobETag()
@@ -54,7 +54,7 @@ func (g *gateway) sendBlob(ctx context.Context, x *exchange, blob *proto.Blob, s
 		return x.reply(http.StatusNotModified)
 	}
 	if x.r.Method == http.MethodGet && arriving == nil {
-		if x.edge != nil {
+		if x.edge != nil { // An edge only asks whether its client may have the blob.
 			return x.replyGrant(size)
 		}
 		x.w.transfer = g.cfg.Backlog.Begin(x.pull(), size)
@@ -68,7 +68,7 @@ func (g *gateway) sendBlob(ctx context.Context, x *exchange, blob *proto.Blob, s
 		if target != "" {
 			return x.redirect(target)
 		}
-		x.w.transfer.Sent(0)
+		x.w.transfer.Sent(0) // From now on, the backlog knows that the pull stays here.
 	}
 	location, err := g.redirects.Location(x.pull(), size, g.now())
 	if err != nil {
@@ -125,7 +125,7 @@ func (x *exchange) selectRanges(blob *proto.Blob) (sending, error) {
 	s := sending{digest: x.reference, extents: blob.GetExtents(), spans: spans, status: http.StatusPartialContent}
 	length := uint64(0)
 	switch {
-	case len(spans) == 0 || headers.Overlap(spans):
+	case len(spans) == 0 || headers.Overlap(spans): // Overlapping ranges could make a response of many times the blob.
 		s.spans, s.status = []headers.Span{{Length: size}}, http.StatusOK
 		length = size
 	case len(spans) == 1:

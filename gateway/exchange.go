@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bytes"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -183,12 +184,12 @@ const maxRequestIDBytes = 64
 func requestID(r *http.Request) string {
 	id := r.Header.Get("X-Request-Id")
 	if id == "" || len(id) > maxRequestIDBytes {
-		return newRequestID()
+		return rand.Text()
 	}
 	for _, c := range []byte(id) {
 		letter := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'
 		if !letter && (c < '0' || c > '9') && c != '-' && c != '_' && c != '.' {
-			return newRequestID()
+			return rand.Text()
 		}
 	}
 	return id

@@ -73,7 +73,7 @@ func (g *gateway) getManifest(ctx context.Context, x *exchange) error {
 		return err
 	}
 	defer release()
-	// It stays in memory until the client has received it, for which it gets as long as for a push.
+	// The content holds memory until it is sent, so a slow client gets no more time than for pushing a manifest.
 	x.w.idle = g.cfg.ManifestTimeout
 	x.w.WriteHeader(http.StatusOK)
 	_, _ = x.w.Write(content) // a client that has gone shows in x.w.err
@@ -81,7 +81,8 @@ func (g *gateway) getManifest(ctx context.Context, x *exchange) error {
 	return nil
 }
 
-// explainDeleted tells a client that the image which it may pull can be restored. Clients know the first words, and HEAD has no body.
+// explainDeleted adds to a 404 how the deleted image can be restored. The usual message stays in front, since clients match
+// it. A response to HEAD has no body to say it in.
 func (g *gateway) explainDeleted(x *exchange, err error) error {
 	row := errcode.Find(err)
 	if g.cfg.Remedy == nil || x.r.Method != http.MethodGet || row.Status != http.StatusNotFound {
@@ -122,11 +123,11 @@ func (g *gateway) putManifest(ctx context.Context, x *exchange) error {
 		return err
 	}
 	defer release()
-	parsed, err := g.parsing.Reserve(ctx, bodies.CostOfManifestByte*int64(len(content)))
+	releaseParsing, err := g.parsing.Reserve(ctx, bodies.CostOfManifestByte*int64(len(content)))
 	if err != nil {
 		return err
 	}
-	defer parsed()
+	defer releaseParsing()
 	contentType, ok := headers.Single(x.r.Header.Values("Content-Type"))
 	if !ok {
 		return manifests.Invalid("the request has several Content-Types")
@@ -222,7 +223,7 @@ func (g *gateway) storeManifest(ctx context.Context, put *proto.PutManifest, con
 		return nil
 	}
 	put.Manifest.StoredAsBlob = true
-	// They can be as large as the content; listReferrers reads them from there.
+	// Annotations can be as large as the content, so they stay out of the record. listReferrers reads them from the blob.
 	put.Manifest.Annotations = nil
 	from := blobstore.Progress{UploadID: uuid.NewString()}
 	_, extents, _, err := g.blobs.Append(ctx, from, bytes.NewReader(content), nil)
@@ -261,7 +262,8 @@ func (g *gateway) noteImport(x *exchange, put *proto.PutManifest) (err error) {
 		put.SourceUse = headers.SourceUse(x.r.Header)
 	}
 	store, ok := g.metadata.(importedTags)
-	if !ok || store.Level() < metadata.TagImportLevel || len(put.Tags) != 1 {
+	recordable := ok && store.Level() >= metadata.TagImportLevel
+	if !recordable || len(put.Tags) != 1 {
 		return nil
 	}
 	if store.Level() >= metadata.TagOriginLevel {
@@ -271,15 +273,18 @@ func (g *gateway) noteImport(x *exchange, put *proto.PutManifest) (err error) {
 	return err
 }
 
-// tellImported tells an import whether the tag is its own to move, and any copy how old the tag is.
+// tellImported adds the headers that a copying client asks for: whether an import has set the tag, so that the next one may
+// move it, and when the tag was first pushed.
 func (g *gateway) tellImported(ctx context.Context, x *exchange, digest string) error {
 	store, ok := g.metadata.(importedTags)
-	imports, copies := x.r.Header.Get(headers.Import) != "", x.r.Header.Get(headers.Pushed) != ""
-	if !ok || x.byDigest() || !imports && !copies {
+	imports := x.r.Header.Get(headers.Import) != ""
+	copies := x.r.Header.Get(headers.Pushed) != ""
+	asked := (imports || copies) && !x.byDigest()
+	if !ok || !asked {
 		return nil
 	}
 	tag, err := store.TagRecord(ctx, x.repository, x.reference)
-	if err != nil || tag.GetDigest() != digest {
+	if err != nil || tag.GetDigest() != digest { // The tag may have moved since the manifest was read.
 		return err
 	}
 	if imports && tag.GetImported() {

@@ -3,7 +3,6 @@ package gateway
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -77,7 +76,7 @@ func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // describeSpan tells a trace what the request was. Who asked, and the text of an error, stay in the log.
 func (x *exchange) describeSpan(span trace.Span, status int, cut bool) {
-	// One text that is not UTF-8 would cost all spans that are sent with it.
+	// A text that is not UTF-8 would make the export of its whole batch of spans fail.
 	path := strings.ToValidUTF8(string(metadata.HideSecrets([]byte(x.loggedPath()))), "")
 	span.SetName(clipText(x.methodLabel) + " " + x.operation.String())
 	span.SetAttributes(
@@ -113,14 +112,10 @@ func clipText(text string) string {
 
 // clipError shortens an error for the log.
 func clipError(err error) error {
-	if err == nil {
-		return nil
-	}
-	text := err.Error()
-	if len(text) <= maxLoggedError {
+	if err == nil || len(err.Error()) <= maxLoggedError {
 		return err
 	}
-	return errors.New(strings.ToValidUTF8(text[:maxLoggedError], "") + "...")
+	return errors.New(brief.Text(err.Error(), maxLoggedError, "..."))
 }
 
 // logLevel returns a warning if the cluster could not serve the request, an error if atoll itself is at fault.
@@ -201,16 +196,19 @@ func (g *gateway) dispatch(ctx context.Context, x *exchange) error {
 // conclude finishes the response. It returns the status for the log, and whether the connection must be cut.
 func (g *gateway) conclude(x *exchange, err error) (status int, cut bool) {
 	failed := err != nil || !x.w.started()
-	// A broken body also cancels the context, but deserves a response.
-	gone := x.w.err != nil || failed && x.r.Context().Err() != nil && x.body.failed() == nil
-	if failed && !gone && !x.w.started() {
-		g.replyRefusal(x, err)
-		failed, gone = false, x.w.err != nil
-	}
-	if gone {
+	// A broken body also cancels the context, but its client is still there and gets a response.
+	cancelled := x.r.Context().Err() != nil && x.body.failed() == nil
+	if x.w.err != nil || failed && cancelled {
 		return statusClientGone, failed
 	}
-	return x.w.status, failed
+	if x.w.started() {
+		return x.w.status, failed // The status is sent, so only a cut connection can tell of a failure.
+	}
+	g.replyRefusal(x, err)
+	if x.w.err != nil {
+		return statusClientGone, false
+	}
+	return x.w.status, false
 }
 
 // replyRefusal sends the refusal at once, even if the client is still sending its body.
@@ -218,7 +216,8 @@ func (g *gateway) replyRefusal(x *exchange, err error) {
 	if err == nil {
 		err = errors.New("handler wrote no reply")
 	}
-	// HTTP/2 ends such a stream by itself.
+	// A client of HTTP/1 that is still sending could lose the response if the connection were closed at once. HTTP/2
+	// ends such a stream by itself.
 	linger := !x.body.ended() && x.r.ProtoMajor == 1
 	if linger {
 		// The rest of the body makes the connection unusable. Announcing its end keeps net/http from reading the body
@@ -228,13 +227,13 @@ func (g *gateway) replyRefusal(x *exchange, err error) {
 	if encodeErr := x.replyError(g.explainQuota(x, err)); encodeErr != nil {
 		panic(encodeErr) // unreachable: the errors are made of strings
 	}
-	if linger && x.w.control.Flush() == nil {
+	if !linger {
+		return
+	}
+	if err := x.w.control.Flush(); err == nil {
 		x.body.drain()
 	}
 }
-
-// newRequestID returns an id unique enough to find a request in logs.
-func newRequestID() string { return rand.Text() }
 
 // discard reads the rest of the body.
 func (x *exchange) discard() error {

@@ -40,8 +40,12 @@ func (g *gateway) tellsOffsets() bool {
 	return !leveled || cluster.Level() >= metadata.SkippedBytesLevel
 }
 
-// passOver skips bytes that the client sends again.
-func (g *gateway) passOver(ctx context.Context, x *exchange, p *push.Push) error {
+// placeChunk checks where in the upload the request's body begins, and skips bytes that the client sends again.
+func (g *gateway) placeChunk(ctx context.Context, x *exchange, p *push.Push) error {
+	size := p.Progress.Size
+	if err := x.checkChunk(size); err != nil {
+		return err
+	}
 	if x.r.Header.Get("Content-Range") != "" || x.body.ended() {
 		return nil
 	}
@@ -49,16 +53,15 @@ func (g *gateway) passOver(ctx context.Context, x *exchange, p *push.Push) error
 	if !ok {
 		from = 0 // harmless: the digest decides
 	}
-	size := p.Progress.Size
 	switch {
 	case from > size:
 		return x.outOfOrder(size)
-	case from == size:
+	case from == size: // the next chunk
 		return nil
-	case from == 0 && x.r.Method == http.MethodPatch && x.tellsOffset:
+	case from > 0: // a chunk that the upload has already, in whole or in part
+		return g.pushes.Skip(ctx, p, x.body, size-from)
+	case x.r.Method == http.MethodPatch && x.tellsOffset: // the first Location again: the next chunk, or everything anew
 		return p.RestartHash()
-	case from == 0:
-		return nil
 	}
-	return g.pushes.Skip(ctx, p, x.body, size-from)
+	return nil
 }

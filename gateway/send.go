@@ -63,7 +63,7 @@ func (g *gateway) sendExtents(ctx context.Context, x *exchange, s sending) error
 		if err != nil {
 			return fmt.Errorf("open %s: %w", x.reference, err)
 		}
-		if err := s.copyFrom(x, reader, n, &g.buffers); err != nil {
+		if err := s.copySpans(x, reader, n, &g.buffers); err != nil {
 			return err
 		}
 	}
@@ -80,14 +80,9 @@ func (g *gateway) openSpan(ctx context.Context, s *sending, span headers.Span) (
 	return g.blobs.Pull(ctx, s.digest, s.extents, span.Offset, span.Length, s.worthy)
 }
 
-// copyFrom is copySpans, and closes the reader.
-func (s *sending) copyFrom(x *exchange, reader io.ReadCloser, n int, buffers *sync.Pool) error {
+// copySpans sends the next n spans from a reader that begins at the first, and removes them from the list. It closes the reader.
+func (s *sending) copySpans(x *exchange, reader io.ReadCloser, n int, buffers *sync.Pool) error {
 	defer func() { _ = reader.Close() }() // errors of Close say nothing about what was read
-	return s.copySpans(x, reader, n, buffers)
-}
-
-// copySpans sends the next n spans from a reader that begins at the first, and removes them from the list.
-func (s *sending) copySpans(x *exchange, reader io.Reader, n int, buffers *sync.Pool) error {
 	position := s.spans[0].Offset
 	for _, next := range s.spans[:n] {
 		if gap := int64(next.Offset - position); gap > 0 {
@@ -99,7 +94,7 @@ func (s *sending) copySpans(x *exchange, reader io.Reader, n int, buffers *sync.
 		if s.head != nil {
 			w.head = s.head(next)
 		}
-		source := reader
+		var source io.Reader = reader
 		if n > 1 { // a single span may use the reader's own WriteTo
 			source = io.LimitReader(reader, int64(next.Length))
 		}
@@ -118,7 +113,7 @@ func (s *sending) copySpans(x *exchange, reader io.Reader, n int, buffers *sync.
 	return nil
 }
 
-// copyPooled is io.Copy with a buffer from a pool, for readers that need one. Most don't, and a crowd's pulls last minutes.
+// copyPooled is io.Copy with a buffer from a pool, which it takes only if the reader needs one: a pull may hold it for minutes.
 func copyPooled(w io.Writer, r io.Reader, buffers *sync.Pool) (int64, error) {
 	if direct, ok := r.(io.WriterTo); ok {
 		return direct.WriteTo(w)
@@ -157,7 +152,7 @@ func (c *contentWriter) copyFrom(source io.Reader, buffers *sync.Pool) (int64, e
 	return copyPooled(c, source, buffers)
 }
 
-// stopHurry must precede any other use of the response.
+// stopHurry stops the timer, or waits until it has sent the header. It must precede any other use of the response.
 func (c *contentWriter) stopHurry() {
 	if c.hurry != nil && !c.hurry.Stop() {
 		c.hurried.Wait()

@@ -26,7 +26,8 @@ func (g *gateway) startUpload(ctx context.Context, x *exchange) error {
 		if err != nil {
 			return err
 		}
-		if x.mounted = mounted; mounted {
+		x.mounted = mounted
+		if mounted {
 			return x.replyCreated(blobPath(x.repository, mount), mount)
 		}
 	}
@@ -49,13 +50,9 @@ func (g *gateway) mountBlob(ctx context.Context, x *exchange, digest string) (mo
 	}
 	// A repository that the client may not read counts as missing.
 	if from := x.query.Get("from"); reference.ValidRepository(from) && g.mayPull(x, from) {
-		err := g.metadata.MountBlob(ctx, x.repository, from, digest)
-		if err == nil {
-			x.mountedFrom = from
-			return true, nil
-		}
-		if !isMissing(err) {
-			return false, fmt.Errorf("mount blob %s from %s: %w", digest, from, err)
+		mounted, err = g.mountFrom(ctx, x, from, digest)
+		if err != nil || mounted {
+			return mounted, err
 		}
 	}
 	_, err = g.metadata.RetainBlob(ctx, x.repository, digest)
@@ -85,14 +82,19 @@ func (g *gateway) mountAny(ctx context.Context, x *exchange, digest string) (mou
 	if i < 0 {
 		return false, nil
 	}
-	err = g.metadata.MountBlob(ctx, x.repository, repositories[i], digest)
-	if err != nil && !isMissing(err) { // it may have been deleted there since
-		return false, fmt.Errorf("mount blob %s from %s: %w", digest, repositories[i], err)
-	}
-	if err != nil {
+	return g.mountFrom(ctx, x, repositories[i], digest)
+}
+
+// mountFrom links a blob of a repository. It is no error if the blob is not there, or not any more.
+func (g *gateway) mountFrom(ctx context.Context, x *exchange, from, digest string) (mounted bool, err error) {
+	err = g.metadata.MountBlob(ctx, x.repository, from, digest)
+	if isMissing(err) {
 		return false, nil
 	}
-	x.mountedFrom = repositories[i]
+	if err != nil {
+		return false, fmt.Errorf("mount blob %s from %s: %w", digest, from, err)
+	}
+	x.mountedFrom = from
 	return true, nil
 }
 
@@ -115,7 +117,7 @@ func (g *gateway) findUpload(ctx context.Context, x *exchange) (*proto.Upload, e
 	owner := g.owner(x)
 	begunBy := owner
 	if x.login.Outlived {
-		begunBy = "" // no owner: an id without a record is no upload
+		begunBy = "" // An expired token may only continue an upload. Without an owner, none is found that has no record yet.
 	}
 	upload, err := g.pushes.Upload(ctx, x.repository, x.reference, begunBy, math.MaxUint64)
 	if err != nil {
@@ -124,11 +126,11 @@ func (g *gateway) findUpload(ctx context.Context, x *exchange) (*proto.Upload, e
 	if g.auth == nil {
 		return upload, nil
 	}
-	others, err := g.isOfRemovedAccount(x, upload)
+	orphaned, err := g.isOfRemovedAccount(x, upload)
 	if err != nil {
 		return nil, err
 	}
-	if others || upload.GetOwner() != owner {
+	if orphaned || upload.GetOwner() != owner {
 		return nil, fmt.Errorf("look up upload %s, which is somebody else's: %w", x.reference, metadata.ErrUploadUnknown)
 	}
 	return upload, nil
@@ -166,12 +168,9 @@ func (g *gateway) extendUpload(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
-	if err := x.checkChunk(upload); err != nil {
-		return err
-	}
 	p := push.Resume(x.repository, g.owner(x), g.cfg.UploadsPerAccount, upload)
 	defer p.End()
-	if err := g.passOver(ctx, x, p); err != nil {
+	if err := g.placeChunk(ctx, x, p); err != nil {
 		return err
 	}
 	if upload.GetSize() == 0 {
@@ -182,16 +181,20 @@ func (g *gateway) extendUpload(ctx context.Context, x *exchange) error {
 	if err := g.receive(ctx, x, p); err != nil {
 		return g.explainSize(x, err)
 	}
-	if err := g.pushes.RecordTail(ctx, p); err != nil && (x.r.Header.Get("Content-Range") != "" || !g.pushes.SentTwice(ctx, p, err)) {
-		return g.explainSize(x, err)
+	if err := g.pushes.RecordTail(ctx, p); err != nil {
+		// It is no failure if an earlier try of this request has recorded the same bytes meanwhile.
+		repeated := x.r.Header.Get("Content-Range") == "" && g.pushes.SentTwice(ctx, p, err)
+		if !repeated {
+			return g.explainSize(x, err)
+		}
 	}
 	g.pushes.Merge(ctx, p, upload)
 	x.setUpload(upload.GetId(), p.Progress.Size-p.Behind)
 	return x.reply(http.StatusAccepted)
 }
 
-// checkChunk compares Content-Range, if given, with the upload and the length of the body.
-func (x *exchange) checkChunk(upload *proto.Upload) error {
+// checkChunk compares Content-Range, if given, with the upload's size and the length of the body.
+func (x *exchange) checkChunk(size uint64) error {
 	header, single := headers.Single(x.r.Header.Values("Content-Range"))
 	if single && header == "" {
 		return nil
@@ -200,8 +203,8 @@ func (x *exchange) checkChunk(upload *proto.Upload) error {
 	if !ok || !single {
 		return refusal.New(refusal.ErrChunkMalformed, "Content-Range is not FIRST-LAST", map[string]string{"contentRange": header})
 	}
-	if first != upload.GetSize() {
-		return x.outOfOrder(upload.GetSize())
+	if first != size {
+		return x.outOfOrder(size)
 	}
 	length := last - first + 1
 	if x.r.ContentLength >= 0 && uint64(x.r.ContentLength) != length {
@@ -211,23 +214,25 @@ func (x *exchange) checkChunk(upload *proto.Upload) error {
 	return nil
 }
 
-// outOfOrder refuses a chunk that does not begin at the end of the upload, and tells that position. An empty upload has
-// none to tell: "0-0" would make regctl continue at byte 1.
-func (x *exchange) outOfOrder(size uint64) error {
+// tellPosition tells the client of a refused chunk where the upload ends. An empty upload has no position to tell: "0-0"
+// would make regctl continue at byte 1.
+func (x *exchange) tellPosition(size uint64) {
 	x.setUpload(x.reference, size)
 	if size == 0 {
 		x.w.Header().Del("Range")
 	}
+}
+
+// outOfOrder refuses a chunk that does not begin at the end of the upload.
+func (x *exchange) outOfOrder(size uint64) error {
+	x.tellPosition(size)
 	return refusal.New(refusal.ErrRangeInvalid, fmt.Sprintf("the upload has %d bytes", size), map[string]uint64{"size": size})
 }
 
 // explainSize adds the upload's size to the response if another writer won, so that the client can continue from there.
 func (g *gateway) explainSize(x *exchange, err error) error {
 	if conflict, ok := errors.AsType[*metadata.UploadSizeError](err); ok && x.operation == opUpload {
-		x.setUpload(x.reference, conflict.Size)
-		if conflict.Size == 0 {
-			x.w.Header().Del("Range")
-		}
+		x.tellPosition(conflict.Size)
 	}
 	return err
 }
@@ -248,19 +253,16 @@ func (g *gateway) finishUpload(ctx context.Context, x *exchange) error {
 // finishFound is finishUpload with the upload's record.
 func (g *gateway) finishFound(ctx context.Context, x *exchange, upload *proto.Upload, digest string) error {
 	if finished := upload.GetFinishedDigest(); finished != "" {
-		return g.finishAgain(ctx, x, finished == digest)
-	}
-	if err := x.checkChunk(upload); err != nil {
-		return err
+		return g.finishAgain(ctx, x, finished, digest)
 	}
 	p := push.Resume(x.repository, g.owner(x), g.cfg.UploadsPerAccount, upload)
 	defer p.End()
-	if err := g.passOver(ctx, x, p); err != nil {
+	if err := g.placeChunk(ctx, x, p); err != nil {
 		return err
 	}
 	p.Restartable = upload.GetSize() == 0 && x.r.Header.Get("Content-Range") == ""
 	if err := g.finish(ctx, x, p, digest); err != nil {
-		if p.UploadID != x.reference {
+		if p.UploadID != x.reference { // A large blob has got an upload of its own, which the client does not know.
 			g.pushes.Abandon(ctx, p.Repository, p.UploadID, p.Owner)
 		}
 		if errors.Is(err, refusal.ErrDigestInvalid) || errors.Is(err, metadata.ErrUploadLost) {
@@ -298,11 +300,10 @@ func (g *gateway) finish(ctx context.Context, x *exchange, p *push.Push, digest 
 }
 
 // finishAgain answers a repeated PUT: the client or a balancer did not get the first response.
-func (g *gateway) finishAgain(ctx context.Context, x *exchange, same bool) error {
-	if !same {
+func (g *gateway) finishAgain(ctx context.Context, x *exchange, finished, digest string) error {
+	if digest != finished {
 		return fmt.Errorf("finish upload %s with another digest: %w", x.reference, metadata.ErrUploadFinished)
 	}
-	digest := x.query.Get("digest")
 	if _, err := g.metadata.RetainBlob(ctx, x.repository, digest); err != nil {
 		if isMissing(err) { // deleted or lost since: the client must push it again
 			return fmt.Errorf("finish upload %s again: %w", x.reference, metadata.ErrUploadFinished)
