@@ -28,9 +28,11 @@ const (
 // number of extents. Those that begin at from or later are merged.
 func mergeDue(before, size uint64, extents uint32) (from uint64, due bool) {
 	from = before / mergedBytes * mergedBytes
-	// After a large chunk there would be too much to write again.
-	due = extents >= unmergedExtents && size-from < 2*mergedBytes && (size-from >= mergedBytes || extents%mergeEvery == 0)
-	return from, due
+	bytes := size - from
+	if extents < unmergedExtents || bytes >= 2*mergedBytes { // After a large chunk there would be too much to write again.
+		return from, false
+	}
+	return from, bytes >= mergedBytes || extents%mergeEvery == 0
 }
 
 // Merge merges the last extents of an upload if due; before is the upload without the push. Errors are only logged: the
@@ -67,7 +69,7 @@ func (r *Receiver) mergeFrom(ctx context.Context, p *Push, from uint64) error {
 	defer source.Close()
 	// The hashes cover the whole upload already, so the result of hashing these bytes again is ignored.
 	begin := blobstore.Progress{UploadID: p.UploadID, Size: upload.GetSize() - bytes}
-	// A hash that starts between the extents would start inside the new one.
+	// A hash must start where an extent does, so one that starts among the merged extents is dropped.
 	hashes := hashesUpTo(upload.GetHashStates(), begin.Size)
 	begin.Hashes = hashes
 	stored, merged, _, err := r.blobs.Append(ctx, begin, source, nil)

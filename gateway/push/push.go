@@ -113,9 +113,8 @@ func (p *Push) PrepareHash(digest string) error {
 	if p.Progress.Size > 0 || algorithm == reference.SHA256 {
 		return nil
 	}
-	// SHA-256 is always computed.
 	p.Progress.Hashes = nil
-	for _, name := range []string{reference.SHA256, algorithm} {
+	for _, name := range []string{reference.SHA256, algorithm} { // SHA-256 is always computed.
 		started, err := startHash(name, 0)
 		if err != nil {
 			return err
@@ -172,7 +171,9 @@ func (r *Receiver) record(ctx context.Context, p *Push, expectedSize uint64, ext
 		if err != nil {
 			return fmt.Errorf("start upload: %w", err)
 		}
-		p.UploadID, p.Restartable, p.OwnerLimit = id, false, 0
+		p.UploadID = id
+		p.Restartable = false
+		p.OwnerLimit = 0 // This upload ends with the request, so no limit applies.
 	}
 	err := r.records.ExtendUpload(ctx, &proto.ExtendUpload{
 		Id: p.UploadID, Repository: p.Repository, ExpectedSize: expectedSize, Extents: extents, HashStates: hashes,
@@ -225,13 +226,10 @@ func (r *Receiver) Commit(ctx context.Context, p *Push, digest string) error {
 func (r *Receiver) computeDigest(ctx context.Context, p *Push, digest string, from uint64) (string, error) {
 	algorithm, _, _ := reference.SplitDigest(digest)
 	computed, err := p.Progress.DigestFrom(algorithm, from)
-	if err == nil || algorithm == reference.SHA256 {
-		return computed, err
+	if errors.Is(err, blobstore.ErrHashState) && algorithm != reference.SHA256 { // The bytes were not hashed that way.
+		return r.hashStored(ctx, p, algorithm, from)
 	}
-	if !errors.Is(err, blobstore.ErrHashState) {
-		return "", err
-	}
-	return r.hashStored(ctx, p, algorithm, from)
+	return computed, err
 }
 
 // hashStored hashes the push by reading it again, for clients that name another algorithm than SHA-256 only at the end.

@@ -38,7 +38,8 @@ type Offer struct {
 	Home bool
 }
 
-// Suits reports whether a node with that backlog should take the pull. The home wins a tie, and any other node loses it.
+// Suits reports whether a node with that backlog should take the pull. Backlogs within half of the pull count as equal, and then
+// only the home takes it.
 func (o Offer) Suits(backlog uint64) bool {
 	if o.Home {
 		return backlog < o.Backlog+o.Bytes/2
@@ -48,7 +49,7 @@ func (o Offer) Suits(backlog uint64) bool {
 
 // Neighbours returns how many offers are worth making, beside that to the home.
 func (o Offer) Neighbours() int {
-	if o.Backlog+o.Bytes/2 < crowdPulls*o.Bytes {
+	if o.Backlog+o.Bytes/2 < crowdPulls*o.Bytes { // This node is not busy enough to have another one fill its cache.
 		return 0
 	}
 	return int(min(o.Bytes/bytesPerOffer, maxOffers))
@@ -93,7 +94,8 @@ type Transfer struct {
 func (b *Backlog) Accept(offer Offer) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !offer.Suits(b.beside(offer.Bytes, math.MaxUint64)) || len(b.promises) >= maxPromises {
+	backlog := b.beside(offer.Bytes, math.MaxUint64)
+	if !offer.Suits(backlog) || len(b.promises) >= maxPromises {
 		return false
 	}
 	b.promises = append(b.promises, promise{digest: offer.Digest, bytes: offer.Bytes, made: time.Now()})
@@ -109,7 +111,7 @@ func (b *Backlog) Begin(p Pull, size uint64) *Transfer {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	promised := slices.IndexFunc(b.promises, func(made promise) bool { return made.digest == p.Digest })
-	if promised >= 0 && IsSigned(p.Query) {
+	if promised >= 0 && IsSigned(p.Query) { // A redirected client has arrived: its transfer replaces the promise.
 		b.promises = slices.Delete(b.promises, promised, promised+1)
 	}
 	b.begun++
@@ -122,8 +124,8 @@ func (b *Backlog) Begin(p Pull, size uint64) *Transfer {
 }
 
 // beside returns how much the node would send to others while it sends so many bytes to one more client. Clients share the link
-// evenly, so no pull counts for more than the new one. From that number on, pulls count only if they stay: otherwise all pulls of a
-// burst would leave because of each other. b.mu is held.
+// evenly, so no pull counts for more than the new one. number is the new pull's place in the order of arrival. Later pulls
+// count only once they are certain to stay here: otherwise all pulls of a burst would leave because of each other. b.mu is held.
 func (b *Backlog) beside(bytes, number uint64) (backlog uint64) {
 	for len(b.promises) > 0 && time.Since(b.promises[0].made) > promiseLife {
 		b.promises = b.promises[1:]
@@ -155,7 +157,8 @@ func (t *Transfer) hasCompany() bool {
 	t.backlog.mu.Lock()
 	defer t.backlog.mu.Unlock()
 	for other := range t.backlog.transfers {
-		if other.digest == t.digest && other.bytes == t.bytes && other.stays.Load() && other.sent.Load() < t.bytes/2 {
+		sameBytes := other.digest == t.digest && other.bytes == t.bytes
+		if sameBytes && other.stays.Load() && other.sent.Load() < t.bytes/2 {
 			return true
 		}
 	}
@@ -178,7 +181,7 @@ func (t *Transfer) End() {
 	}
 	t.backlog.mu.Lock()
 	defer t.backlog.mu.Unlock()
-	if t.sent.Load() >= timedBytes {
+	if t.sent.Load() >= timedBytes { // The node's speed is what all its transfers have sent while this one ran.
 		took := max(time.Since(t.began), time.Millisecond)
 		bytesPerSecond := float64(t.backlog.sent.Load()-t.sentBefore) / took.Seconds()
 		t.backlog.negligibleBytes = uint64(bytesPerSecond * negligibleTime.Seconds())
