@@ -103,11 +103,7 @@ type siteBlobs struct {
 }
 
 func newSiteBlobs(c *core) siteBlobs {
-	unexported := limit.Metrics{
-		InUse:   prometheus.NewGauge(prometheus.GaugeOpts{Name: "in_use"}),
-		Refused: prometheus.NewCounter(prometheus.CounterOpts{Name: "refused"}),
-	}
-	turns := limit.New(standby.MaxDownloads, time.Minute, errors.New("too many blobs are being stored"), unexported)
+	turns := limit.New(standby.MaxDownloads, time.Minute, errors.New("too many blobs are being stored"), limit.Metrics{})
 	buffers := &sync.Pool{New: func() any { return new(make([]byte, 256<<10)) }}
 	return siteBlobs{c.blobs, turns, buffers, c.component("standby")}
 }

@@ -10,8 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/push"
@@ -30,11 +28,7 @@ type writer struct {
 }
 
 func newWriter(cfg Config) *writer {
-	unexported := limit.Metrics{
-		InUse:   prometheus.NewGauge(prometheus.GaugeOpts{Name: "in_use"}),
-		Refused: prometheus.NewCounter(prometheus.CounterOpts{Name: "refused"}),
-	}
-	w := &writer{Config: cfg, turns: limit.New(2*workers+maxReceived, time.Minute, errBusy, unexported)}
+	w := &writer{Config: cfg, turns: limit.New(2*workers+maxReceived, time.Minute, errBusy, limit.Metrics{})}
 	w.buffers.New = func() any { return new(make([]byte, 256<<10)) }
 	return w
 }
