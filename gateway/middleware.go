@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"runtime/debug"
@@ -233,12 +232,6 @@ func (g *gateway) replyRefusal(x *exchange, err error) {
 	if err := x.w.control.Flush(); err == nil {
 		x.body.drain()
 	}
-}
-
-// discard reads the rest of the body.
-func (x *exchange) discard() error {
-	_, err := io.Copy(io.Discard, x.body)
-	return err
 }
 
 // ownHeaders adds the operator's headers to a response.

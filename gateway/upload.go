@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"net/http"
 	"slices"
@@ -311,7 +312,7 @@ func (g *gateway) finishAgain(ctx context.Context, x *exchange, finished, digest
 		return fmt.Errorf("look up blob %s: %w", digest, err)
 	}
 	// Some clients read no response before they have sent everything.
-	if err := x.discard(); err != nil {
+	if _, err := io.Copy(io.Discard, x.body); err != nil {
 		return err
 	}
 	return x.replyCreated(blobPath(x.repository, digest), digest)
