@@ -253,10 +253,4 @@ func (s *Store) begin(ctx context.Context) (working context.Context, end func(),
 }
 
 // goWork runs part of a transfer in its own goroutine, for which Close waits.
-func (s *Store) goWork(part func()) {
-	s.work.Add(1)
-	go func() {
-		defer s.work.Done()
-		part()
-	}()
-}
+func (s *Store) goWork(part func()) { s.work.Go(part) }

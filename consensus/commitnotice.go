@@ -91,12 +91,7 @@ func (n *commitNotices) stored() {
 	}
 }
 
-func (n *commitNotices) wake() {
-	select {
-	case n.woken <- struct{}{}:
-	default:
-	}
-}
+func (n *commitNotices) wake() { loop.Nudge(n.woken) }
 
 // run passes each notice on as soon as its entry is in the log, until the replica ends.
 func (n *commitNotices) run(r *raft.Raft) {

@@ -18,6 +18,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/flow"
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/backup"
@@ -248,12 +249,7 @@ func (p *parts) closeMachine() error {
 }
 
 // notePublished is called by the state machine, and must not block it.
-func (p *parts) notePublished() {
-	select {
-	case p.published <- struct{}{}:
-	default: // peerAuth will look anyway
-	}
-}
+func (p *parts) notePublished() { loop.Nudge(p.published) }
 
 // openPeerAuth sets up the check of other nodes' certificates, and adopts the state's CA.
 func (p *parts) openPeerAuth() error {

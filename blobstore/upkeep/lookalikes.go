@@ -6,6 +6,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -18,7 +19,7 @@ func (s *Sweeps) Keep(sizes map[uint64]bool) {
 		return
 	}
 	for _, sweep := range s.all {
-		nudge(sweep.wake)
+		loop.Nudge(sweep.wake)
 	}
 }
 

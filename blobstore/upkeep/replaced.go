@@ -67,7 +67,7 @@ func (s *Sweeps) Replaced(shards []*proto.ShardRef) {
 			continue
 		}
 		r.told = append(r.told, id)
-		nudge(r.wake)
+		loop.Nudge(r.wake)
 	}
 }
 

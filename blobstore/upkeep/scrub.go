@@ -114,7 +114,7 @@ func NewScrub(node string, disks *disk.Disks, catalog Catalog, reports *Reports,
 // Start starts a pass over all shards, as fast as the configuration allows. A running one starts again.
 func (c *Scrub) Start() {
 	c.begin(true)
-	nudge(c.passWanted)
+	loop.Nudge(c.passWanted)
 }
 
 // Status returns the progress of the scrub.
@@ -160,7 +160,7 @@ func (p ScrubPass) message() *proto.ScrubPass {
 
 // CompareSoon makes the scrub check soon that this node has all the shards that are on record here.
 func (c *Scrub) CompareSoon() {
-	nudge(c.compareWanted)
+	loop.Nudge(c.compareWanted)
 }
 
 // errWanted ends a pass because another one was requested.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -118,7 +119,7 @@ func (s *Sweeps) addDropped(extent *proto.Extent, shard droppedShard) {
 			s.dropped = append(s.dropped, shard)
 		}
 		s.mu.Unlock()
-		nudge(s.wake)
+		loop.Nudge(s.wake)
 	}
 }
 
@@ -209,12 +210,4 @@ func (s *sweep) countSuspects(shards int, bytes int64) {
 	s.count += shards
 	s.waiting.Add(int64(shards))
 	s.waitingBytes.Add(bytes)
-}
-
-// nudge wakes the loop that waits on a channel. It does nothing if a request is there already.
-func nudge(wake chan<- struct{}) {
-	select {
-	case wake <- struct{}{}:
-	default:
-	}
 }

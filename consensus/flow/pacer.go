@@ -123,12 +123,7 @@ func (p *Pacer) Run(ctx context.Context, queueDelay func(ctx context.Context, li
 	}
 }
 
-func (p *Pacer) wake() {
-	select {
-	case p.wanted <- struct{}{}:
-	default:
-	}
-}
+func (p *Pacer) wake() { loop.Nudge(p.wanted) }
 
 func (p *Pacer) noteSent(c *Conn, bytes int) {
 	p.sent.Add(uint64(bytes))

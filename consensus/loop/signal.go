@@ -28,3 +28,11 @@ func (s *Signal) Raise() {
 		s.next = nil
 	}
 }
+
+// Nudge wakes the one loop that waits on a channel with room for one value. It never blocks: a wake-up that is pending is enough.
+func Nudge(wake chan<- struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
+}

@@ -3,6 +3,7 @@ package backup
 import (
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -22,10 +23,7 @@ func (s *Schedule) Ask(question *atoll.AskBackupRequest) *atoll.AskBackupRespons
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.request = request{time.UnixMilli(question.GetWantedUnixMs()), true}
-	select {
-	case s.asked <- struct{}{}:
-	default:
-	}
+	loop.Nudge(s.asked)
 	return &atoll.AskBackupResponse{Pending: true, Report: before}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/consensus/durable"
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/node/internal/await"
 )
 
@@ -105,7 +106,7 @@ func (r *recorder) changed() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.owed = r.next
-	wake(r.due)
+	loop.Nudge(r.due)
 }
 
 // hear precedes each change that the cluster has caused.

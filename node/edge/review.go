@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/node/internal/await"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
 )
@@ -17,15 +18,7 @@ const (
 	reviewTimeout = 2 * time.Minute
 )
 
-func (s *session) wantReview() { wake(s.reviewDue) }
-
-// wake leaves a value in a channel with room for one.
-func wake(due chan<- struct{}) {
-	select {
-	case due <- struct{}{}:
-	default:
-	}
-}
+func (s *session) wantReview() { loop.Nudge(s.reviewDue) }
 
 // keepReviewed runs a whole review after each wish for one.
 func (s *session) keepReviewed(ctx context.Context) {

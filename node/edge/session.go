@@ -213,7 +213,7 @@ func (s *session) follow(ctx context.Context, orders edgewire.Orders) {
 	}
 	s.blobs.SetEpoch(s.orders.Epoch)
 	if orders.Issuer != "" && orders.Issuer != s.identity.Load().Issuer {
-		wake(s.renewalDue)
+		loop.Nudge(s.renewalDue)
 	}
 	s.lease.renew(time.Duration(s.orders.OfflineSeconds) * time.Second)
 	s.cutOff.Store(false)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/durable"
 	"github.com/atollregistry/atoll/consensus/internal/logstore"
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -105,12 +106,7 @@ func (h *history) change(edit func(now *proto.RaftHistory)) bool {
 	return true
 }
 
-func (h *history) saveSoon() {
-	select {
-	case h.changed <- struct{}{}:
-	default:
-	}
-}
+func (h *history) saveSoon() { loop.Nudge(h.changed) }
 
 // save writes the file if it is not up to date.
 func (h *history) save() error {

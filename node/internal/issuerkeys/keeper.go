@@ -137,10 +137,7 @@ func (k *Keeper) watchOf(issuer *proto.Issuer) *watch {
 
 func (k *Keeper) hurry(issuer *proto.Issuer) {
 	if w := k.watchOf(issuer); w != nil {
-		select {
-		case w.wanted <- struct{}{}:
-		default:
-		}
+		loop.Nudge(w.wanted)
 	}
 }
 

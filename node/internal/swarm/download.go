@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore/cache"
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
 )
 
@@ -102,12 +103,7 @@ func (s *Store) want(digest string, index uint64) {
 	}
 }
 
-func (d *download) wake() {
-	select {
-	case d.asked <- struct{}{}:
-	default:
-	}
-}
+func (d *download) wake() { loop.Nudge(d.asked) }
 
 // hangs reports whether the download is stuck in the disk. The caller holds the lock.
 func (d *download) hangs() bool { return d.store.cache.Hangs(d.Digest, d.next*frameBytes) }

@@ -189,12 +189,7 @@ func (g *guide) awaitReport(ctx context.Context, pause time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-func (g *guide) reportSoon() {
-	select {
-	case g.urgent <- struct{}{}:
-	default:
-	}
-}
+func (g *guide) reportSoon() { loop.Nudge(g.urgent) }
 
 // report returns the next report. The caller has filled reporting.
 func (g *guide) report(parent chain.Parent, fault chain.Fault) chain.Report {

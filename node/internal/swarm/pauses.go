@@ -1,5 +1,7 @@
 package swarm
 
+import "github.com/atollregistry/atoll/consensus/loop"
+
 // maxUnsentPauses bounds the pauses that wait for a child while it receives frames.
 const maxUnsentPauses = 100
 
@@ -12,10 +14,7 @@ func (s *Store) notePause(digest string) {
 		if followed != digest {
 			continue
 		}
-		select {
-		case pauses <- struct{}{}:
-		default:
-		}
+		loop.Nudge(pauses)
 	}
 }
 
