@@ -2,12 +2,9 @@ package node
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/gateway"
@@ -65,8 +62,7 @@ func (h homes) Neighbours() (urls []string) {
 	return urls
 }
 
-// Offer implements redirect.LoadSharer. Releases up to 0.3.0 can't tell their load, so they get the pulls of which they are the home,
-// and an even share of the others.
+// Offer implements redirect.LoadSharer.
 func (h homes) Offer(ctx context.Context, url string, offer redirect.Offer) bool {
 	members := h.members()
 	at := slices.IndexFunc(members, func(member *atoll.Node) bool { return member.Id != h.self && member.RedirectUrl == url })
@@ -79,8 +75,5 @@ func (h homes) Offer(ctx context.Context, url string, offer redirect.Offer) bool
 	}
 	request := &atoll.OfferPullRequest{Digest: offer.Digest, Bytes: offer.Bytes, Backlog: offer.Backlog, Home: offer.Home}
 	answer, err := atoll.NewNetworkClient(conn).OfferPull(ctx, request)
-	if status.Code(err) == codes.Unimplemented {
-		return offer.Home || rand.IntN(len(members)) == 0
-	}
-	return answer.GetAccepted()
+	return err == nil && answer.GetAccepted()
 }

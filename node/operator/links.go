@@ -10,9 +10,6 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// probeLevel is the newest level of the first release that can measure links. The cluster need not have it.
-const probeLevel = 4
-
 // Link is a measurement of the network from one node to another.
 type Link struct {
 	// From and To are names of nodes.
@@ -70,11 +67,6 @@ func (o *Operations) measureLink(ctx context.Context, from, to *atoll.Node) Link
 }
 
 func (o *Operations) askToMeasure(ctx context.Context, from, to *atoll.Node) (*atoll.MeasureLinkResponse, error) {
-	for _, end := range []*atoll.Node{from, to} {
-		if stats, _, ok := o.Peers.LastHeartbeat(end.Id); ok && !slices.Contains(stats.Levels, probeLevel) {
-			return nil, fmt.Errorf("upgrade %s to release 0.4.0 or later", end.Name)
-		}
-	}
 	if from.Id == o.Self.Id && o.MeasureLink != nil {
 		return o.MeasureLink(ctx, to.Id), nil
 	}

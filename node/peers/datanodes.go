@@ -65,14 +65,11 @@ func setSpace(info *blobstore.NodeInfo, measured blobstore.NodeInfo) {
 	info.CapacityBytes = cmp.Or(measured.CapacityBytes, info.CapacityBytes)
 }
 
-// pushingLevel is the newest level of the first release that reports whether clients push.
-const pushingLevel = 5
-
-// OthersArePushedTo reports whether clients push at another node, or may do so without its telling.
+// OthersArePushedTo reports whether clients push at another node.
 func (p *Watcher) OthersArePushedTo() bool {
 	for _, member := range p.Members() {
 		stats, age, ok := p.LastHeartbeat(member.Id)
-		if ok && age < HealthyFor && !member.Witness && (stats.Pushing || !slices.Contains(stats.Levels, pushingLevel)) {
+		if ok && age < HealthyFor && !member.Witness && stats.Pushing {
 			return true
 		}
 	}

@@ -3,7 +3,6 @@ package health
 import (
 	"context"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -52,17 +51,14 @@ func (m *Monitor) echo(ctx context.Context, id string, limit time.Duration) time
 	return max(0, time.Since(began)-usual)
 }
 
-// probeLevel is the newest level of the first release that answers echoes and probes.
-const probeLevel = 4
-
 // soundPeers returns the other nodes that can be measured against, in random order, but busy ones last.
 func (m *Monitor) soundPeers() []*atoll.Node {
 	var idle, busy []*atoll.Node
 	nodes := m.peers.Members()
 	for _, i := range rand.Perm(len(nodes)) {
-		stats, age, _ := m.peers.LastHeartbeat(nodes[i].Id)
+		stats, age, answered := m.peers.LastHeartbeat(nodes[i].Id)
 		switch {
-		case !slices.Contains(stats.GetLevels(), probeLevel) || age >= failedAfter || m.IsSetAside(nodes[i].Id):
+		case !answered || age >= failedAfter || m.IsSetAside(nodes[i].Id):
 		case stats.Links.GetBusy():
 			busy = append(busy, nodes[i])
 		default:

@@ -6,9 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/atollregistry/atoll/node/internal/await"
 	"github.com/atollregistry/atoll/node/peers"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -18,8 +15,7 @@ import (
 const askTimeout = 5 * time.Second
 
 var (
-	errSilent     = errors.New("the node does not answer: try again when it is back")
-	errOldRelease = errors.New("the node's release can't compact: upgrade it")
+	errSilent = errors.New("the node does not answer: try again when it is back")
 )
 
 // Service connects a node's Compactor with those of the others.
@@ -76,9 +72,6 @@ func (s *Service) ask(ctx context.Context, nodeID string, request *atoll.StateFi
 		return nil, err
 	}
 	report, err := atoll.NewStateFileClient(conn).Report(ctx, request)
-	if status.Code(err) == codes.Unimplemented {
-		return nil, errOldRelease
-	}
 	if err != nil {
 		return nil, fmt.Errorf("%w (%w)", errSilent, err)
 	}

@@ -9,8 +9,6 @@ import (
 
 	"github.com/rs/zerolog"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus"
@@ -29,10 +27,7 @@ const (
 	askTimeout = 2 * time.Second
 )
 
-var (
-	errAway       = errors.New("the node does not answer")
-	errOldRelease = errors.New("the node runs release 0.4.0 or older, which keeps no such figures: upgrade it")
-)
+var errAway = errors.New("the node does not answer")
 
 // Config is what a Service looks at.
 type Config struct {
@@ -107,11 +102,8 @@ func ask[R any](ctx context.Context, watcher *peers.Watcher, nodeID string, call
 	if err == nil {
 		report, err = call(proto.NewTimelineClient(conn), ctx, &proto.TimelineRequest{})
 	}
-	switch status.Code(err) {
-	case codes.OK:
-		return report, nil
-	case codes.Unimplemented:
-		return report, errOldRelease
+	if err != nil {
+		return report, fmt.Errorf("%w (%w)", errAway, err)
 	}
-	return report, fmt.Errorf("%w (%w)", errAway, err)
+	return report, nil
 }
