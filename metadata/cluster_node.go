@@ -316,6 +316,5 @@ func (s *Store) RemoveEmptyNode(ctx context.Context, id string) error {
 // looked; seen is the node's record at that time. Errors: ErrPrecondition, ErrNodeUnknown, ErrNodeRemoved, ErrInvalid,
 // ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) SetLiveness(ctx context.Context, seen *proto.Node, liveness proto.Liveness) error {
-	at := seen.GetLivenessUnixMs()
-	return s.submit(ctx, &proto.SetLiveness{Id: seen.GetId(), Liveness: liveness, SeenUnixMs: &at})
+	return s.submit(ctx, &proto.SetLiveness{Id: seen.GetId(), Liveness: liveness, SeenUnixMs: new(seen.GetLivenessUnixMs())})
 }

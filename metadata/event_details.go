@@ -1,8 +1,6 @@
 package metadata
 
-import (
-	"github.com/atollregistry/atoll/proto"
-)
+import "github.com/atollregistry/atoll/proto"
 
 // addDetails adds to a change what only webhooks are told. That doubles its size, so a cluster without any does without.
 func (c *commandTx) addDetails(what *proto.Change) error {

@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"math"
 	"time"
@@ -67,7 +68,7 @@ func (f Feed) ChangesAfter(after ChangePlace, limit int) (changes []RecordedChan
 // changesBetween returns at most limit changes after one place and not after another, and whether there are more.
 func (v view) changesBetween(after, end ChangePlace, limit int) (changes []RecordedChange, more bool, err error) {
 	if level, err := v.Level(); err != nil || level < changesLevel {
-		return nil, false, orLevel(err)
+		return nil, false, cmp.Or(err, ErrLevel)
 	}
 	err = v.Scan(bucketChanges, span{After: after.key()}, func(key, value []byte) error {
 		found, err := recordedChange(key, value)

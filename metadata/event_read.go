@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/atollregistry/atoll/metadata/internal/state"
@@ -52,19 +53,11 @@ func (v view) scanChangesBack(before ChangePlace, visit func(RecordedChange) err
 	})
 }
 
-// orLevel returns an error, or else ErrLevel.
-func orLevel(err error) error {
-	if err != nil {
-		return err
-	}
-	return ErrLevel
-}
-
 // atLevel makes a read fail with ErrLevel below a level.
 func atLevel(needed uint32, read func(view) error) func(view) error {
 	return func(v view) error {
 		if level, err := v.Level(); err != nil || level < needed {
-			return orLevel(err)
+			return cmp.Or(err, ErrLevel)
 		}
 		return read(v)
 	}

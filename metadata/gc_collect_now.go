@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -116,7 +117,7 @@ func (s *Store) CollectNow(ctx context.Context, spare time.Duration) (done Colle
 func (s *Store) FreedNow(ctx context.Context, spare time.Duration) (freed uint64, err error) {
 	from, err := s.spareFrom(spare)
 	if err != nil || s.Level() < historyLevel {
-		return 0, orLevel(err)
+		return 0, cmp.Or(err, ErrLevel)
 	}
 	freed, _, err = s.unreferencedBytes(ctx, from)
 	return freed, err

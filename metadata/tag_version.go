@@ -1,8 +1,6 @@
 package metadata
 
-import (
-	"github.com/atollregistry/atoll/metadata/internal/version"
-)
+import "github.com/atollregistry/atoll/metadata/internal/version"
 
 // bucketTagsByVersion has each repository's tags by version, the highest first, and behind them the tags that are no versions.
 

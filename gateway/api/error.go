@@ -138,8 +138,7 @@ func ErrorOf(err error) *Error {
 	if own, ok := errors.AsType[*Error](err); ok {
 		return own
 	}
-	var says Known
-	if errors.As(err, &says) {
+	if says, ok := errors.AsType[Known](err); ok {
 		return says.APIError()
 	}
 	for _, k := range known {

@@ -1,8 +1,6 @@
 package login
 
-import (
-	"errors"
-)
+import "errors"
 
 // Reasons for a refused login.
 var (

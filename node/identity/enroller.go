@@ -93,8 +93,7 @@ func (e *Enroller) answer(ctx context.Context, host netip.Addr, request *atoll.E
 	if err == nil {
 		return answer
 	}
-	var final finalRefusal
-	isFinal := errors.As(err, &final)
+	final, isFinal := errors.AsType[finalRefusal](err)
 	e.log.Warn().Err(err).Str("token", printable(request.GetTokenId())).Stringer("host", host).Bool("final", isFinal).Msg("node not enrolled")
 	if isFinal {
 		return &atoll.EnrollResponse{Refusal: final.Error(), Final: true}

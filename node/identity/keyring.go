@@ -107,6 +107,15 @@ func LoadIssued(folder *datafolder.Folder) (*TLS, error) {
 	return saved.identity(folder)
 }
 
+// save writes an identity, and keeps it only once it is on disk. k.mu is held.
+func (k *Keyring) save(next savedIdentity) error {
+	if err := next.write(k.folder); err != nil {
+		return err
+	}
+	k.saved = next
+	return nil
+}
+
 func (c savedIdentity) write(folder *datafolder.Folder) error {
 	if folder.SealKeys.IsLost(c.sealKey) { // The file stays until the cluster has given that key up too.
 		return nil
@@ -267,11 +276,7 @@ func (k *Keyring) Adopt(record *atoll.ClusterAuthority) error {
 	k.side.trust.Store(newTrust(record.GetRevision(), authorities))
 	next := k.saved
 	next.trust(record.GetRevision(), trusted)
-	if err := next.write(k.folder); err != nil {
-		return err
-	}
-	k.saved = next
-	return nil
+	return k.save(next)
 }
 
 // isCurrent reports whether a record is at least as new as the trusted authority, and not of a rotation that the cluster has lost.
@@ -296,10 +301,9 @@ func (k *Keyring) renew(issued *atoll.IssuedCertificate, key *ecdsa.PrivateKey) 
 	if _, err := identity.verify([]*x509.Certificate{identity.certificate.Load().Leaf}); err != nil {
 		return fmt.Errorf("the new certificate is not valid: %w", err)
 	}
-	if err := next.write(k.folder); err != nil {
+	if err := k.save(next); err != nil {
 		return err
 	}
-	k.saved = next
 	k.side.trust.Store(identity.trust.Load())
 	k.side.certificate.Store(identity.certificate.Load())
 	return nil
@@ -333,9 +337,5 @@ func (k *Keyring) ForgetPendingAuthority() error {
 	}
 	next := k.saved
 	next.AuthorityKey = ""
-	if err := next.write(k.folder); err != nil {
-		return err
-	}
-	k.saved = next
-	return nil
+	return k.save(next)
 }

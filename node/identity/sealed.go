@@ -76,9 +76,5 @@ func (k *Keyring) SealWith(id string) error {
 	}
 	next := k.saved
 	next.sealKey = id
-	if err := next.write(k.folder); err != nil {
-		return err
-	}
-	k.saved = next
-	return nil
+	return k.save(next)
 }

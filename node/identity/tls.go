@@ -191,8 +191,7 @@ func (t *TLS) verify(chain []*x509.Certificate) (Certified, error) {
 
 // untrusted adds the likely causes to an error of x509. This node can't know which one it is.
 func untrusted(certificate *x509.Certificate, err error) error {
-	var unknown x509.UnknownAuthorityError
-	if !errors.As(err, &unknown) {
+	if !errors.As(err, new(x509.UnknownAuthorityError)) {
 		return fmt.Errorf("certificate %q of %s: %w", certificate.Subject.CommonName, certificate.Issuer.CommonName, err)
 	}
 	return fmt.Errorf("%w: either the node there is in another cluster, or the CA was replaced while one of the two was away, "+

@@ -37,8 +37,7 @@ func (o *Operations) Healing() *trends.Healing {
 
 // describeRoom adds what can still be pushed and healed to a status.
 func (o *Operations) describeRoom(s *Status) {
-	pushable := o.Blobs.Pushable()
-	s.Space.PushableBytes = &pushable
+	s.Space.PushableBytes = new(o.Blobs.Pushable())
 	s.Space.BeforeEvictionBytes = o.Blobs.PushableBeforeEviction()
 	s.Space.Healing = o.Healing()
 	if pushable > 0 && s.Space.BeforeEvictionBytes == 0 {

@@ -25,8 +25,7 @@ func (u *Tracker) RaiseInTime(ctx context.Context) error {
 	if plan := u.Plan(time.Now().Add(-peers.HealthyFor)); plan.Next() == 0 || len(plan.Obstacles()) > 0 || plan.Rest() > 0 {
 		return nil
 	}
-	var held socket.Refusal
-	if err := u.raise(ctx); !errors.As(err, &held) {
+	if err := u.raise(ctx); !errors.As(err, new(socket.Refusal)) {
 		return err
 	}
 	return nil // retried at the next interval

@@ -13,6 +13,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/audit"
+	"github.com/atollregistry/atoll/gateway/web/wording"
 )
 
 // NewTable returns a writer that aligns cells, which tabs separate. The caller must flush it.
@@ -24,12 +25,7 @@ func Dash(text string) string {
 }
 
 // Count writes a number with its noun: 1 tag, 3 tags.
-func Count[N int | uint64](n N, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
+func Count[N int | uint64](n N, noun string) string { return wording.Count(n, noun) }
 
 // PrintJSON prints indented JSON.
 func PrintJSON(w io.Writer, answer any) error {

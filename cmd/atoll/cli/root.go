@@ -2,9 +2,7 @@
 // and what they say of wrong commands, arguments and flags.
 package cli
 
-import (
-	"github.com/spf13/cobra"
-)
+import "github.com/spf13/cobra"
 
 // Section is a part of the list of commands in the program's help.
 type Section struct {

@@ -1,8 +1,6 @@
 package input
 
-import (
-	"fmt"
-)
+import "fmt"
 
 // maxTypos is the largest distance at which a name is suggested.
 const maxTypos = 3

@@ -1,6 +1,9 @@
 package edgewire
 
-import "crypto/ed25519"
+import (
+	"crypto/ed25519"
+	"slices"
+)
 
 // SignatureBytes is the size of a detached signature.
 const SignatureBytes = ed25519.SignatureSize
@@ -18,10 +21,5 @@ func (a *Authority) SignDetached(purpose string, message []byte) []byte {
 // IsSigned reports whether the group's key, or a retired one, has made a detached signature.
 func (c *Client) IsSigned(purpose string, message, signature []byte) bool {
 	covered := detached(purpose, message)
-	for _, key := range c.identity.Load().keys {
-		if ed25519.Verify(key, covered, signature) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(c.identity.Load().keys, func(key ed25519.PublicKey) bool { return ed25519.Verify(key, covered, signature) })
 }
