@@ -51,7 +51,7 @@ func (p *Pages) formImage(r *http.Request, field string) (reference.Reference, e
 // copyImage copies the image that the page has shown, even if its tag has moved since.
 func (p *Pages) copyImage(w http.ResponseWriter, r *http.Request) {
 	target, err := p.formImage(r, "target")
-	if err == nil && target.Tag+target.Digest != "" {
+	if err == nil && (target.Tag != "" || target.Digest != "") {
 		err = api.Invalid("the repository has a tag or a digest: put the tag into its own field")
 	}
 	if err != nil {

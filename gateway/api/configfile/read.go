@@ -247,7 +247,7 @@ func (r *reader) text(path Path, node *yaml.Node, into *Value, secret bool) {
 			into.Env = node.Content[1].Value
 		}
 	}
-	if into.File+into.Env == "" {
+	if into.File == "" && into.Env == "" {
 		r.damage(path, node, "write %.80s as "+forms, path[len(path)-1])
 		return
 	}

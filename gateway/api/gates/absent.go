@@ -23,7 +23,7 @@ type sourceAsker interface {
 func (r *routes) orWaiting(ctx context.Context, name api.ResolvedName, ruling *proto.Ruling) (api.ResolvedName, error) {
 	named, _ := name.Image() // resolve says what is wrong with it.
 	asker, canAsk := r.keeper.(sourceAsker)
-	if named.Tag == "" || named.Digest != "" || !canAsk || !r.api.Operates(ctx) || ruling.GetVulnerability()+ruling.GetPackage() != "" {
+	if named.Tag == "" || named.Digest != "" || !canAsk || !r.api.Operates(ctx) || ruling.GetVulnerability() != "" || ruling.GetPackage() != "" {
 		return name, nil
 	}
 	here, err := r.store.TagRecord(ctx, named.Repository, named.Tag)

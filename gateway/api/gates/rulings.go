@@ -218,7 +218,7 @@ func (r *routes) resolve(ctx context.Context, name api.ResolvedName, ruling *pro
 	}
 	named := reference.Reference{Digest: image}
 	if reference.CheckDigest(image) != nil {
-		if named, err = name.Image(); err != nil || named.Tag+named.Digest == "" {
+		if named, err = name.Image(); err != nil || named.Tag == "" && named.Digest == "" {
 			return "", false, api.Invalid("%.100q names no image: write REPOSITORY:TAG, REPOSITORY@DIGEST, or a whole digest", image)
 		}
 	}

@@ -99,7 +99,7 @@ func (s IssuerSettings) Record(name string, old *proto.Issuer) (next *proto.Issu
 	}
 	next.LoginLifeMs = life.Milliseconds()
 	if s.Keys != "" {
-		if s.URL+s.CA+s.Token != "" {
+		if s.URL != "" || s.CA != "" || s.Token != "" {
 			return nil, errors.New("fixed keys take no URL, CA or token: give either the keys or where to fetch them")
 		}
 		if service, exists := publicServices[s.Kind]; exists && len(s.Require) == 0 {
@@ -109,7 +109,7 @@ func (s IssuerSettings) Record(name string, old *proto.Issuer) (next *proto.Issu
 		next.Keys, err = ParseKeys(s.Keys)
 		return next, err
 	}
-	if service, exists := publicServices[s.Kind]; exists && s.URL+s.CA+s.Token == "" {
+	if service, exists := publicServices[s.Kind]; exists && s.URL == "" && s.CA == "" && s.Token == "" {
 		next.Url = "https://" + service.host
 	}
 	if s.Kind == login.Kubernetes || old.GetUrl() == "" || old.GetUrl() == next.GetUrl() { // Other tokens must name the URL of their keys.
@@ -152,7 +152,7 @@ func checkSource(issuer *proto.Issuer) error {
 	switch {
 	case issuer.GetUrl() == "":
 		return errors.New("the issuer has no keys: give them, or the URL to fetch them from")
-	case err != nil || address.Hostname() == "" || address.User != nil || address.RawQuery+address.Fragment != "":
+	case err != nil || address.Hostname() == "" || address.User != nil || address.RawQuery != "" || address.Fragment != "":
 		return errors.New("the issuer's URL is not valid: write it like https://api.example.net:6443, without a login")
 	case strings.EqualFold(address.Hostname(), service.host) && len(issuer.GetRequired()) == 0:
 		return fmt.Errorf("%s issues tokens to anybody, and names there can pass to strangers: require a claim like %s", service.host, service.claim)

@@ -49,7 +49,7 @@ type MirrorSettings struct {
 // for each fault.
 func (s MirrorSettings) Merge(m *proto.Mirror) (err error) {
 	switch {
-	case s.From+s.To+m.GetUrl() == "" || s.From != "" && s.To != "":
+	case s.From == "" && s.To == "" && m.GetUrl() == "", s.From != "" && s.To != "":
 		err = errors.New("a mirror copies from another registry or to one: give exactly one of from and to")
 	case m.GetUrl() == "":
 		m.Pushes = s.To != ""

@@ -58,7 +58,7 @@ func (s SignerSettings) over(old *proto.Signer) SignerSettings {
 	if len(s.Repositories) == 0 {
 		s.Repositories = old.GetRepositories()
 	}
-	if s.Key+s.Root+s.CA == "" {
+	if s.Key == "" && s.Root == "" && s.CA == "" {
 		s.Key, s.Root, s.CA = old.GetKey(), old.GetTrustedRoot(), old.GetAuthorities()
 	}
 	if kindOf(s.Record("")) == kindOf(old) {

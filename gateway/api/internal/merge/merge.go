@@ -59,7 +59,7 @@ func (r Registry) Into(url, user, password, passwordFile, ca *string) error {
 	if r.Password != "" || r.PasswordFile != "" || r.NoLogin {
 		*password = r.Password
 		*passwordFile = r.PasswordFile
-	} else if moved && *password+*passwordFile != "" {
+	} else if moved && (*password != "" || *passwordFile != "") {
 		return errors.New("its password is not used for another URL or user: give it again, or drop the login")
 	}
 	if r.Password != "" && r.PasswordFile != "" {
