@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/atollregistry/atoll/consensus"
@@ -125,10 +124,7 @@ func (o *Operations) CheckStopOf(ctx context.Context, name string) (*StopCheck, 
 		return nil, err
 	}
 	answer, err := client.CheckStop(ctx, &atoll.CheckStopRequest{})
-	switch {
-	case status.Code(err) == codes.Unimplemented:
-		return nil, socket.Refusal(fmt.Sprintf("node %s runs an older release, which answers only for itself: run 'atoll upgrade check' on its machine, with --data", name))
-	case err != nil:
+	if err != nil {
 		return nil, socket.Refusal(fmt.Sprintf("node %s does not answer node %s: %s", name, o.Self.Name, status.Convert(err).Message()))
 	}
 	return &StopCheck{Node: name, Ready: len(answer.GetReasons()) == 0, Reasons: append([]string{}, answer.GetReasons()...)}, nil

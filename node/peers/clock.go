@@ -38,20 +38,15 @@ func (p *Watcher) SteadyClockOf(member *atoll.Node) time.Time {
 	return p.ClockOf(member)
 }
 
-// clocks returns the known clocks with their members' names. asked counts all members but those of the first release, which
-// does not report its clock.
+// clocks returns the known clocks with their members' names. asked counts all members.
 func (p *Watcher) clocks() (asked int, names []string, clocks []time.Time) {
-	for _, member := range p.Members() {
-		clock := p.ClockOf(member)
-		stats, _, answered := p.LastHeartbeat(member.Id)
-		if !clock.IsZero() {
+	members := p.Members()
+	for _, member := range members {
+		if clock := p.ClockOf(member); !clock.IsZero() {
 			names, clocks = append(names, member.Name), append(clocks, clock)
 		}
-		if !clock.IsZero() || !answered || stats.ClockUnixMs != 0 {
-			asked++
-		}
 	}
-	return asked, names, clocks
+	return len(members), names, clocks
 }
 
 // Now is the time for this node's timestamps: its own clock, unless most nodes say that this is ahead.

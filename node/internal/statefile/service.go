@@ -14,9 +14,7 @@ import (
 // askTimeout bounds a question to the other nodes.
 const askTimeout = 5 * time.Second
 
-var (
-	errSilent = errors.New("the node does not answer: try again when it is back")
-)
+var errSilent = errors.New("the node does not answer: try again when it is back")
 
 // Service connects a node's Compactor with those of the others.
 type Service struct {
