@@ -33,9 +33,7 @@ func newRequest[T any](verb, short string, op api.Op[mirrors.Named, T], tell fun
 	return cli.ForCluster(&cobra.Command{
 		Use: verb + " NAME", Short: short, Example: "  atoll mirror " + verb + " west", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return cli.Show(cmd, op, mirrors.Named{Name: args[0]}, func(w io.Writer, answer *T) error {
-				return tell(w, args[0], answer)
-			})
+			return cli.Show(cmd, op, mirrors.Named{Name: args[0]}, func(w io.Writer, answer *T) error { return tell(w, args[0], answer) })
 		},
 	})
 }

@@ -59,13 +59,7 @@ func (o *options) run(cmd *cobra.Command, args []string) (err error) {
 	if err := c.parseArguments(args); err != nil {
 		return err
 	}
-	if err := cli.NotBoth(cmd, "user", "anonymous"); err != nil {
-		return err
-	}
-	if err := o.parsePush(cmd, c); err != nil {
-		return err
-	}
-	if err := o.parseAddresses(c); err != nil {
+	if err := errors.Join(cli.NotBoth(cmd, "user", "anonymous"), o.parsePush(cmd, c), o.parseAddresses(c)); err != nil {
 		return err
 	}
 	if c.engines, err = thisMachine().engines(o.engines, c.host()); err != nil {
