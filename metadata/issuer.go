@@ -92,12 +92,9 @@ func CheckIssuerApart(issuer *proto.Issuer, others []*proto.Issuer) error {
 }
 
 func shareAKey(a, b *proto.Issuer) bool {
-	for _, key := range a.GetKeys() {
-		if slices.ContainsFunc(b.GetKeys(), func(other *proto.IssuerKey) bool { return bytes.Equal(key.GetPublic(), other.GetPublic()) }) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(a.GetKeys(), func(key *proto.IssuerKey) bool {
+		return slices.ContainsFunc(b.GetKeys(), func(other *proto.IssuerKey) bool { return bytes.Equal(key.GetPublic(), other.GetPublic()) })
+	})
 }
 
 // excludes reports whether both issuers require some claim, and accept no common value of it.
