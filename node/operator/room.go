@@ -37,7 +37,8 @@ func (o *Operations) Healing() *trends.Healing {
 
 // describeRoom adds what can still be pushed and healed to a status.
 func (o *Operations) describeRoom(s *Status) {
-	s.Space.PushableBytes = new(o.Blobs.Pushable())
+	pushable := o.Blobs.Pushable()
+	s.Space.PushableBytes = &pushable
 	s.Space.BeforeEvictionBytes = o.Blobs.PushableBeforeEviction()
 	s.Space.Healing = o.Healing()
 	if pushable > 0 && s.Space.BeforeEvictionBytes == 0 {
