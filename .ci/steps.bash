@@ -100,11 +100,6 @@ sources() {
 	step 'golangci-lint and go vet' go run "$golangci" run
 }
 
-# A mix of faults, while a cluster of the last release is upgraded.
-faults() {
-	go run ./jepsen --nemesis mix --two --time 60s --seed "${TESTS_SEED:-1}" "$@"
-}
-
 # by_layer WHO: reads a profile, which has a line "FILE:BLOCK STATEMENTS COUNT" for each test program that links the block.
 by_layer() {
 	printf '\n== statements that %s, without generated code\n' "$1"

@@ -14,6 +14,7 @@ import (
 	"testing/iotest"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -115,6 +116,7 @@ func TestInlineWhateverTheReaderDoes(t *testing.T) {
 // TestInlineThenShards has an upload begin with inline extents and go on with shards: what
 // is inline ends at or before the bound of the blob, not of the request.
 func TestInlineThenShards(t *testing.T) {
+	needtest.Long(t, "appends in many sizes to three clusters")
 	for _, nodes := range []int{1, 2, 3} { // mirrored on one and two
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
 			c := startCluster(t, nodes, func(cfg *Config) {

@@ -1,5 +1,5 @@
 # Every change runs .ci/run. Each job of .ci/full runs every night, and each job of .ci/slow once a week, all side by side.
-# release.yml calls this workflow before it publishes.
+# release.yml calls this workflow before it publishes, for .ci/full and the builds of .ci/slow.
 name: CI
 
 on:
@@ -36,7 +36,11 @@ jobs:
         env:
           SCRIPT: ${{ inputs.script || (github.event.schedule == '47 3 * * 0' && 'slow') || (github.event.schedule && 'full') || 'run' }}
         run: |
-          if [ "$SCRIPT" = run ]; then echo run; else ".ci/$SCRIPT" --list | sed "s/^/$SCRIPT /"; fi |
+          case $SCRIPT in
+            run) echo run ;;
+            release) .ci/full --list | sed 's/^/full /' && printf 'slow %s\n' builds fips ;;
+            *) ".ci/$SCRIPT" --list | sed "s/^/$SCRIPT /" ;;
+          esac |
             jq --raw-input --slurp --raw-output '"list=" + (split("\n")[:-1] | tojson)' >> "$GITHUB_OUTPUT"
 
   run:
@@ -58,6 +62,7 @@ jobs:
     env:
       GOCACHE: /cache/go-build
       GOLANGCI_LINT_CACHE: /cache/golangci-lint
+      XDG_CACHE_HOME: /cache
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
@@ -75,7 +80,7 @@ jobs:
             /usr/local/bin/buildkitd
             /usr/local/bin/buildctl
             /usr/local/bin/regsync
-          key: tools-${{ hashFiles('.ci/install') }}
+          key: tools-${{ matrix.command == 'run' && 'run' || 'all' }}-${{ hashFiles('.ci/install') }}
       # A cache can't be updated, so each week begins a new one from the last. Slow jobs would crowd the others out of the store.
       - id: week
         run: date +week=%G-%V >> "$GITHUB_OUTPUT"

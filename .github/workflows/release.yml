@@ -14,7 +14,7 @@ jobs:
   tests:
     uses: ./.github/workflows/ci.yml
     with:
-      script: full
+      script: release
     permissions:
       contents: read
 

@@ -27,8 +27,9 @@ const (
 // A cluster with disks of unequal size, 40 to 85 % full, lives through years of pushes, faults and changes. The leader's planner, placement
 // and the account of space are atoll's. Disks, workers and clients are a model (lifecluster_test.go), by which all is checked.
 func TestClusterLivesForYears(t *testing.T) {
+	needtest.Long(t, "takes nine clusters through years")
 	if alloctest.RaceDetector {
-		t.Skip("it has one goroutine, and would take minutes: the quick tests run it without the race detector")
+		t.Skip("it has one goroutine, and would take minutes: .ci/run runs it without the race detector")
 	}
 	seen := map[string]int{}
 	for _, seed := range needtest.Seeds(t, 0, *lifeSeeds) {

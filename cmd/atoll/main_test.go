@@ -10,6 +10,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cluster"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/ramdisk"
 )
@@ -17,6 +18,7 @@ import (
 func TestMain(m *testing.M) {
 	proctest.OverlapWaits()
 	ramdisk.Use()
+	needtest.KeepQuick(quickTests...)
 	os.Exit(m.Run())
 }
 

@@ -1,12 +1,14 @@
 // Package needtest decides which tests run. Plain "go test" runs those that are quick and need only Go.
-// With TESTS=all, which .ci/test sets, the others run too. TESTS_SEED gives random tests more seeds.
+// TESTS=most adds the others that need only Go and take seconds, and TESTS=all the rest. TESTS_SEED gives random tests more seeds.
 package needtest
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,6 +17,32 @@ import (
 // All reports whether all tests run, each at its full size.
 func All() bool {
 	return os.Getenv("TESTS") == "all"
+}
+
+// Long skips a test that takes seconds in a plain "go test". It runs with TESTS=most or TESTS=all, and if -run asks for it.
+func Long(t testing.TB, reason string) {
+	t.Helper()
+	if !All() && os.Getenv("TESTS") != "most" && !isAskedFor() {
+		t.Skipf("%s: set TESTS=most, or name it with -run", reason)
+	}
+}
+
+// isAskedFor reports whether somebody has chosen the tests by their names.
+var isAskedFor = func() bool { return flag.Lookup("test.run").Value.String() != "" }
+
+// quickWithNodes is nil unless the package has called KeepQuick.
+var quickWithNodes []string
+
+// KeepQuick is for the TestMain of a package that has many tests with nodes. The named ones stay quick, and the others become Long.
+func KeepQuick(tests ...string) { quickWithNodes = tests }
+
+// Nodes is called where a test starts nodes. It does nothing unless the test's package has called KeepQuick.
+func Nodes(t testing.TB) {
+	t.Helper()
+	test, _, _ := strings.Cut(t.Name(), "/")
+	if quickWithNodes != nil && !slices.Contains(quickWithNodes, test) {
+		Long(t, "starts nodes")
+	}
 }
 
 // Slow skips a test unless all tests run. The reason says what makes the test slow or demanding.

@@ -50,6 +50,35 @@ func TestWhichTestsRun(t *testing.T) {
 	}
 }
 
+func TestWhichTestsWithNodesRun(t *testing.T) {
+	defer func(before func() bool) { isAskedFor, quickWithNodes = before, nil }(isAskedFor)
+	for _, c := range []struct {
+		tests   string
+		quick   []string
+		named   bool
+		outcome string
+	}{
+		{outcome: "ran"},
+		{quick: []string{"TestExample"}, outcome: "ran"},
+		{quick: []string{"TestOther"}, outcome: "skipped"},
+		{quick: []string{"TestOther"}, named: true, outcome: "ran"},
+		{quick: []string{"TestOther"}, tests: "most", outcome: "ran"},
+		{quick: []string{"TestOther"}, tests: "all", outcome: "ran"},
+	} {
+		t.Setenv("TESTS", c.tests)
+		isAskedFor = func() bool { return c.named }
+		KeepQuick(c.quick...)
+
+		test := &observedTest{TB: t, outcome: "ran"}
+		var running sync.WaitGroup
+		running.Go(func() { Nodes(test) })
+		running.Wait()
+		if test.outcome != c.outcome {
+			t.Errorf("%+v: the test %s", c, test.outcome)
+		}
+	}
+}
+
 func TestSeeds(t *testing.T) {
 	for value, want := range map[string][]uint64{"": {1, 2}, "20270101": {1, 2, 202701010000, 202701010001}, "today": nil} {
 		t.Setenv("TESTS_SEED", value)

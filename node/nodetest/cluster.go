@@ -24,6 +24,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/node"
@@ -175,6 +176,7 @@ func (c *Cluster) serving() []*Member {
 func (c *Cluster) configure(first, n int, configure []func(*node.Config)) (members []*Member) {
 	t := c.t
 	t.Helper()
+	needtest.Nodes(t)
 	if network := nettest.Of(t); network != nil {
 		network.SetDefaultSpeed(lan)
 	}

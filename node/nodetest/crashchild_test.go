@@ -21,6 +21,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/ramdisk"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -46,6 +47,7 @@ func TestMain(m *testing.M) {
 		}
 		flag.Parse() // again, so that -parallel counts if it is given
 		ramdisk.Use()
+		needtest.KeepQuick(quickTests...)
 		os.Exit(m.Run())
 	}
 	if err := runCrashChild(file); err != nil {

@@ -25,11 +25,11 @@ func neighbours() [][2]string {
 
 // A node is killed in the middle of a push. If it is one that gets shards or that
 // leads, no client notices; if it is the one that the client talks to, the client's
-// own retry does.
+// own retry does. The nodes have the race detector.
 func TestKillDuringPush(t *testing.T) {
 	besideOthers(t)
 	needtest.Programs(t, "skopeo")
-	c := startDev(t, t.TempDir())
+	c := startDevWithRaceDetector(t)
 	balanced := startPacedProxy(t, c.host(""))
 	var acknowledged []pushed
 	push := func(name, host string, argv []string, proxy *pacedProxy, victim func() string) {

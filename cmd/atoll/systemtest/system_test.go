@@ -176,9 +176,16 @@ type devCluster struct {
 // startDev starts a cluster in dir and waits until it says that it is ready.
 func startDev(t *testing.T, dir string, args ...string) *devCluster {
 	t.Helper()
+	return startDevOf(t, program(t, "atoll"), os.Environ(), dir, args...)
+}
+
+// startDevOf is startDev with another build of atoll, and the environment for its nodes.
+func startDevOf(t *testing.T, program string, env []string, dir string, args ...string) *devCluster {
+	t.Helper()
 	c := &devCluster{t: t, dir: dir, port: devPort(t, dir), out: &proctest.Output{}, done: make(chan struct{}), byHand: map[string]handStarted{}}
 	args = append([]string{"dev", "--data=" + dir, "--listen=127.0.0.1:" + strconv.Itoa(c.port)}, args...)
-	c.cmd = exec.Command(program(t, "atoll"), args...)
+	c.cmd = exec.Command(program, args...)
+	c.cmd.Env = env
 	c.cmd.Stdout, c.cmd.Stderr = c.out, c.out
 	if err := c.cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -373,6 +380,7 @@ func (c *devCluster) startByHand(id string, wrapper ...string) {
 	c.t.Helper()
 	argv := slices.Concat(wrapper, c.node(id).Argv)
 	h := handStarted{cmd: exec.Command(argv[0], argv[1:]...), log: &proctest.Output{}}
+	h.cmd.Env = c.cmd.Env
 	h.cmd.Stdout, h.cmd.Stderr = h.log, h.log
 	if err := h.cmd.Start(); err != nil {
 		c.t.Fatal(err)

@@ -7,10 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/proto"
 )
 
 func TestClientsOutliveAReplacement(t *testing.T) {
+	needtest.Long(t, "replaces a CA several times, on the real clock")
 	const name = "registry.example"
 	state := &records{record: &proto.RegistryCertificate{}}
 	issuer := &Issuer{Names: []string{name}, Records: state, Members: func() []*proto.Node { return nil }, Now: time.Now}

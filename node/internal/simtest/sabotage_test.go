@@ -1,10 +1,11 @@
-// Under the race detector, these seeds would take many minutes, so .ci/full runs them without it.
+// Under the race detector, these seeds would take many minutes, so .ci/slow runs them without it.
 
 //go:build !race
 
 package simtest
 
 import (
+	"flag"
 	"io"
 	"maps"
 	"os"
@@ -14,8 +15,13 @@ import (
 	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
+var withSabotage = flag.Bool("sabotage", false, "run TestSabotageIsFound")
+
 // TestSabotageIsFound shows that the simulation can fail.
 func TestSabotageIsFound(t *testing.T) {
+	if !*withSabotage {
+		t.Skip("it runs dozens of seeds: give -sabotage, as .ci/slow does")
+	}
 	needtest.Root(t)
 	for _, name := range slices.Sorted(maps.Keys(sabotages)) {
 		r := &runner{out: io.Discard}

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 func files(s *Store) []string {
@@ -115,6 +117,7 @@ func TestDropEndsADownload(t *testing.T) {
 }
 
 func TestAPullGoesPastADiskThatHangs(t *testing.T) {
+	needtest.Long(t, "waits for a time-out of real length")
 	r := newRig(t)
 	s, err := open(r.config(roomy), func(int) error { <-t.Context().Done(); return nil })
 	r.must(err)
