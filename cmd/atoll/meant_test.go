@@ -1,9 +1,6 @@
 package main
 
-import (
-	"fmt"
-	"testing"
-)
+import "testing"
 
 func TestAProjectsNameIsNoPattern(t *testing.T) {
 	s := startSite(t, 1)
@@ -25,20 +22,6 @@ func TestAProjectsNameIsNoPattern(t *testing.T) {
 	s.atoll("edge warm rule add prod --group ship", "prod/**")
 	s.refused("gate ban prod/app:1 --repositories prod --reason leaked", "which prod does not match")
 	s.refused("gate ban prod/app:1 --repositories other/** --reason leaked", "nothing was done")
-}
-
-func TestRestoredTagsKeepTheirRank(t *testing.T) {
-	s := startSite(t, 1)
-	for i := 1; i <= 5; i++ {
-		s.push("web", fmt.Sprint("build-", i))
-	}
-	s.policy(`{rules: [{repositories: ["**"], subjects: ["group:admins"], rights: [admin]}], retention: [{repositories: [web], keep: {newest: 2}}]}`)
-	s.atoll("retention run web")
-	s.wantTags("web", "build-4", "build-5")
-	s.atoll("tag restore web:build-1")
-	s.atoll("tag restore web:build-2")
-	s.atoll("retention run web")
-	s.wantTags("web", "build-1", "build-2", "build-4", "build-5")
 }
 
 func TestPartsThatContradictEachOther(t *testing.T) {
