@@ -23,7 +23,7 @@ func TestApplyDropsNothingSilently(t *testing.T) {
 	check("retention stays paused", func(s *site) {
 		s.atoll("retention pause")
 		s.apply("settings: {collect.untagged: 0}", "--prune", "1 change made", "!retention.paused")
-		s.apply("settings: {collect.untagged: 0, retention.paused: false}", "--prune", "retention.paused", "1 change made")
+		s.apply("settings: {collect.untagged: 0, retention.paused: FALSE}", "--prune", "retention.paused", "1 change made")
 	})
 	check("an expiry takes its secret", func(s *site) {
 		s.apply("robots: {ci: {secret: {file: old}}}", "", "1 change made")

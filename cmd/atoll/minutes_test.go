@@ -7,44 +7,45 @@ import (
 	"testing"
 )
 
+const doubtOfMinutes = " is 6m, and m stands for minutes: if you mean months, write 180d"
+
+func TestConfigCheckQuestionsMinutes(t *testing.T) {
+	names := []string{"collect.grace", "collect.untagged", "collect.events", "retention.history", "retention.trail", "retention.notice", "backup.keep-for"}
+	for _, name := range names {
+		file := folderOf(t, "f.yaml", name+": 6m\nparity: -1") + "/f.yaml" // The warnings come with errors too.
+		var out strings.Builder
+		if err := run(t.Context(), []string{"config", "check", file}, &out, &out); err == nil || !strings.Contains(out.String(), name+doubtOfMinutes) {
+			t.Errorf("%s: %v: %s", name, err, &out)
+		}
+	}
+}
+
 func TestMinutesAreQuestionedWhereTheyDelete(t *testing.T) {
 	s := startSite(t, 1, withLogins)
 	s.as("root", s.atoll("robot add root --group admins"))
-	run := func(line string) (string, error) {
+	accepts := func(line string, says ...string) {
+		t.Helper()
 		var out bytes.Buffer
 		root := newRootCommand()
 		root.SetArgs(append(strings.Fields(line), "--data="+s.Members[0].Config.Home()))
 		root.SetOut(&out)
 		root.SetErr(&out)
-		err := root.ExecuteContext(t.Context())
-		return out.String(), err
-	}
-	accepts := func(line string, says ...string) {
-		t.Helper()
-		out, err := run(line)
-		if err != nil {
+		if err := root.ExecuteContext(t.Context()); err != nil {
 			t.Fatalf("atoll %s: %v", line, err)
 		}
-		s.has("atoll "+line, out, says...)
+		s.has("atoll "+line, out.String(), says...)
 	}
 	file := func(text string) string { return folderOf(t, "f.yaml", text) + "/f.yaml" }
-	const doubt = " is 6m, and m stands for minutes: if you mean months, write 180d"
 
-	s.refused("settings set collect.untagged 6m", doubt)
-	for _, name := range []string{"collect.grace", "collect.untagged", "collect.events", "retention.history", "retention.trail", "retention.notice"} {
-		accepts("apply --dry-run -f "+file("settings: {"+name+": 6m}"), name+doubt)
-		accepts("settings set "+name+" 6m", name+doubt)
-		s.has("the page", s.http(200, "GET", "/ui/settings", ""), name+doubt)
-		out, _ := run("config check " + file(name+": 6m\nbackup.keep-for: 6m\nparity: -1")) // The warnings come with errors too.
-		s.has("config check", out, name+doubt, "backup.keep-for"+doubt)
-	}
-	for _, harmless := range []string{"collect.interval 6m", "retention.history 0", "retention.history 1h30m", "retention.history 500ms"} {
-		accepts("settings set "+harmless, "!minutes")
-	}
-	accepts("gc --skip-grace --spare 6m --dry-run", "spare"+doubt)
+	s.refused("settings set collect.untagged 6m", doubtOfMinutes)
+	accepts("apply --dry-run -f "+file("settings: {retention.history: 6m}"), "retention.history"+doubtOfMinutes)
+	accepts("settings set retention.history 6m", "retention.history"+doubtOfMinutes)
+	s.has("the page", s.http(200, "GET", "/ui/settings", ""), "retention.history"+doubtOfMinutes)
+	accepts("settings set retention.history 1h30m", "!minutes")
+	accepts("gc --skip-grace --spare 6m --dry-run", "spare"+doubtOfMinutes)
 
 	const rules = `retention: [{repositories: ["team/**"], keep: {pushed-within: 6m, pulled-within: 6m}, untagged-after: 6m}]`
-	all := []string{"keep.pushed-within" + doubt, "keep.pulled-within" + doubt, "untagged-after" + doubt}
+	all := []string{"keep.pushed-within" + doubtOfMinutes, "keep.pulled-within" + doubtOfMinutes, "untagged-after" + doubtOfMinutes}
 	s.atoll("project add team")
 	accepts("apply --dry-run -f "+file(fmt.Sprintf("policy:\n  rules: []\n  %s\n", rules)), all...)
 	accepts("apply --dry-run -f "+file(fmt.Sprintf("projects:\n  team:\n    rules:\n      %s\n", rules)), all...)

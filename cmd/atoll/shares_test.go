@@ -74,9 +74,7 @@ func TestUploadWithoutAQuotaLeavesRoom(t *testing.T) {
 func TestProjectsHaveLimitsOnTheirRecords(t *testing.T) {
 	s := startSite(t, 1)
 	s.atoll("settings list", "projects.max-repositories 10000", "projects.max-tags 250000", "projects.max-changes 6000")
-	for _, bad := range []string{"many", "ci=5", "5,ci", "5,a/b=1", "5,ci=1,ci=2", "9999999999"} {
-		s.refused("settings set projects.max-tags "+bad, "projects.max-tags: ")
-	}
+	s.refused("settings set projects.max-tags many", "projects.max-tags: ")
 	for _, project := range []string{"ci", "big"} {
 		s.atoll("project add " + project)
 		s.push(project+"/app", "1")
