@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -28,7 +27,6 @@ func TestProjectsWarnOfSurprises(t *testing.T) {
 	warns("project change pay --description=x", "!has images")
 	s.refused("project change pay --quota=200", "give a unit")
 	warns("project change pay --quota=1KiB", "more than its quota")
-	warns("project rules pay "+filepath.Join(folderOf(t, "r.yaml", "retention: [{keep: {pulled-within: 3m}}]"), "r.yaml"), "m stands for minutes")
 	warns("robot add pay+ci --push=pay", "write pay/** for all")
 	warns("project change pay --visibility=public")
 	warns("settings set projects.public false")

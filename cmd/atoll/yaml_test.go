@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// Each command that reads YAML names what was pasted with it.
+// Each command that reads YAML names what was pasted with it. TestTypedFilesAreExplainedAlike has those that need a node.
 func TestYAMLReadersNameTheCause(t *testing.T) {
-	s, file := startSite(t, 1), filepath.Join(t.TempDir(), "pasted.yaml")
+	file := filepath.Join(t.TempDir(), "pasted.yaml")
 	for text, cause := range map[string]string{
 		"rules:\n\t- a: b\n":        "line 2 has a tab",
 		"rules:\n\u00a0 - a: b\n":   "line 2 has an invisible character or a special space (U+00A0)",
@@ -18,7 +18,6 @@ func TestYAMLReadersNameTheCause(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		s.refused("policy set "+file, cause)
 		for _, args := range [][]string{
 			{"config", "check", file},
 			{"config", "show", "--auth-issuers=" + text},
