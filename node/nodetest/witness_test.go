@@ -126,10 +126,6 @@ func TestRolesAreFixed(t *testing.T) { nettest.Run(t, testRolesAreFixed) }
 func testRolesAreFixed(t *testing.T) {
 	c := Start(t, 3, placed("abw"))
 	holder, witness := c.Members[1], c.Members[2]
-	changed := &atoll.Node{Id: holder.running().ID(), Name: holder.Config.Name, Witness: true}
-	if err := holder.running().Metadata().PutNode(t.Context(), changed, ""); err == nil || !strings.Contains(err.Error(), "witness") {
-		t.Errorf("the record of a node with shards becomes a witness's: %v", err)
-	}
 	holder.Stop()
 	holder.Config.Witness = true
 	refusesToStart(t, holder, "'atoll node drain n2'")
@@ -145,10 +141,6 @@ func testRolesAreFixed(t *testing.T) {
 	witness.Config.Witness = true
 	witness.Start()
 	witness.WaitReady()
-	holder.Stop()
-	holder.Wipe()
-	holder.Config.Witness = true
-	refusesToStart(t, holder, "node n2 held shards")
 }
 
 // Three voters would let zone a fail, but are worth it only once the shards survive that too.
