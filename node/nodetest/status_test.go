@@ -108,14 +108,19 @@ func testStatusAndCommandsKnowZones(t *testing.T) {
 
 	n3.protectZones()
 	n3.waitSurvives("any one zone")
+	_, err = node.StartDrain(ctx, home, "n9")
+	wantError(t, err, "its nodes are n1, n2, n3, n4, n5")
+	if drain, err := node.CancelDrain(ctx, home, "n1"); err != nil || !strings.Contains(drain.Warning, "is not draining") {
+		t.Errorf("without a drain to cancel: %+v, %v", drain, err)
+	}
 	drain, err := node.StartDrain(ctx, home, "n1")
 	if err != nil || !strings.Contains(drain.Warning, "the loss of zone b would stop pushes") {
 		t.Errorf("the drain of one node of a room: %+v, %v", drain, err)
 	}
 	_, err = node.StartDrain(ctx, home, "n2")
 	wantError(t, err, "the setting redundancy is zone")
-	if _, err := node.CancelDrain(ctx, home, "n1"); err != nil {
-		t.Fatal(err)
+	if drain, err := node.CancelDrain(ctx, home, "n1"); err != nil || drain.Warning != "" {
+		t.Fatalf("the cancelled drain: %+v, %v", drain, err)
 	}
 
 	c.WaitWhole()
@@ -131,6 +136,18 @@ func testStatusAndCommandsKnowZones(t *testing.T) {
 	if check, err := operator.CheckStop(ctx, home); err != nil || !slices.Contains(check.Reasons, "node n1 does not answer") {
 		t.Errorf("may a node of the other room stop? %+v, %v", check, err)
 	}
+
+	n2.Crash()
+	c.Eventually(settleTimeout, "a drain warns that a zone is away", func() error {
+		_, cancelErr := node.CancelDrain(ctx, home, witness.Config.Name)
+		drain, err := node.StartDrain(ctx, home, witness.Config.Name)
+		if cancelErr != nil || err != nil || !strings.Contains(drain.Warning, "no node answers in zone a") {
+			return fmt.Errorf("drain is %+v, %v, %v", drain, cancelErr, err)
+		}
+		return nil
+	})
+	_, err = node.StartDrain(ctx, home, "n4")
+	wantError(t, err, "first bring back what does not answer: n1 and n2")
 }
 
 func TestStatusNamesBrokenLinks(t *testing.T) { nettest.Run(t, testStatusNamesBrokenLinks) }

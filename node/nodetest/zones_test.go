@@ -123,40 +123,6 @@ func testThreeZones(t *testing.T) {
 	via.readAll()
 }
 
-func TestDrainWarnsInTwoRooms(t *testing.T) { nettest.Run(t, testDrainWarnsInTwoRooms) }
-
-func testDrainWarnsInTwoRooms(t *testing.T) {
-	c := startInZones(t, "aabbw")
-	via, name := c.inZones("a")[0], c.inZones("a")[1].Config.Name
-	ctx, data := t.Context(), via.Config.Home()
-	via.setRedundancy("zone")
-	via.waitZonesSurvived()
-	_, err := node.StartDrain(ctx, data, "n9")
-	wantError(t, err, "its nodes are n1, n2, n3, n4, n5")
-	if drain, err := node.CancelDrain(ctx, data, name); err != nil || !strings.Contains(drain.Warning, "is not draining") {
-		t.Errorf("without a drain to cancel: %+v, %v", drain, err)
-	}
-	if drain, err := node.StartDrain(ctx, data, name); err != nil || !strings.Contains(drain.Warning, "the loss of zone b would stop pushes") {
-		t.Errorf("drain is %+v, %v", drain, err)
-	}
-	if drain, err := node.CancelDrain(ctx, data, name); err != nil || drain.Warning != "" {
-		t.Errorf("cancelled drain is %+v, %v", drain, err)
-	}
-
-	c.crashZone("b")
-	c.Eventually(settleTimeout, "a drain warns that a zone is away", func() error {
-		witness := c.inZones("w")[0].Config.Name
-		_, cancelErr := node.CancelDrain(ctx, data, witness)
-		drain, err := node.StartDrain(ctx, data, witness)
-		if cancelErr != nil || err != nil || !strings.Contains(drain.Warning, "no node answers in zone b") {
-			return fmt.Errorf("drain is %+v, %v, %v", drain, cancelErr, err)
-		}
-		return nil
-	})
-	_, err = node.StartDrain(ctx, data, name)
-	wantError(t, err, "first bring back what does not answer: n3 and n4")
-}
-
 // The larger room takes pushes alone. The smaller one has a single node, which serves pulls and refuses pushes.
 func TestTwoRoomsKeepAllLayers(t *testing.T) { nettest.Run(t, testTwoRoomsKeepAllLayers) }
 
