@@ -15,6 +15,7 @@ import (
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/internal/await"
 	"github.com/atollregistry/atoll/node/transport"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -48,10 +49,7 @@ func (n *Node) noteDamage(fatal error) error {
 		defer close(noted)
 		_ = datafolder.NoteDamage(n.cfg.Home(), fatal) // Without the note, the node finds the damage again.
 	}()
-	select {
-	case <-noted:
-	case <-time.After(noteTimeout):
-	}
+	await.Signal(context.Background(), noted, noteTimeout)
 	return fmt.Errorf("%w; start the node again with this data folder: it keeps its shards, and gets new metadata if the others work", fatal)
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/durable"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/node/datafolder"
+	"github.com/atollregistry/atoll/node/internal/await"
 	"github.com/atollregistry/atoll/node/internal/place"
 	"github.com/atollregistry/atoll/node/settings"
 )
@@ -102,11 +103,7 @@ func (s *Schedule) Run(ctx context.Context) error {
 	go func() { // ends with ctx, once the folder's disk answers
 		defer close(ended)
 		for ctx.Err() == nil {
-			select {
-			case <-time.After(s.step(ctx)):
-			case <-s.asked:
-			case <-ctx.Done():
-			}
+			await.Signal(ctx, s.asked, s.step(ctx))
 		}
 	}()
 	<-ctx.Done()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/dial"
+	"github.com/atollregistry/atoll/node/internal/await"
 )
 
 const (
@@ -100,10 +101,7 @@ func (b *Book) LookupNetIP(ctx context.Context, _, name string) ([]netip.Addr, e
 		patience = 2 * lookupTimeout
 	}
 	b.mu.Unlock()
-	select {
-	case <-pending:
-	case <-time.After(patience):
-	case <-ctx.Done():
+	if !await.Signal(ctx, pending, patience) {
 		return nil, &net.DNSError{Name: name, Err: "the name server is late", IsTimeout: true, UnwrapErr: ctx.Err()}
 	}
 	b.mu.Lock()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/cache"
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/node/internal/await"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
 )
 
@@ -81,11 +82,7 @@ func (s *Store) await(ctx context.Context, grant edgewire.Grant, index uint64) (
 		}
 		moved := d.moved
 		s.mu.Unlock()
-		select {
-		case <-moved:
-		case <-time.After(hangInterval):
-		case <-ctx.Done():
-		}
+		await.Signal(ctx, moved, hangInterval)
 		s.mu.Lock()
 		if err := cmp.Or(context.Cause(ctx), d.err); err != nil {
 			return err

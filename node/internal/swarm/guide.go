@@ -9,6 +9,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/node/edge/chain"
+	"github.com/atollregistry/atoll/node/internal/await"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
 )
 
@@ -181,11 +182,7 @@ func (g *guide) run(ctx context.Context) {
 
 // awaitReport waits until a report is due, and reports whether the guide goes on.
 func (g *guide) awaitReport(ctx context.Context, pause time.Duration) bool {
-	select {
-	case <-time.After(pause):
-	case <-g.urgent:
-	case <-ctx.Done():
-	}
+	await.Signal(ctx, g.urgent, pause)
 	return ctx.Err() == nil
 }
 

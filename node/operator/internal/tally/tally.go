@@ -5,6 +5,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/atollregistry/atoll/node/internal/await"
 )
 
 // Tally shares a count that takes longer the more there is to count, such as that of blobs while a node is away. One is under way at a
@@ -95,11 +97,7 @@ func (t *Tally[T]) GetUnless(
 	case wanted <- request[T]{isGood, count}:
 	default: // One is under way, and another wanted.
 	}
-	select {
-	case <-ended:
-	case <-ctx.Done():
-	case <-time.After(patience):
-	}
+	await.Signal(ctx, ended, patience)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.last
