@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -151,10 +152,8 @@ func isBeside(dir string, others []string) bool {
 	if err != nil {
 		return false
 	}
-	for _, path := range others {
-		if other, err := os.Stat(path); err == nil && linux.SameFileSystem(own, other) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(others, func(path string) bool {
+		other, err := os.Stat(path)
+		return err == nil && linux.SameFileSystem(own, other)
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/textfile"
@@ -136,12 +137,7 @@ func isDomain(text string) bool {
 	if _, err := netip.ParseAddr(text); err == nil || len(text) > 253 || !strings.Contains(text, ".") {
 		return false
 	}
-	for label := range strings.SplitSeq(text, ".") {
-		if !identity.IsNodeName(label) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(strings.Split(text, "."), func(label string) bool { return !identity.IsNodeName(label) })
 }
 
 // scheme returns the URL scheme of the registry port.

@@ -134,10 +134,7 @@ func rightsOf(p permission, all []permission, ofProject bool) (rights, rest []st
 }
 
 func (p permission) denies(action string) bool {
-	for _, access := range p.Access {
-		if access.Effect == "deny" && (access.Resource == "repository" || access.Resource == "*") && (access.Action == action || access.Action == "*") {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(p.Access, func(access struct{ Resource, Action, Effect string }) bool {
+		return access.Effect == "deny" && (access.Resource == "repository" || access.Resource == "*") && (access.Action == action || access.Action == "*")
+	})
 }
