@@ -57,9 +57,8 @@ func (l *nodeLog) Write(output []byte) (int, error) {
 	rest := output
 	for {
 		part, after, ended := bytes.Cut(rest, []byte("\n"))
-		if room := maxLogLine - len(l.line); room > 0 {
-			l.line = append(l.line, part[:min(len(part), room)]...)
-		}
+		room := maxLogLine - len(l.line)
+		l.line = append(l.line, part[:min(len(part), room)]...)
 		if !ended {
 			return len(output), nil
 		}

@@ -241,10 +241,7 @@ func portFault(address, use string, err error) error {
 	if err == nil {
 		return nil
 	}
-	_, port, splitErr := net.SplitHostPort(address)
-	if splitErr != nil {
-		port = address
-	}
+	_, port, _ := net.SplitHostPort(address) // planCluster has checked or joined it.
 	return fmt.Errorf("port %s (%s) is not free: %w", port, use, err)
 }
 
@@ -266,10 +263,7 @@ func (p *clusterPlan) makeCertificates() error {
 
 // makeRegistryCertificate creates the certificate for clients, the same on all nodes.
 func (p *clusterPlan) makeRegistryCertificate() (err error) {
-	host, _, err := net.SplitHostPort(p.host())
-	if err != nil {
-		return err
-	}
+	host, _, _ := net.SplitHostPort(p.host()) // planCluster has joined them.
 	hosts := []string{localhost, "::1", "localhost"}
 	if !slices.Contains(hosts, host) {
 		hosts = append(hosts, host)

@@ -101,12 +101,9 @@ type Line struct {
 // event reports what happened, to a node unless that is empty.
 func (r *reporter) event(level zerolog.Level, node, text string) {
 	if r.json {
-		line, err := json.Marshal(Line{
+		line, _ := json.Marshal(Line{ // can't fail: there are only strings
 			Level: level.String(), Component: "dev", Node: node, Time: time.Now().UTC().Format(cli.LogTimeFormat), Message: text,
 		})
-		if err != nil {
-			panic(err) // Unreachable: there are only strings.
-		}
 		r.put(append(line, '\n'))
 		return
 	}
@@ -198,9 +195,6 @@ func (r *reporter) password(user, password string) {
 	if !r.json {
 		return
 	}
-	line, err := json.Marshal(map[string]string{"component": "dev", "user": user, "password": password})
-	if err != nil {
-		panic(err) // Unreachable: there are only strings.
-	}
+	line, _ := json.Marshal(map[string]string{"component": "dev", "user": user, "password": password}) // can't fail: there are only strings
 	r.put(append(line, '\n'))
 }

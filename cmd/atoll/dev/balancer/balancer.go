@@ -79,8 +79,6 @@ func (b *Balancer) explain(format string, args ...any) {
 
 // Run serves until the listener is closed and the last connection has ended. The end of ctx closes all of them.
 func (b *Balancer) Run(ctx context.Context, listener net.Listener) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	stop := context.AfterFunc(ctx, func() {
 		listener.Close()
 		b.abortAll()
@@ -100,7 +98,6 @@ func (b *Balancer) Run(ctx context.Context, listener net.Listener) error {
 		}
 		conn, err := listener.Accept()
 		if errors.Is(err, net.ErrClosed) {
-			running.Wait()
 			return nil
 		}
 		if err != nil {
