@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -71,43 +72,37 @@ type childSpec struct {
 // (PR_SET_PDEATHSIG in prctl(2)), so that one thread starts all and lives until release. On an error, those already running
 // are killed.
 func startChildren(specs []childSpec) (children []*child, release func(), err error) {
-	type result struct {
-		children []*child
-		err      error
-	}
-	started, released := make(chan result), make(chan struct{})
+	started, released := make(chan struct{}), make(chan struct{})
 	go func() { // ends with release
 		runtime.LockOSThread()
-		var all result
 		for _, spec := range specs {
-			c, err := startChild(spec)
-			if err != nil {
-				all.err = err
+			var c *child
+			if c, err = startChild(spec); err != nil {
 				break
 			}
-			all.children = append(all.children, c)
+			children = append(children, c)
 		}
-		started <- all
+		close(started)
 		<-released
 		// The thread ends with the goroutine, since it stays locked.
 	}()
-	all := <-started
+	<-started
 	release = func() { close(released) }
-	if all.err != nil {
-		for _, c := range all.children {
-			all.err = errors.Join(all.err, c.signal(syscall.SIGKILL))
+	if err != nil {
+		for _, c := range children {
+			err = errors.Join(err, c.signal(syscall.SIGKILL))
 			<-c.ended
 		}
 		release()
-		return nil, nil, all.err
+		return nil, nil, err
 	}
-	return all.children, release, nil
+	return children, release, nil
 }
 
 func startChild(spec childSpec) (*child, error) {
 	cmd := exec.Command(spec.argv[0], spec.argv[1:]...)
 	// All settings are in argv, so that it alone starts the node again.
-	cmd.Env = environmentWithout(os.Environ(), config.VariablePrefix)
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(entry string) bool { return strings.HasPrefix(entry, config.VariablePrefix) })
 	cmd.Stdout, cmd.Stderr = spec.log, spec.log
 	cmd.WaitDelay = pipeDelay
 	cmd.SysProcAttr = &syscall.SysProcAttr{
@@ -131,16 +126,6 @@ func startChild(spec childSpec) (*child, error) {
 		close(c.ended)
 	}()
 	return c, nil
-}
-
-func environmentWithout(environ []string, prefix string) []string {
-	var kept []string
-	for _, entry := range environ {
-		if !strings.HasPrefix(entry, prefix) {
-			kept = append(kept, entry)
-		}
-	}
-	return kept
 }
 
 // shellLine quotes a command for a shell.
