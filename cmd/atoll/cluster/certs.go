@@ -66,9 +66,7 @@ after a theft, use a new DIR.`,
 	cmd.Flags().StringVar(&cfg.Dir, "dir", "", "folder `DIR` for the certificates, created if missing")
 	cmd.Flags().StringVar(&cfg.Cluster, "cluster", "", "cluster name in the certificates (default: that of the CA in DIR, or "+node.DefaultClusterName+")")
 	cmd.Flags().BoolVar(&registry, "registry", false, "create the certificate for clients, who use the NAMEs as hosts")
-	if err := cmd.MarkFlagRequired("dir"); err != nil {
-		panic(err) // Unreachable: the flag is defined above.
-	}
+	_ = cmd.MarkFlagRequired("dir") // fails only for an unknown flag
 	return cmd
 }
 

@@ -49,27 +49,21 @@ command waits for them. It fails if they found damage, or if a node did not answ
 
 // scrub returns the nodes' progress. With now it starts them and waits until they have finished.
 func scrub(ctx context.Context, data string, now bool) ([]node.Scrub, error) {
-	fetch := func(folder string) ([]node.Scrub, error) { return node.FetchScrub(ctx, folder) }
-	if !now {
-		return cli.Ask(data, fetch)
+	ask := node.FetchScrub
+	if now {
+		ask = node.StartScrub
 	}
-	scrubs, err := cli.Ask(data, func(folder string) ([]node.Scrub, error) { return node.StartScrub(ctx, folder) })
-	if err != nil {
-		return nil, err
-	}
-	for isScrubbing(scrubs) {
+	isRunning := func(s node.Scrub) bool { return s.Running }
+	for {
+		scrubs, err := cli.Ask(data, func(folder string) ([]node.Scrub, error) { return ask(ctx, folder) })
+		if err != nil || !now || !slices.ContainsFunc(scrubs, isRunning) {
+			return scrubs, err
+		}
 		if loop.Sleep(ctx, scrubPoll) != nil {
 			return nil, fmt.Errorf("stopped waiting; the scrub continues: %w", ctx.Err())
 		}
-		if scrubs, err = cli.Ask(data, fetch); err != nil {
-			return nil, err
-		}
+		ask = node.FetchScrub
 	}
-	return scrubs, nil
-}
-
-func isScrubbing(scrubs []node.Scrub) bool {
-	return slices.ContainsFunc(scrubs, func(s node.Scrub) bool { return s.Running })
 }
 
 // verdictOf returns an error if a scrub found damage or could not run.
