@@ -108,6 +108,14 @@ func (d *deleter) deleteAll(args []string) error {
 	return errors.Join(faults...)
 }
 
+// deleteOne announces and deletes a single image, tag or repository.
+func (d *deleter) deleteOne(ref reference.Reference) error {
+	if err := d.announce(ref); err != nil {
+		return err
+	}
+	return d.delete(ref)
+}
+
 // expand returns what an argument names.
 func (d *deleter) expand(arg string) (found []reference.Reference, err error) {
 	if !strings.ContainsAny(arg, wildcards) {

@@ -87,10 +87,7 @@ Like docker's, 'atoll image rm' and 'atoll image remove' delete only the tag if 
 				}
 				ref.Digest = image.Digest
 			}
-			if err := d.announce(ref); err != nil {
-				return err
-			}
-			return d.delete(ref)
+			return d.deleteOne(ref)
 		},
 	})
 }

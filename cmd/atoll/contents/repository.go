@@ -130,10 +130,7 @@ refused while a tag is immutable.`,
 			if ref.Tag != "" || ref.Digest != "" {
 				return fmt.Errorf("%s is an image: delete it with 'atoll image delete', or name only the repository, %s", args[0], ref.Repository)
 			}
-			if err := d.announce(ref); err != nil {
-				return err
-			}
-			return d.delete(ref)
+			return d.deleteOne(ref)
 		},
 	})
 }

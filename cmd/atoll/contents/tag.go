@@ -101,10 +101,7 @@ unless something else needs them.`,
 			if err != nil {
 				return err
 			}
-			if err := d.announce(ref); err != nil {
-				return err
-			}
-			return d.delete(ref)
+			return d.deleteOne(ref)
 		},
 	})
 }
