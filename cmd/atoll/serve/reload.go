@@ -83,15 +83,10 @@ func (r *reloader) takeOver(next node.Config, sources config.Sources) {
 }
 
 // changedSettings returns the keys whose values differ.
-func changedSettings(was, is node.Config) (changed []string) {
+func changedSettings(was, is node.Config) []string {
 	before, after := config.Values(was), config.Values(is)
-	maps.DeleteFunc(before, func(key string, value any) bool {
-		same := reflect.DeepEqual(value, after[key])
-		if same {
-			delete(after, key)
-		}
-		return same
-	})
-	maps.Copy(after, before)
-	return slices.Sorted(maps.Keys(after))
+	both := maps.Clone(before)
+	maps.Copy(both, after)
+	keys := slices.Sorted(maps.Keys(both))
+	return slices.DeleteFunc(keys, func(key string) bool { return reflect.DeepEqual(before[key], after[key]) })
 }
