@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/audit"
 )
 
 // List is a list of the API, as a command prints it.
@@ -80,7 +81,7 @@ func (l *jsonList) add(item any) error {
 	if !l.begun {
 		before, l.begun = "[\n  ", true
 	}
-	_, err = fmt.Fprintf(l.w, "%s%s", before, visible(content))
+	_, err = fmt.Fprintf(l.w, "%s%s", before, audit.VisibleJSON(content))
 	return err
 }
 

@@ -35,12 +35,9 @@ func PrintJSON(w io.Writer, answer any) error {
 	if err := encoder.Encode(answer); err != nil {
 		return err
 	}
-	_, err := w.Write(visible(encoded.Bytes()))
+	_, err := w.Write(audit.VisibleJSON(encoded.Bytes()))
 	return err
 }
-
-// visible escapes what a terminal could take for a command, which leaves the meaning of JSON as it is.
-func visible(encoded []byte) []byte { return audit.VisibleJSON(encoded) }
 
 // OneLine replaces what is not printable, which would break a table or the terminal, or show another text than there is.
 func OneLine(text string) string {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/textproto"
 	"slices"
 	"strconv"
 	"strings"
@@ -129,5 +128,3 @@ func (k keys) takeAll(path string) (values []string) {
 func isOn(value string) bool {
 	return slices.Contains([]string{"true", "yes", "on", "y"}, strings.ToLower(value))
 }
-
-func headerName(key string) string { return textproto.CanonicalMIMEHeaderKey(key) }

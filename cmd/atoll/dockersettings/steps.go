@@ -2,6 +2,7 @@ package dockersettings
 
 import (
 	"cmp"
+	"net/textproto"
 	"net/url"
 	"regexp"
 	"slices"
@@ -104,9 +105,9 @@ func (t *translation) headers() {
 	t.takeAll("http.headers.x-content-type-options") // always sent
 	var lines []string
 	for _, name := range t.children("http.headers") {
-		line := headerName(name) + ": " + strings.Join(t.takeAll("http.headers."+name), ", ")
+		line := textproto.CanonicalMIMEHeaderKey(name) + ": " + strings.Join(t.takeAll("http.headers."+name), ", ")
 		if _, err := headers.ParseOwn([]string{line}); err != nil {
-			t.note("http.headers."+headerName(name), "atoll sets this header itself where it applies")
+			t.note("http.headers."+textproto.CanonicalMIMEHeaderKey(name), "atoll sets this header itself where it applies")
 			continue
 		}
 		lines = append(lines, line)
@@ -153,7 +154,7 @@ func (t *translation) notifications() {
 		name := strings.Trim(notInNames.ReplaceAllString(strings.ToLower(t.take(at+".name")), "-"), "-")
 		words := []string{"webhook", "add", cmp.Or(name, "NAME"), "URL", "--actions", strings.Join(actions, ",")}
 		for _, header := range t.children(at + ".headers") {
-			words = append(words, "--header", headerName(header)+"=VALUE")
+			words = append(words, "--header", textproto.CanonicalMIMEHeaderKey(header)+"=VALUE")
 		}
 		t.takeAll(at + ".headers")
 		t.command(words...)
