@@ -141,7 +141,11 @@ func (f *follower) exchange(ctx context.Context) (time.Duration, error) {
 	if err := f.take(ctx, query, records, moment{records.GetLogIndex(), asked.UnixMilli()}); err != nil {
 		return 0, err
 	}
-	f.setProblem(cmp.Or(f.downloads.problem(), f.lossProblem(), f.AdoptCA(ctx, answer.GetRegistryCa()), f.sealProblem(answer.GetFrom())))
+	downloadErr := f.downloads.problem()
+	lossErr := f.lossProblem()
+	caErr := f.AdoptCA(ctx, answer.GetRegistryCa()) // Other problems don't keep the CA from being adopted.
+	sealErr := f.sealProblem(answer.GetFrom())
+	f.setProblem(cmp.Or(downloadErr, lossErr, caErr, sealErr))
 	if err := f.recordProgress(ctx, records); err != nil {
 		return 0, err
 	}
