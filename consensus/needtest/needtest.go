@@ -14,6 +14,14 @@ import (
 	"testing"
 )
 
+// checkChoice fails for a mistyped value of TESTS, which would skip the test without a word.
+func checkChoice(t testing.TB) {
+	t.Helper()
+	if tests := os.Getenv("TESTS"); !slices.Contains([]string{"", "quick", "most", "all"}, tests) {
+		t.Fatalf("TESTS is %q: set it to quick, most or all, or leave it out", tests)
+	}
+}
+
 // All reports whether all tests run, each at its full size.
 func All() bool {
 	return os.Getenv("TESTS") == "all"
@@ -22,6 +30,7 @@ func All() bool {
 // Long skips a test that takes seconds in a plain "go test". It runs with TESTS=most or TESTS=all, and if -run asks for it.
 func Long(t testing.TB, reason string) {
 	t.Helper()
+	checkChoice(t)
 	if !All() && os.Getenv("TESTS") != "most" && !isAskedFor() {
 		t.Skipf("%s: set TESTS=most, or name it with -run", reason)
 	}
@@ -48,6 +57,7 @@ func Nodes(t testing.TB) {
 // Slow skips a test unless all tests run. The reason says what makes the test slow or demanding.
 func Slow(t testing.TB, reason string) {
 	t.Helper()
+	checkChoice(t)
 	if !All() {
 		t.Skipf("%s: set TESTS=all, or use .ci/test", reason)
 	}

@@ -30,6 +30,7 @@ func TestWhichTestsRun(t *testing.T) {
 		{program: "go", outcome: "skipped"},
 		{ci: "true", program: "no-such-program", outcome: "skipped"},
 		{tests: "all", program: "go", outcome: "ran"},
+		{tests: "ALL", program: "go", outcome: "failed"},
 		{tests: "all", program: "no-such-program", outcome: "skipped", listed: "TestExample: no-such-program is not installed\n"},
 		{tests: "all", ci: "true", program: "no-such-program", outcome: "failed"},
 	} {
