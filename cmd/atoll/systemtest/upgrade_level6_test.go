@@ -34,7 +34,7 @@ func (c *releasedCluster) checkLevel6() {
 	c.t.Helper()
 	c.wantShown("host17 checkout", "running list payments/app")
 	c.wantShown("young.example/tool", "upstream waiting")
-	c.wantShown("the disks are replaced", "log --limit=1000")
+	c.wantShown("the disks are replaced", "log")
 }
 
 // What the last release has sealed opens: the node's own keys, and a password in its metadata and in its backup.
