@@ -181,7 +181,9 @@ func (content *level2Content) use(c *releasedCluster) {
 	c.operate("repository", "restore", "team/retired")
 	must(c.t, client.pullImage("team/retired", "one", content.retired))
 
-	c.operate("upstream", "change", "hub.example", "--min-age-exempt=base") // Otherwise so early a withdrawal is a problem.
+	// Otherwise so early a withdrawal is a problem. The mirror knows the image's age only if it was copied at level 6 or later.
+	c.operate("upstream", "change", "hub.example", "--min-age-exempt=base")
+	c.operate("mirror", "change", "west", "--min-age-exempt=base")
 	content.source.Delete("base", "one")
 	content.source.Delete("base", content.cached.Digest.String())
 	fresh := content.source.Image("base", "two", randomBytes(mirroredBytes))
