@@ -18,7 +18,7 @@ import (
 
 // TestPagesOutliveNodes looks at the pages by the balancer of 'atoll dev' while each node is killed in turn.
 func TestPagesOutliveNodes(t *testing.T) {
-	besideOthers(t)
+	alone(t) // Chromium gives up its page whenever another test makes a network for its containers.
 	browser, stop, err := browsertest.Start(t.Context(), t.Logf)
 	if errors.Is(err, browsertest.ErrNoBrowser) {
 		needtest.Missing(t, err.Error())
