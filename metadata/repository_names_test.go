@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -99,6 +100,7 @@ func TestNotedNamesAreBounded(t *testing.T) {
 
 // TestDeleteLargeRepository deletes one that is more than one command may do, and one with an immutable tag not at all.
 func TestDeleteLargeRepository(t *testing.T) {
+	needtest.Long(t, "fills a large repository")
 	s := openLevel2(t)
 	for i := range 60 {
 		put := &proto.PutManifest{Repository: "app", Manifest: manifestOf(fmt.Sprint(i))}

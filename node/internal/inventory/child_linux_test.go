@@ -17,6 +17,8 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 var benchmarkLayer = flag.String("layer", "", "the file of a layer, compressed with gzip or zstd, for BenchmarkReadLayer")
@@ -34,6 +36,7 @@ func (e *endless) Read(p []byte) (int, error) {
 }
 
 func TestBombsEndOnlyTheChild(t *testing.T) {
+	needtest.Long(t, "unpacks layers until their limits")
 	t.Parallel()
 	read := func(c *child, layer source, want string, final bool) {
 		t.Helper()

@@ -63,6 +63,7 @@ var disasterSteps = []disasterStep{
 }
 
 func TestDisastersLoseAndReviveNothing(t *testing.T) {
+	needtest.Long(t, "takes a pair through many disasters")
 	var deck []disasterStep
 	for _, step := range disasterSteps {
 		deck = append(deck, slices.Repeat([]disasterStep{step}, step.weight)...)

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node/edge/chain"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
@@ -162,6 +163,7 @@ func TestAPullDoesNotSpendTheLeadOfTheLast(t *testing.T) {
 }
 
 func TestAParentThatOnlyWinsProbesIsLeft(t *testing.T) {
+	needtest.Long(t, "moves many blobs")
 	nettest.Run(t, func(t *testing.T) {
 		r := newRig(t)
 		g := r.blob(40 * mib)
