@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
@@ -116,6 +117,7 @@ func TestEveryCommandIsListed(t *testing.T) {
 
 // TestCommandsWorkRemotely runs every command against a node that is known by its address alone, with TLS and a login.
 func TestCommandsWorkRemotely(t *testing.T) {
+	needtest.Long(t, "runs every command several times")
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	n := startOffered(t)
 	for _, tag := range []string{"one", "two"} {

@@ -13,10 +13,12 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // Without systemd, both commands print how to run the node, and finish when they are repeated. cmd/release tests them with systemd.
 func TestInitAndJoinWithoutSystemd(t *testing.T) {
+	needtest.Long(t, "starts nodes")
 	dir := t.TempDir()
 	local := func() string { return fmt.Sprint("127.0.0.1:", proctest.FreePort(t)) }
 	flags := func(name string) string {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/atollregistry/atoll/cmd/atoll/config"
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // takesEmpty has all arguments and flags that may be empty, apart from a node's settings.
@@ -23,6 +24,7 @@ var takesEmpty = []string{
 
 // Empty values are refused before a command runs, so this replaces what each would do.
 func TestEmptyValuesAreRefused(t *testing.T) {
+	needtest.Long(t, "builds all commands anew for each flag")
 	settings := config.SettingNames(config.Setting.Flag)
 	var taken []string
 	for _, cmd := range everyCommand(distinctCommands()) {
