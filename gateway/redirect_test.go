@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/errcode"
 	"github.com/atollregistry/atoll/gateway/redirect"
 	"github.com/atollregistry/atoll/gateway/reference"
@@ -349,6 +350,7 @@ func (c stalledClient) Write([]byte) (int, error) {
 }
 
 func TestRunningPullsMakeACrowd(t *testing.T) {
+	needtest.Long(t, "waits on the real clock")
 	t.Run("with a backlog", func(t *testing.T) { testCrowd(t, &redirect.Backlog{}) })
 	t.Run("as in release 0.3.0", func(t *testing.T) { testCrowd(t, nil) })
 }

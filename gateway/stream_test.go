@@ -293,6 +293,7 @@ func TestSilentSender(t *testing.T) {
 // TestSlowSenderIsNotSilent: a transfer may exceed the idle time-out as long as it makes progress. A manifest, which
 // waits in memory, has its own time-out.
 func TestSlowSenderIsNotSilent(t *testing.T) {
+	needtest.Long(t, "waits for a timeout on the real clock")
 	r := newRegistry(t, Config{IdleTimeout: 3 * time.Second, ManifestTimeout: 600 * time.Millisecond})
 	r.want(http.StatusAccepted, http.MethodPost, "/v2/a/blobs/uploads/", nil)
 	// 35 writes, one every 100 ms: longer than the idle time-out.
@@ -364,6 +365,7 @@ const silentBytes = 24 << 20
 
 // TestSilentReader: a client that stops reading loses its slot.
 func TestSilentReader(t *testing.T) {
+	needtest.Long(t, "waits for a timeout on the real clock")
 	t.Parallel()
 	var log gatewaytest.Buffer
 	r := newRegistry(t, Config{IdleTimeout: 3 * time.Second, MaxConcurrentPulls: 1, Logger: zerolog.New(&log)})

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // interruptedLog calls before ahead of each proposal.
@@ -29,6 +31,7 @@ func (k *keeper) freezeAfter(commands int) {
 
 // A freeze or a failover may fall between the commands of one change. A refusal would tell the client that nothing has happened.
 func TestChangeThatIsCutShortIsNoRefusal(t *testing.T) {
+	needtest.Long(t, "cuts each change short at each of its commands")
 	t.Parallel()
 	deleteRepository := func(k *keeper) error { return k.DeleteRepository(t.Context(), "app") }
 	forever := func(reference string) func(*keeper) error {

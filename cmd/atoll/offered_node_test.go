@@ -22,6 +22,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 )
 
@@ -83,6 +84,7 @@ type offeredNode struct {
 // startOffered runs a node until the test is over.
 func startOffered(t *testing.T) *offeredNode {
 	t.Helper()
+	needtest.Nodes(t)
 	dir := t.TempDir()
 	certificate, err := node.MakeRegistryCertificate(filepath.Join(dir, "registry"), []string{"127.0.0.1"})
 	if err != nil {

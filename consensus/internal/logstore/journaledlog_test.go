@@ -251,6 +251,7 @@ func damageJournal(t *testing.T, dir string, offset int64, with []byte) {
 
 // Power may fail while a record is written: any part of it may be there.
 func TestTornAppend(t *testing.T) {
+	needtest.Long(t, "writes 10,000 entries")
 	t.Parallel()
 	whole := entries(1, 10000, 1)
 	torn := entries(10001, 10004, 1)
