@@ -110,6 +110,9 @@ type Config struct {
 	// WatchSteps is called at every step of writing and removing shards, from many goroutines; it may be nil. Tests end
 	// the process there. No setting sets it.
 	WatchSteps func(Step)
+	// WatchReads is called before a folder's disk is read, from many goroutines; it may be nil. isLookup says that only
+	// names or free space are asked for. Tests let a disk hang there. No setting sets it.
+	WatchReads func(folder string, isLookup bool)
 }
 
 // DefaultConfig returns a node's default configuration, without Dir.
@@ -195,6 +198,6 @@ func (c *Config) disks() disk.Config {
 	return disk.Config{
 		Dir: c.Dir, MoreDirs: c.MoreDirs, Logger: c.Logger, CapacityBytes: c.CapacityBytes, ReserveBytes: c.ReserveBytes,
 		ProbeInterval: c.DiskProbeInterval, Grace: c.DiskGrace, MaxShardWriters: c.MaxShardWriters, MaxOpenShards: c.MaxOpenShards,
-		WatchSteps: c.WatchSteps, StateBytes: c.StateBytes,
+		WatchSteps: c.WatchSteps, WatchReads: c.WatchReads, StateBytes: c.StateBytes,
 	}
 }

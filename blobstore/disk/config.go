@@ -23,4 +23,6 @@ type Config struct {
 	MaxShardWriters, MaxOpenShards int
 	// WatchSteps is called at every step of writing and removing shards. It may be nil.
 	WatchSteps func(Step)
+	// WatchReads is called before a disk is read. It may be nil.
+	WatchReads func(folder string, isLookup bool)
 }

@@ -49,6 +49,7 @@ type Disk struct {
 	reserveBytes  uint64
 	stateBytes    func() uint64
 	Calls         Calls
+	watchReads    func(folder string, isLookup bool)
 	open          *openShards
 	written       *writtenPages
 	load          load
@@ -119,6 +120,7 @@ func newDisk(cfg Config) *Disk {
 			Create: os.CreateTemp, Write: writeVector, Writeback: startWriteback, Sync: (*os.File).Sync,
 			Rename: os.Rename, SyncDir: durable.SyncFolder, Remove: os.Remove, Space: fileSystemSpace, OpenDir: os.Open,
 		}.watched(cfg.WatchSteps),
+		watchReads:  cfg.WatchReads,
 		open:        newOpenShards(cfg.MaxOpenShards),
 		writeBehind: writeBehindBytes,
 		endRoom:     endRoomBytes,
@@ -212,6 +214,7 @@ func (d *Disk) Has(extentID []byte, shardNumber uint32) bool {
 }
 
 func (d *Disk) has(id layout.ShardID) bool {
+	d.beforeLookup()
 	_, err := os.Lstat(d.path(id))
 	return err == nil
 }

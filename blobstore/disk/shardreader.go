@@ -73,6 +73,7 @@ func (d *Disk) acquire(id layout.ShardID) (*OpenShard, error) {
 	if shard != nil {
 		return shard, nil
 	}
+	d.beforeLookup()
 	shard, err := openShardFile(d.path(id), id)
 	if err != nil {
 		return nil, err

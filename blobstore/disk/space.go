@@ -74,6 +74,7 @@ func (d *Disk) room() (free, total, reserve uint64, err error) {
 
 // measure is room with the reserve among the free bytes.
 func (d *Disk) measure() (free, total, reserve uint64, err error) {
+	d.beforeLookup()
 	free, total, err = d.Calls.Space(d.dir)
 	if err != nil {
 		return 0, 0, 0, d.fault(err)

@@ -53,6 +53,7 @@ func (c loadCall) end() {
 // read is readFull for the cells of a shard.
 func (d *Disk) read(file io.ReaderAt, buf []byte, offset int64) error {
 	defer d.load.begin(int64(len(buf))).end()
+	d.beforeRead()
 	return readFull(file, buf, offset)
 }
 
@@ -130,6 +131,7 @@ func (d *Disk) writeSpeedFile(content []byte) (err error) {
 }
 
 func (d *Disk) readSpeedFile(content []byte) error {
+	d.beforeRead()
 	file, err := openUncached(filepath.Join(d.dir, speedFile), false)
 	if err != nil {
 		return err

@@ -67,3 +67,17 @@ func (c Calls) watched(watch func(Step)) Calls {
 	}
 	return watched
 }
+
+// beforeRead tells Config.WatchReads that the contents of a file are about to be read.
+func (d *Disk) beforeRead() {
+	if d.watchReads != nil {
+		d.watchReads(d.dir, false)
+	}
+}
+
+// beforeLookup is beforeRead for a file's name, or the free space.
+func (d *Disk) beforeLookup() {
+	if d.watchReads != nil {
+		d.watchReads(d.dir, true)
+	}
+}

@@ -153,6 +153,7 @@ func (d *Disk) writeProbe() (err error) {
 	if err := d.Calls.Sync(file); err != nil {
 		return err
 	}
+	d.beforeRead()
 	content, err := openUncached(file.Name(), false)
 	if err != nil {
 		return err
