@@ -121,9 +121,14 @@ func cpuTime() time.Duration {
 func LowerPriority() {
 	const zeroNiceness = 20 // The system call subtracts the niceness from this.
 	priority, err := syscall.Getpriority(syscall.PRIO_PROCESS, 0)
-	// A priority belongs to a thread, and only a call for a process group reaches all of them at once.
-	if err == nil && syscall.Setpgid(0, 0) == nil {
-		_ = syscall.Setpriority(syscall.PRIO_PGRP, os.Getpid(), zeroNiceness-priority+niceness)
+	if err != nil || syscall.Setpgid(0, 0) != nil {
+		return
+	}
+	// A priority belongs to a thread. Only the runtime also reaches one that it is just creating.
+	wanted := zeroNiceness - priority + niceness
+	_, _, errno := syscall.AllThreadsSyscall(syscall.SYS_SETPRIORITY, syscall.PRIO_PROCESS, 0, uintptr(wanted))
+	if errno == syscall.ENOTSUP { // It can't in a build with cgo, which no release is.
+		_ = syscall.Setpriority(syscall.PRIO_PGRP, os.Getpid(), wanted)
 	}
 }
 
