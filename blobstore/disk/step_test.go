@@ -3,6 +3,7 @@ package disk
 import (
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"testing"
 
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
@@ -45,5 +46,32 @@ func TestStepsOfAShard(t *testing.T) {
 	}
 	if want := []string{"remove " + name, "remove " + name + " done"}; !slices.Equal(steps, want) {
 		t.Errorf("removing a shard: %v, want %v", steps, want)
+	}
+}
+
+func TestReadsCanBeWatched(t *testing.T) {
+	cfg := testConfig(t.TempDir())
+	var reads, lookups atomic.Int32
+	cfg.WatchReads = func(folder string, isLookup bool) {
+		switch {
+		case folder != cfg.Dir:
+			t.Errorf("the folder is %s, want %s", folder, cfg.Dir)
+		case isLookup:
+			lookups.Add(1)
+		default:
+			reads.Add(1)
+		}
+	}
+	d := openTestDisk(t, cfg)
+	shard := disktest.NewShard(1, 16, 40)
+	if _, err := disktest.Write(d, shard); err != nil {
+		t.Fatal(err)
+	}
+	readsBefore, lookupsBefore := reads.Load(), lookups.Load()
+	if !d.has(shard.ID()) || lookups.Load() == lookupsBefore {
+		t.Error("the shard is missing, or nobody was told of the lookup")
+	}
+	if err := shard.Check(d, 0, 1); err != nil || reads.Load() == readsBefore {
+		t.Errorf("nobody was told of the read, or it has failed: %v", err)
 	}
 }
