@@ -15,6 +15,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/needtest"
 )
 
 // debugArchive runs 'atoll cluster debug', and returns its files, unpacked, by name.
@@ -53,6 +55,7 @@ func debugArchive(t *testing.T, args ...string) map[string]string {
 }
 
 func TestDebugHasNoSecrets(t *testing.T) {
+	needtest.Nodes(t) // The second subtest reads what the first has left, so both are skipped or neither.
 	dir := t.TempDir()
 	data, log, file := filepath.Join(dir, "data"), filepath.Join(dir, "proxy.log"), filepath.Join(dir, "atoll.yaml")
 	t.Setenv("ATOLL_LOG_FILE", filepath.Join(dir, "atoll.log"))
