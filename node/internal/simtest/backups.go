@@ -15,6 +15,7 @@ import (
 var backupKinds = []kind{
 	{name: "back up", weight: 3, take: (*step).backUp},
 	{name: "lose the site and restore", weight: 2, take: (*step).restoreSite},
+	{name: "lose the quorum and recover", weight: 1, take: (*step).loseQuorum, alone: true},
 }
 
 // maxRestores bounds the new sites of a seed, each of which takes hosts and time.
@@ -82,7 +83,7 @@ func (s *step) backUp() {
 
 // restoreSite destroys all machines, and begins to restore the last backup into new ones. Clients come at once.
 func (s *step) restoreSite() {
-	if s.backup == nil || s.standby != nil || s.moving || s.restores == maxRestores || s.primary.restore != nil {
+	if s.backup == nil || s.pair.promoting || s.moving || s.restores == maxRestores || s.primary.restore != nil {
 		return
 	}
 	s.moving = true
@@ -93,7 +94,7 @@ func (s *step) restoreSite() {
 	for _, m := range s.primary.machines {
 		m.retire()
 	}
-	s.doubt(from.began)
+	s.loseWrites(from.began)
 	s.backup = from
 	next.restore = &restore{from: from, stirs: s.stirs, alone: true}
 	s.primary = next

@@ -60,6 +60,11 @@ func (s *step) close() {
 		s.checkLossIsNamed(unsettled)
 		return
 	}
+	if s.unattended && s.remediesRun == 0 {
+		s.report.Taken[checkOfNight]++
+	}
+	s.insist(removedStaysGone, 2*s.blobGrace, s.checkBlobsAreGone)
+	s.insist(acknowledgedIsServed, 3*patience, s.checkWithdrawals)
 	s.insist(copiesAreEqual, patience, s.compareDumps)
 	for _, at := range s.sites() {
 		s.insist(nodesAgree, patience, func() error { return s.checkSealed(at) })
@@ -88,7 +93,7 @@ func (s *step) settleSites() error {
 		}
 		errs = append(errs, s.checkOK(at))
 	}
-	if s.standby != nil && !s.pair.follows {
+	if s.standby != nil && (!s.pair.follows || s.pair.primaryIsBehind) {
 		errs = append(errs, s.comeBack(nil))
 	}
 	if err := errors.Join(errs...); err != nil {
@@ -131,7 +136,7 @@ func (s *step) emptyCaches(at *site) {
 	}
 }
 
-// checkImages pulls each tag from some node, and each image from every node.
+// checkImages pulls each tag from some node, and each image from every node, with all its members from the last one.
 func (s *step) checkImages(at *site) {
 	// Where data is lost, a node may rightly wait for the operator to give that up.
 	members := those(at.running(), func(m *machine) bool {
@@ -145,7 +150,9 @@ func (s *step) checkImages(at *site) {
 		}
 		for _, m := range asked {
 			s.insist(acknowledgedIsServed, patience, func() error {
-				_, owed := s.viewOf(at).pull(s.clientOf(m, k.scope, s.admin), k.name)
+				v := s.viewOf(at)
+				v.thorough = k.kind == ofImage && m == asked[len(asked)-1]
+				_, owed := v.pull(s.clientOf(m, k.scope, s.admin), k.name)
 				return owed
 			})
 		}

@@ -1,9 +1,11 @@
 package simtest
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 
 	"github.com/opencontainers/go-digest"
@@ -23,7 +25,15 @@ retention:
 // minConfigBytes keeps the sizes of configurations apart from those of the thirds in which any blob may be uploaded.
 const minConfigBytes = 600
 
+// The media types of the layers of BuildKit's attestations, and of the signatures of cosign 2 and 3.
+const (
+	attestationType = "application/vnd.in-toto+json"
+	signatureType   = "application/vnd.dev.cosign.simplesigning.v1+json"
+	bundleType      = "application/vnd.dev.sigstore.bundle.v0.3+json"
+)
+
 var (
+	schema       = specs.Versioned{SchemaVersion: 2}
 	projectNames = []string{"red", "blue"}
 	// repositories are those that the ledger follows. blue/tool gets no immutable tags, so that it can be deleted.
 	repositories = []string{"red/app", "red/builds", "blue/app", "blue/tool"}
@@ -46,15 +56,46 @@ type content struct {
 	layerOfSize map[uint64]string
 	// bases are layers that several images share.
 	bases [][]byte
+	// releases has the last index of each repository, and large the images with a large layer.
+	releases map[string]*image
+	large    []key
 	// hijacked has the digests that the hub has withdrawn, with whether they were young then.
 	hijacked map[string]bool
 }
 
-// image has its configuration as the last of its blobs.
+// image is a manifest or an index.
 type image struct {
-	digest   string
-	manifest []byte
-	blobs    [][]byte
+	digest, mediaType string
+	manifest          []byte
+	// blobs has the configuration last.
+	blobs [][]byte
+	// parts are what an index lists. helpers are the indexes that the jobs of a matrix build have pushed, each with its own parts.
+	parts, helpers, signatures []*image
+	// owners are the images that have it as a member.
+	owners []*image
+	// tag is that of a signature which is no referrer.
+	tag                    string
+	isPlatform, isReferrer bool
+	// tagsPlatforms says that its build gives each platform a tag.
+	tagsPlatforms bool
+	// banCoversParts says that its ban, if it has one, has to refuse its parts too.
+	banCoversParts bool
+}
+
+func (i *image) members() []*image { return slices.Concat(i.parts, i.helpers, i.signatures) }
+
+// reference returns the name under which clients push and pull a member.
+func (i *image) reference() string { return cmp.Or(i.tag, i.digest) }
+
+func (i *image) descriptor() v1.Descriptor {
+	return v1.Descriptor{MediaType: i.mediaType, Digest: digest.Digest(i.digest), Size: int64(len(i.manifest))}
+}
+
+func (i *image) String() string {
+	if len(i.members()) == 0 {
+		return short(i.digest)
+	}
+	return fmt.Sprintf("%s (parts %s, tagged %t, %d helpers, signatures %s)", short(i.digest), i.parts, i.tagsPlatforms, len(i.helpers), i.signatures)
 }
 
 // newLayer returns bytes that go into the metadata, into full copies or into stripes.
@@ -97,19 +138,56 @@ func (w *world) drawImage(d dice) *image {
 	return w.newImage(oneOf(d, w.bases...), own)
 }
 
+func describe(mediaType string, blob []byte) v1.Descriptor {
+	return v1.Descriptor{MediaType: mediaType, Digest: digest.FromBytes(blob), Size: int64(len(blob))}
+}
+
 func (w *world) newImage(layers ...[]byte) *image {
-	describe := func(mediaType string, blob []byte) v1.Descriptor {
-		return v1.Descriptor{MediaType: mediaType, Digest: digest.FromBytes(blob), Size: int64(len(blob))}
-	}
 	config := w.newConfig()
-	manifest := v1.Manifest{Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: v1.MediaTypeImageManifest}
-	manifest.Config = describe(v1.MediaTypeImageConfig, config)
+	manifest := v1.Manifest{Versioned: schema, MediaType: v1.MediaTypeImageManifest, Config: describe(v1.MediaTypeImageConfig, config)}
 	for _, layer := range layers {
 		manifest.Layers = append(manifest.Layers, describe(v1.MediaTypeImageLayer, layer))
 	}
+	return w.enter(manifest, &image{mediaType: manifest.MediaType, blobs: append(layers, config), isPlatform: true})
+}
+
+// newArtifact returns an attestation or a signature, which refers to a subject unless that is nil. One small blob is its layer and
+// its configuration.
+func (w *world) newArtifact(layerType string, subject *image) *image {
+	blob := w.newConfig()
+	manifest := v1.Manifest{Versioned: schema, MediaType: v1.MediaTypeImageManifest, Config: describe(v1.MediaTypeImageConfig, blob)}
+	manifest.Layers = []v1.Descriptor{describe(layerType, blob)}
+	if subject != nil {
+		manifest.ArtifactType = layerType
+		manifest.Subject = new(subject.descriptor())
+	}
+	return w.enter(manifest, &image{mediaType: manifest.MediaType, blobs: [][]byte{blob}, isReferrer: subject != nil})
+}
+
+// newIndex lists platforms as BuildKit does, each before its attestation.
+func (w *world) newIndex(parts []*image) *image {
+	index := v1.Index{Versioned: schema, MediaType: v1.MediaTypeImageIndex, Annotations: map[string]string{"build": w.name("job")}}
+	architectures := []string{"arm64", "amd64"}
+	for at, part := range parts {
+		listed := part.descriptor()
+		if part.isPlatform {
+			listed.Platform = &v1.Platform{OS: "linux", Architecture: architectures[0]}
+			architectures = architectures[1:]
+		} else {
+			listed.Platform = &v1.Platform{OS: "unknown", Architecture: "unknown"}
+			listed.Annotations = map[string]string{"vnd.docker.reference.type": "attestation-manifest", "vnd.docker.reference.digest": parts[at-1].digest}
+		}
+		index.Manifests = append(index.Manifests, listed)
+	}
+	return w.enter(index, &image{mediaType: index.MediaType, parts: parts})
+}
+
+// enter gives an image its manifest, and adds it to those that exist.
+func (w *world) enter(manifest any, made *image) *image {
 	text, err := json.Marshal(manifest)
 	w.must(err)
-	made := &image{digest: digest.FromBytes(text).String(), manifest: text, blobs: append(layers, config)}
+	made.manifest = text
+	made.digest = digest.FromBytes(text).String()
 	w.images[made.digest] = made
 	return made
 }

@@ -90,9 +90,13 @@ type remains struct {
 	parts  map[string]bool
 }
 
-// survey looks at the files on all disks that a site has or had, and asks no node.
+// survey looks at the files on all disks that a site has or had, and in its scheduled backups. It asks no node.
 func (w *world) survey(s *site) remains {
 	found := remains{map[string]string{}, map[string]bool{}}
+	backedUp, _ := filepath.Glob(filepath.Join(w.scheduleFolder(s), "blobs/sha256/*/*")) // It fails only for a wrong pattern.
+	for _, path := range backedUp {
+		found.layers["sha256:"+filepath.Base(path)] = " a backup;"
+	}
 	sound := map[string][]string{}
 	for _, m := range slices.Concat(s.machines, s.former) {
 		for _, path := range files(m.volumes, shardFiles) {
@@ -104,7 +108,7 @@ func (w *world) survey(s *site) remains {
 			if !slices.Contains(sound[extent], number) {
 				sound[extent] = append(sound[extent], number)
 			}
-			if len(sound[extent]) < int(binary.LittleEndian.Uint32(content[len(content)-dataShardsFromEnd:])) {
+			if len(sound[extent]) < dataShards(content) {
 				continue
 			}
 			if digest, whole := w.layerOfSize[binary.LittleEndian.Uint64(content[len(content)-extentBytesFromEnd:])]; whole {
@@ -162,4 +166,14 @@ func (w *world) heal(s *site) {
 		w.say("%s has healed", s.name)
 		maps.DeleteFunc(s.damaged, func(m *machine, _ time.Time) bool { return slices.Contains(hurt, m) })
 	}
+}
+
+// isWholeCopy reports whether a file is the only data shard of its extent, or a copy of that.
+func isWholeCopy(path string) bool {
+	content, err := os.ReadFile(path)
+	return err == nil && len(content) >= footerBytes && dataShards(content) == 1
+}
+
+func dataShards(shard []byte) int {
+	return int(binary.LittleEndian.Uint32(shard[len(shard)-dataShardsFromEnd:]))
 }

@@ -5,10 +5,16 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
 )
 
 var diskKinds = []kind{
 	{name: "rot", weight: 5, take: (*step).rot},
+	{name: "replacements rot", weight: 2, take: (*step).rotReplacements},
+	{name: "start with an empty mount point", weight: 1, take: (*step).startWithoutDisk},
 	{name: "damaged metadata", weight: 2, take: (*step).damageMetadata},
 	{name: "disk leaves", weight: 2, take: (*step).unmountDisk},
 	{name: "full disk", weight: 2, take: (*step).fillDisk},
@@ -33,17 +39,84 @@ func (s *step) rot() {
 	}
 	percent := oneOf(s.dice, 10, 30, 100)
 	hit := those(files(m.volumes, shardFiles), func(string) bool { return s.chance(percent) })
-	if len(hit) == 0 {
+	s.rotFiles([]*machine{m}, hit, isSecond)
+}
+
+func (s *step) rotFiles(machines []*machine, paths []string, beyondPromise bool) {
+	if len(paths) == 0 {
 		return
 	}
-	if m.site.rotten == nil {
-		m.site.rotten = map[string][]uint32{}
+	at := machines[0].site
+	if at.rotten == nil {
+		at.rotten = map[string][]uint32{}
 	}
-	s.tell("%d shards of %s", len(hit), m.name)
-	s.harm([]*machine{m}, isSecond, func() {
-		for _, path := range hit {
+	s.tell("%d shards of %s", len(paths), namesOf(machines))
+	s.harm(machines, beyondPromise, func() {
+		for _, path := range paths {
 			name := filepath.Base(path)
-			m.site.rotten[name] = append(m.site.rotten[name], s.changeByte(path))
+			at.rotten[name] = append(at.rotten[name], s.changeByte(path))
+		}
+	})
+}
+
+// rotReplacements keeps a machine away until its shards are rebuilt. Once it is back, the other copies of some small layers rot, so
+// that its replaced shards are the last ones.
+func (s *step) rotReplacements() {
+	m, isSecond := s.victimOfDamage()
+	if m == nil || isSecond || m.site.overwhelmed {
+		return
+	}
+	m.held = true
+	pass := s.trouble([]*machine{m})
+	s.tell("%s is away", m.name)
+	s.spawn(func() {
+		switchOn := s.switchOff(m)
+		s.await(s.downAfter+20*time.Second, func() bool { return s.closing })
+		switchOn()
+		m.start()
+		s.sleep(5 * time.Second)
+		m.held = false
+		pass()
+		replaced := s.orphansAmong(m, those(files(m.volumes, shardFiles), isWholeCopy))
+		s.emptyCaches(m.site)
+		others := those(m.site.machines, func(other *machine) bool { return other != m })
+		var hit []string
+		for _, path := range replaced {
+			origin := filepath.Base(path)[:2*layout.OriginBytes]
+			for _, other := range others {
+				hit = append(hit, files(other.volumes, "shards/??/"+origin+"*")...)
+			}
+		}
+		s.rotFiles(others, hit, true)
+		s.await(2*s.sweepGrace, func() bool { return len(hit) == 0 }) // The closing checks would find the rot before a sweep.
+	})
+}
+
+// startWithoutDisk starts a node while its first disk is not mounted. The operator then mounts it, and restarts the node.
+func (s *step) startWithoutDisk() {
+	m := s.victim()
+	if m == nil || len(m.site.machines) < 3 {
+		return
+	}
+	token, err := call(s.world, bySocket(m), operator.CreateJoinTokenOp, operator.CreateJoinTokenInput{TTL: "2h", Uses: "1"})
+	if err == nil && !s.crosses(emptyMountPointMayJoin) { // Most nodes have a token that has ended.
+		err = request(s, bySocket(m), operator.RevokeJoinTokenOp, operator.RevokeJoinTokenInput{ID: token.ID})()
+	}
+	if err != nil || !m.isFree() || m.site.isDamagedBeside(m) || !m.hasJoined() {
+		return
+	}
+	s.outage([]*machine{m}, func(m *machine) func() {
+		m.stop()
+		mounted := m.volumes[0]
+		s.must(mounted.moveTo(scratchFolder(s.name("unmounted"))))
+		m.prepareJoin(token.Token)
+		p := m.run((*node.Node).Run)
+		p.stopped = true // It may give up.
+		return func() {
+			m.unplug()
+			s.await(endTimeout, func() bool { return p.ended })
+			s.must(os.RemoveAll(m.config.Home()))
+			s.must(mounted.moveTo(m.mountPoint(0)))
 		}
 	})
 }

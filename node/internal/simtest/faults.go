@@ -41,25 +41,33 @@ func (s *step) victim() *machine {
 func (s *step) last(what string, troubled []*machine, begin func() (end func())) {
 	duration := s.between(time.Second, oneOf(s.dice, 10*time.Second, 40*time.Second, 100*time.Second, 150*time.Second))
 	s.tell("%s for %s", what, duration.Round(time.Second))
+	pass := s.trouble(troubled)
+	s.spawn(func() {
+		end := begin()
+		s.await(duration, func() bool { return s.closing })
+		end()
+		s.say("#%d has ended", s.number)
+		pass()
+	})
+}
+
+// trouble counts a fault of some machines, until it passes.
+func (w *world) trouble(troubled []*machine) (pass func()) {
 	troubled = slices.Clone(troubled)
 	count := func(by int) {
-		s.faults += by
-		s.lastFault = time.Now()
+		w.faults += by
+		w.lastFault = time.Now()
 		for _, m := range troubled {
 			m.troubles += by
 			m.hasHadFault = true
 		}
 	}
 	count(1)
-	calm := s.stir()
-	s.spawn(func() {
-		end := begin()
-		s.await(duration, func() bool { return s.closing })
-		end()
-		s.say("#%d has ended", s.number)
+	calm := w.stir()
+	return func() {
 		count(-1)
 		calm()
-	})
+	}
 }
 
 // outage has machines stay down for a while. takeDown returns what to do before the machine starts again.
@@ -67,9 +75,7 @@ func (s *step) outage(machines []*machine, takeDown func(*machine) (prepare func
 	if len(machines) == 0 || machines[0] == nil {
 		return
 	}
-	for _, m := range machines {
-		m.held = true
-	}
+	setHeld(machines, true)
 	s.last(namesOf(machines), machines, func() func() {
 		prepare := map[*machine]func(){}
 		for _, m := range machines {
@@ -175,16 +181,10 @@ func (s *step) slowLinks() {
 	}
 	s.slowed = true
 	slow := nettest.Speed{Delay: s.between(5*time.Millisecond, 200*time.Millisecond), BytesPerSecond: oneOf(s.dice, 0, 128<<10, 1<<20)}
-	set := func(speed nettest.Speed) {
-		for _, other := range m.others() {
-			s.network.SetSpeed(m.name, other.name, speed)
-			s.network.SetSpeed(other.name, m.name, speed)
-		}
-	}
 	s.last(fmt.Sprintf("%s has %s and %d bytes a second", m.name, slow.Delay.Round(time.Millisecond), slow.BytesPerSecond), []*machine{m}, func() func() {
-		set(slow)
+		m.setSpeed(slow)
 		return func() {
-			set(lan)
+			m.setSpeed(lan)
 			s.slowed = false
 		}
 	})

@@ -3,7 +3,6 @@ package simtest
 import (
 	"cmp"
 	"maps"
-	"net/http"
 	"slices"
 	"time"
 
@@ -54,14 +53,20 @@ func (s *step) updateTool() error {
 	return nil
 }
 
-func (s *step) hijack() {
+// beginAging makes the repository, and has the site ask for it.
+func (s *step) beginAging() {
 	if s.hijacked == nil {
 		s.hijacked = map[string]bool{}
 		s.tell("the first image: %s", told(s.updateTool()))
 		s.pullAged()
 	}
 	s.hubURL()
+}
+
+func (s *step) hijack() {
+	s.beginAging()
 	bad, tag, began := s.newImage(s.newLayer(s.dice, 8<<10)), oneOf(s.dice, "latest", "added"), time.Now()
+	s.hijacked[bad.digest] = false
 	s.tell("%s is %s: %s", tag, short(bad.digest), told(s.atHijacked().push(s.dice, tag, bad)))
 	s.spawn(func() {
 		plain := s.clientOf(s.node(s.primary), theUpstream.Name+"/"+hijackedRepository, s.admin)
@@ -73,8 +78,7 @@ func (s *step) hijack() {
 		}
 	})
 	s.sleep(s.between(time.Second, minAge/2))
-	hub := s.atHijacked()
-	_, err := hub.do(http.MethodDelete, hub.path("manifests", bad.digest), nil)
+	err := s.atHijacked().deleteManifest(bad.digest)
 	s.hijacked[bad.digest] = err == nil && time.Since(began) < minAge
 	s.tell("withdrawn: %s; repaired: %s", told(err), told(s.updateTool()))
 }
@@ -103,6 +107,9 @@ func (s *step) banWithdrawn(*machine) error {
 	c := s.operator(s.primary)
 	list, err := call(s.world, c, upstreams.ListWithdrawn, upstreams.ListSightedInput{})
 	for _, image := range list.Items {
+		if _, wasHijacked := s.hijacked[image.Digest]; image.Soon && !wasHijacked && s.crosses(vanishingDigest) {
+			s.violate(okMeansServed, "the status advises a ban of %s@%s, whose tag has only moved forward", image.Repository, short(image.Digest))
+		}
 		if image.State == "served" {
 			ban := gates.NewRuling{Image: image.Repository + "@" + image.Digest, Reason: "hijacked", WithDerived: true}
 			banErr := request(s, c, gates.AddBan, api.WithBody(ban))()

@@ -31,7 +31,7 @@ var deletionKinds = []kind{
 }
 
 func (s *step) clientOf(at *machine, repository string, l *login) registryClient {
-	return registryClient{world: s.world, server: at.config.Registry.URL, realm: at.config.Registry.URL, repository: repository, login: l}
+	return registryClient{world: s.world, server: at.config.Registry.URL, at: at, repository: repository, login: l}
 }
 
 // drawKey returns a key of a kind that somebody has written, more often a recent one. Its name is empty if there is none.
@@ -49,22 +49,6 @@ func (s *step) drawTag(repository string) string {
 		return oneOf(s.dice, "latest", "stable", s.name("build-"))
 	}
 	return fmt.Sprint("v", s.IntN(4))
-}
-
-func (s *step) push() {
-	repository := oneOf(s.dice, repositories...)
-	tag := s.drawTag(repository)
-	pushed := s.images[s.drawKey(ofImage).name]
-	if pushed == nil || s.chance(85) {
-		pushed = s.drawImage(s.dice)
-	}
-	at := s.node(s.primary)
-	c := s.clientOf(at, repository, s.drawLogin(projectOf(repository), "developer"))
-	err := c.pushBlobs(s.dice, pushed)
-	if err == nil {
-		err = s.tagAs(caller{at, c.login}, repository, tag, pushed, func() error { return c.putManifest(tag, pushed) })
-	}
-	s.tell("%s:%s = %s as %s at %s: %s", repository, tag, short(pushed.digest), c.login.name, at.name, told(err))
 }
 
 // tagAs sends a request that puts an image into a repository, under a tag.
@@ -118,7 +102,13 @@ func (s *step) copyImage() {
 	}
 	c := s.member(to, "developer")
 	in := copies.CopyImageInput{OfImage: copies.OfImage{Repository: from.scope, Reference: from.name}, To: to, Tag: tag}
+	v := s.viewOf(c.at.site)
+	family := s.begin(key{ofFamily, to, from.name}, partial)
 	err := s.tagAs(c, to, tag, s.images[from.name], request(s, c, copies.CopyImage, in))
+	s.settleFamily(family, c.at.site, err, v.mustServe(from.scope, from.name) && v.has(key{ofFamily, from.scope, from.name}, whole).must)
+	if statusOf(err) == http.StatusConflict { // A copy that can't set its tag has stored the image.
+		s.follows(family, key{ofImage, to, from.name}, present).doubted = true
+	}
 	s.tell("%s@%s to %s:%s %s: %s", from.scope, short(from.name), to, tag, c, told(err))
 }
 
@@ -150,11 +140,7 @@ func (s *step) byEitherProtocol(c caller, deleted key, byAPI func() error) func(
 	if s.chance(50) {
 		return byAPI
 	}
-	return func() error {
-		client := s.clientOf(c.at, deleted.scope, c.login)
-		_, err := client.do(http.MethodDelete, client.path("manifests", deleted.name), nil)
-		return err
-	}
+	return func() error { return s.clientOf(c.at, deleted.scope, c.login).deleteManifest(deleted.name) }
 }
 
 func (s *step) deleteTag() {
@@ -168,9 +154,9 @@ func (s *step) deleteTag() {
 	s.tell("%s:%s %s: %s", tag.scope, tag.name, c, told(err))
 }
 
-func (s *step) deleteImage() {
-	stored := s.drawKey(ofImage)
-	fate := oneOf(s.dice, inHistory, gone)
+func (s *step) deleteImage() { s.deleteStored(s.drawKey(ofImage), oneOf(s.dice, inHistory, gone)) }
+
+func (s *step) deleteStored(stored key, fate string) {
 	if stored.name == "" {
 		return
 	}
@@ -182,7 +168,15 @@ func (s *step) deleteImage() {
 	}
 	v := s.viewOf(c.at.site)
 	deleted := s.begin(stored, fate)
-	err := s.changeAs(c, stored.scope, "maintainer", deletion, deleted)
+	writes := []*write{deleted}
+	if i := s.images[stored.name]; fate == gone {
+		members := gone
+		if (len(i.helpers) > 0 || i.tagsPlatforms) && !s.crosses(foreverWithHelpers) {
+			members = partial
+		}
+		writes = append(writes, s.begin(key{ofFamily, stored.scope, stored.name}, members))
+	}
+	err := s.changeAs(c, stored.scope, "maintainer", deletion, writes...)
 	for _, tag := range s.keysOf(ofTag, stored.scope) {
 		if err == nil && v.has(tag, stored.name).may {
 			s.follows(deleted, tag, absent).doubted = true
@@ -200,7 +194,7 @@ func (s *step) follows(cause *write, k key, value string) *write {
 	return effect
 }
 
-// changeRepository sends a request about a whole repository. Unless that is refused, enter is called for each tag and image.
+// changeRepository sends a request about a whole repository. Unless that is refused, enter is called for each tag, image and family.
 func (s *step) changeRepository(repository, fate string, send func(caller) func() error, enter func(v view, cause *write, k key)) {
 	c := s.member(repository, "owner")
 	v := s.viewOf(c.at.site)
@@ -208,7 +202,7 @@ func (s *step) changeRepository(repository, fate string, send func(caller) func(
 	err := s.changeAs(c, repository, "developer", send(c), cause)
 	s.tell("%s is %s, %s: %s", repository, fate, c, told(err))
 	enterAll := func() {
-		for _, k := range slices.Concat(s.keysOf(ofTag, repository), s.keysOf(ofImage, repository)) {
+		for _, k := range slices.Concat(s.keysOf(ofTag, repository), s.keysOf(ofImage, repository), s.keysOf(ofFamily, repository)) {
 			enter(v, cause, k)
 		}
 	}

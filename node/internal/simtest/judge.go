@@ -15,6 +15,8 @@ type view struct {
 	from moment
 	// partial says that the site is being restored, so that anything may still be missing.
 	partial bool
+	// thorough has a pull read all members of an image.
+	thorough bool
 }
 
 func (w *world) viewOf(s *site) view {
@@ -56,7 +58,7 @@ func (v view) mayPull(l *login, project string) odds {
 
 // holds says whether a repository has an image, and does not refuse it.
 func (v view) holds(repository, digest string) odds {
-	return v.has(key{ofImage, repository, digest}, present).and(v.has(key{ofBan, "", digest}, banned).not())
+	return v.has(key{ofImage, repository, digest}, present).and(v.isBanned(v.images[digest]).not())
 }
 
 // mustServe reports whether a tag or a digest has to lead to an image, since no request or rule can have removed it.
@@ -65,7 +67,7 @@ func (v view) mustServe(repository, reference string) bool {
 		return false
 	}
 	if !isDigest(reference) {
-		isMissing := func(digest string) bool { return !v.holds(repository, digest).must }
+		isMissing := func(digest string) bool { return digest == absent || !v.holds(repository, digest).must }
 		isKept := isImmutable(reference) || !hasRetention(repository)
 		return isKept && !slices.ContainsFunc(v.values(key{ofTag, repository, reference}, v.from), isMissing)
 	}
@@ -90,14 +92,21 @@ func (v view) pull(c registryClient, reference string) (result string, owed erro
 	}
 	if err == nil {
 		err = c.getBlobs(served)
-	} else if isDigest(reference) {
+	} else if isDigest(reference) && outcomeOf(err) == refused {
 		v.judgeLayerAlone(c, v.images[reference], what)
+		_ = v.pullMembers(c, v.images[reference], what) // They are not owed without their image, but must not be served wrongly.
+	}
+	if err == nil {
+		err = v.pullMembers(c, served, what)
 	}
 	if err == nil || got.isStale() || !v.mustServe(c.repository, reference) || !v.mayPull(c.login, projectOf(c.repository)).must {
 		return told(err), nil
 	}
 	if lost, ok := errors.AsType[blobError](err); ok && v.site.lost[lost.digest] {
-		return "no copy is left: " + told(err), nil
+		if v.thorough && !v.isReportedBroken(c, served) {
+			owed = fmt.Errorf("%s is not reported as broken: %w", what, err)
+		}
+		return "no copy is left: " + told(err), owed
 	} else if ok && v.site.overwhelmed {
 		what += ", whose layer the last damage has left in" + v.site.left[lost.digest]
 	}
@@ -128,7 +137,7 @@ func (v view) judgeServed(c registryClient, reference string, served *image, wha
 
 // judgeLayerAlone has somebody who may not pull an image ask for its layer, whose digest they know.
 func (v view) judgeLayerAlone(c registryClient, i *image, what string) {
-	if v.mayPull(c.login, projectOf(c.repository)).may {
+	if len(i.blobs) == 0 || v.mayPull(c.login, projectOf(c.repository)).may {
 		return
 	}
 	got, err := c.do(http.MethodHead, c.path("blobs", v.layerOfSize[uint64(len(i.blobs[0]))]), nil)

@@ -20,9 +20,12 @@ type key struct {
 
 // The kinds of keys.
 const (
-	ofImage        = "image"
-	ofTag          = "tag"
-	ofRepository   = "repository"
+	ofImage      = "image"
+	ofTag        = "tag"
+	ofRepository = "repository"
+	// ofFamily stands for the members of an image, and ofPart for a platform that a client deletes by itself.
+	ofFamily       = "family"
+	ofPart         = "part"
 	ofRunning      = "running"
 	ofBan          = "ban"
 	ofAccount      = "account"
@@ -41,6 +44,9 @@ const (
 	revoked   = "revoked"
 	disabled  = "disabled"
 	banned    = "banned"
+	// A family is whole if all its members have to be there whenever their image is, and partial if some may be there.
+	whole   = "whole"
+	partial = "partial"
 )
 
 // outcome is what a client knows of its request.
@@ -60,6 +66,8 @@ type write struct {
 	// doubted says that it need not have taken effect, or may have been lost in a disaster. It then replaces no earlier write.
 	doubted bool
 }
+
+func (w *write) isPush() bool { return w.kind == ofImage && w.value == present || w.value == whole }
 
 // ledger has what clients were told. It knows nothing of the nodes.
 type ledger struct {

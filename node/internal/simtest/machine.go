@@ -34,6 +34,7 @@ type machine struct {
 	// process is nil while the node does not run.
 	process  *process
 	snapshot *snapshot
+	stalls   stalls
 	// held is set while a step works on its process or its volumes, so that no other does.
 	held bool
 	// troubles counts its faults that have not ended.
@@ -44,6 +45,8 @@ type machine struct {
 	flooded time.Time
 	// mayBeRemoved is set once an operator has asked for that, and retired when it has left its site.
 	mayBeRemoved, retired bool
+	// isDrained is set once an operator has asked for a drain.
+	isDrained bool
 	// hasLostMetadata is set once a fault has destroyed that. A snapshot may bring the damage back.
 	hasLostMetadata bool
 	// needsRescue says that it has ended with writes that its site has lost, and rescues counts the attempts since.
@@ -65,6 +68,14 @@ func (m *machine) runs() bool { return m.process != nil }
 
 // isFree reports whether a step may stop it, or work on its volumes.
 func (m *machine) isFree() bool { return m.runs() && !m.held }
+
+func (m *machine) hasJoined() bool { return len(files(m.volumes, "membership.json")) > 0 }
+
+func setHeld(machines []*machine, held bool) {
+	for _, m := range machines {
+		m.held = held
+	}
+}
 
 func (m *machine) mountPoint(disk int) string {
 	return scratchFolder(fmt.Sprint(m.name, "-disk", disk))
@@ -101,7 +112,10 @@ func (m *machine) run(command func(*node.Node, context.Context) error) *process 
 	}
 	m.config.SealKeyFile = w.sealFile(m.site)
 	p := &process{sockets: m.plugIn()}
-	options := append([]node.Option{node.WithNetwork(p.sockets), node.WithResolver(m.host), node.WithBlobstore(w.tune)}, w.options...)
+	options := append([]node.Option{node.WithNetwork(p.sockets), node.WithResolver(m.host), node.WithBlobstore(m.tune)}, w.options...)
+	if m.site.open {
+		options = append(options, node.WithSeams(node.Seams{Handler: w.withHabit}))
+	}
 	var err error
 	p.node, err = node.New(m.config, w.logger(), options...)
 	w.must(err)
@@ -123,10 +137,14 @@ func (w *world) logger() zerolog.Logger {
 	return zerolog.New(w.log).Level(zerolog.InfoLevel).With().Timestamp().Logger()
 }
 
-// tune shortens the ages that no setting has.
-func (s setup) tune(cfg *blobstore.Config) {
-	cfg.SweepInterval = s.sweepGrace / 2
-	cfg.SweepGrace = s.sweepGrace
+// tune scales down the ages and sizes that no setting has.
+func (m *machine) tune(cfg *blobstore.Config) {
+	m.watchDisks(cfg)
+	cfg.CellBytes = 128 << 10
+	cfg.MaxExtentBytes = 2 << 20
+	cfg.MaxShardReads = 4
+	cfg.SweepInterval = m.world.sweepGrace / 2
+	cfg.SweepGrace = m.world.sweepGrace
 	cfg.DiskGrace = 20 * time.Second
 	cfg.RebalanceMinBytes = 1 << 20
 }

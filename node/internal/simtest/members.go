@@ -3,7 +3,6 @@ package simtest
 import (
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/atollregistry/atoll/node/operator"
 )
@@ -12,8 +11,6 @@ var memberKinds = []kind{
 	{name: "add a node", weight: 2, take: (*step).addNode, routes: []string{operator.CreateJoinTokenOp.ID}},
 	{name: "a removed node returns", weight: 1, take: (*step).bringBackRemoved},
 	{name: "drain", weight: 3, take: (*step).drain, routes: []string{operator.DrainOp.ID}},
-	{name: "maintenance", weight: 2, take: (*step).maintain, routes: []string{operator.BeginMaintenanceOp.ID, operator.EndMaintenanceOp.ID}},
-	{name: "restart after a check", weight: 1, take: (*step).restartAfterCheck, routes: []string{operator.CheckStopOp.ID}},
 }
 
 func (s *step) addNode() {
@@ -51,7 +48,7 @@ func (s *step) joinAgain(m *machine) error {
 func (s *step) bringBackRemoved() {
 	at := s.primary
 	token, err := s.joinToken(s.node(at))
-	m := oneOf(s.dice, those(at.former, func(m *machine) bool { return len(files(m.volumes, "membership.json")) > 0 && !m.held })...)
+	m := oneOf(s.dice, those(at.former, func(m *machine) bool { return m.hasJoined() && !m.held })...)
 	if err != nil || m == nil || at != s.primary || len(at.machines) == maxMachines {
 		return
 	}
@@ -68,8 +65,10 @@ func (s *step) bringBackRemoved() {
 
 // drain begins or cancels a drain. The status offers the node's removal once it is empty.
 func (s *step) drain() {
-	in := operator.DrainInput{Node: s.node(s.primary).name, Cancel: s.chance(20)}
+	m := s.node(s.primary)
+	in := operator.DrainInput{Node: m.name, Cancel: s.chance(20)}
 	if len(s.primary.machines) > 3 {
+		m.isDrained = true
 		c := s.operator(s.primary)
 		s.tell("%s, cancel %t, %s: %s", in.Node, in.Cancel, c, told(request(s, c, operator.DrainOp, in)()))
 	}
@@ -78,7 +77,7 @@ func (s *step) drain() {
 // remove takes a node out without --force. If fewer than three are left, a new one joins.
 func (s *step) remove(m *machine) error {
 	at := m.site
-	if len(at.machines) < 3 {
+	if len(at.machines) < 3 || s.isLeftAlone(at) && !m.isDrained {
 		return errAvoided
 	}
 	m.mayBeRemoved = true
@@ -95,30 +94,6 @@ func (s *step) remove(m *machine) error {
 		return s.grow(at)
 	}
 	return nil
-}
-
-func (s *step) maintain() {
-	m := s.node(s.primary)
-	in := operator.BeginMaintenanceInput{Node: m.name, For: oneOf(s.dice, "1m", "3m")}
-	err := request(s, s.operator(m.site), operator.BeginMaintenanceOp, in)()
-	s.tell("%s for %s: %s", m.name, in.For, told(err))
-	if err != nil || !s.stopForAWhile(m) {
-		return
-	}
-	s.spawn(func() {
-		s.await(time.Hour, func() bool { return !m.held })
-		s.tell("%s ends: %s", m.name, told(request(s, s.operator(m.site), operator.EndMaintenanceOp, operator.AboutNode{Node: m.name})()))
-	})
-}
-
-// restartAfterCheck stops a node as a rolling upgrade does.
-func (s *step) restartAfterCheck() {
-	m := s.node(s.primary)
-	err := request(s, bySocket(m), operator.CheckStopOp, operator.CheckStopInput{})()
-	s.tell("%s: %s", m.name, told(err))
-	if err == nil {
-		s.stopForAWhile(m)
-	}
 }
 
 // stopForAWhile reports whether the node could be stopped.

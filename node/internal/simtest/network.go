@@ -139,6 +139,14 @@ func (w *world) separate(these, others []*host) (heal func()) {
 	}
 }
 
+// setSpeed changes all its links to other hosts, in both directions.
+func (h *host) setSpeed(speed nettest.Speed) {
+	for _, other := range h.others() {
+		h.world.network.SetSpeed(h.name, other.name, speed)
+		h.world.network.SetSpeed(other.name, h.name, speed)
+	}
+}
+
 // others returns all hosts but this one.
 func (h *host) others() []*host {
 	return those(h.world.hosts, func(other *host) bool { return other != h })

@@ -22,6 +22,8 @@ type kind struct {
 	take func(*step)
 	// routes are the ids of the API's routes that it calls to change something.
 	routes []string
+	// alone says that the next step always waits for its end.
+	alone bool
 }
 
 // theme has kinds that belong together. A seed draws only some themes, so that these meet often.
@@ -36,17 +38,22 @@ var themes = []theme{
 	{percent: 100, weight: 12, kinds: transferKinds},
 	{percent: 100, weight: 3, kinds: remedyKinds},
 	{percent: 70, weight: 6, kinds: deletionKinds},
+	{percent: 35, weight: 4, kinds: pipelineKinds},
+	{percent: 35, weight: 2, kinds: largeKinds},
 	{percent: 60, weight: 6, kinds: accessKinds},
 	{percent: 35, weight: 3, kinds: backupKinds},
 	{percent: 35, weight: 6, kinds: standbyKinds},
 	{percent: 35, weight: 3, kinds: slices.Concat(memberKinds, sealKinds)},
+	{percent: 40, weight: 1, kinds: stopKinds},
 	{percent: 35, weight: 5, kinds: upkeepKinds},
 	{percent: 20, weight: 6, kinds: settingKinds},
 	{percent: 20, weight: 8, kinds: neighbourKinds},
+	{percent: 15, weight: 4, kinds: slices.Concat(upstreamKinds, habitKinds)},
 	{percent: 20, weight: 6, kinds: edgeKinds},
 	{percent: 70, weight: 3, kinds: outageKinds, isFault: true},
 	{percent: 55, weight: 3, kinds: linkKinds, isFault: true},
 	{percent: 50, weight: 3, kinds: diskKinds, isFault: true},
+	{percent: 40, weight: 2, kinds: stallKinds, isFault: true},
 	{percent: 35, weight: 3, kinds: snapshotKinds, isFault: true},
 }
 
@@ -72,6 +79,7 @@ func drawPlan(seed uint64) (setup, []planned) {
 	d := newDice(seed, 0)
 	drawn := drawSetup(d)
 	drawn.sealed = seed%3 == 0
+	drawn.unattended = seed%2 == 0
 	var urn []theme
 	for _, t := range themes {
 		if d.chance(t.percent) {
@@ -137,7 +145,7 @@ func (w *world) run(seed uint64, only []int) {
 	w.began = time.Now()
 	w.report.Taken = map[string]int{}
 	w.report.Routes = map[string]int{}
-	w.content = content{images: map[string]*image{}, layerOfSize: map[uint64]string{}}
+	w.content = content{images: map[string]*image{}, layerOfSize: map[uint64]string{}, releases: map[string]*image{}}
 	w.say("%s", w.setup)
 	w.background(func() {
 		w.sleep(longestSeed)
@@ -154,7 +162,7 @@ func (w *world) run(seed uint64, only []int) {
 			continue
 		}
 		w.report.Steps = append(w.report.Steps, next.number)
-		if next.beside {
+		if next.beside && !next.kind.alone {
 			w.spawn(func() { s.kind.take(s) })
 		} else {
 			s.kind.take(s)

@@ -20,8 +20,10 @@ type registryClient struct {
 	// server is the URL of a node or an edge.
 	server, repository string
 	login              *login
-	// realm is the URL of the node that gives out tokens.
-	realm string
+	// at is the node that gives out tokens.
+	at *machine
+	// bytesPerSecond, unless it is 0, makes the client a slow one.
+	bytesPerSecond int
 }
 
 // answer is a successful one.
@@ -57,7 +59,7 @@ func (c registryClient) do(method, target string, body []byte, header ...string)
 
 func (c registryClient) newToken() (string, answer, error) {
 	query := url.Values{"service": {"atoll"}, "scope": {"repository:" + c.repository + ":pull,push,delete"}}
-	got, err := c.exchange(http.MethodGet, c.realm+"/token?"+query.Encode(), nil, c.login.sign)
+	got, err := c.exchange(http.MethodGet, c.at.config.Registry.URL+"/token?"+query.Encode(), nil, c.login.sign)
 	var issued struct{ Token string }
 	if err == nil {
 		err = json.Unmarshal(got.body, &issued)
@@ -75,14 +77,23 @@ func (c registryClient) exchange(method, target string, body []byte, sign func(*
 		request.Header.Set(header[i], header[i+1])
 	}
 	sign(request)
+	client := *c.client
+	pace := func(body io.ReadCloser) io.ReadCloser { return body }
+	if c.bytesPerSecond > 0 {
+		client.Timeout = slowRequestTimeout
+		pace = func(body io.ReadCloser) io.ReadCloser { return pacedBody{body, c.bytesPerSecond} }
+	}
+	if len(body) > 0 {
+		request.Body = pace(request.Body)
+	}
 	c.unlocked(func() {
 		var response *http.Response
-		if response, err = c.client.Do(request); err != nil {
+		if response, err = client.Do(request); err != nil {
 			return
 		}
 		defer response.Body.Close()
 		got.header = response.Header
-		got.body, err = io.ReadAll(response.Body)
+		got.body, err = io.ReadAll(pace(response.Body))
 		if response.StatusCode >= http.StatusMultipleChoices {
 			err = &failure{response.StatusCode, string(got.body)}
 		}
@@ -136,11 +147,16 @@ func (c registryClient) upload(mount, id string, content []byte, chunks int) err
 }
 
 func (c registryClient) putManifest(reference string, i *image) error {
-	_, err := c.do(http.MethodPut, c.path("manifests", reference), i.manifest, "Content-Type", v1.MediaTypeImageManifest)
+	_, err := c.do(http.MethodPut, c.path("manifests", reference), i.manifest, "Content-Type", i.mediaType)
 	return err
 }
 
-// push is for images that the ledger does not follow.
+func (c registryClient) deleteManifest(reference string) error {
+	_, err := c.do(http.MethodDelete, c.path("manifests", reference), nil)
+	return err
+}
+
+// push sends a manifest with its blobs, and tells the ledger nothing.
 func (c registryClient) push(d dice, tag string, i *image) error {
 	if err := c.pushBlobs(d, i); err != nil {
 		return err
@@ -150,7 +166,7 @@ func (c registryClient) push(d dice, tag string, i *image) error {
 
 // getManifest returns the image that a tag or a digest names, which must be one that somebody has made.
 func (c registryClient) getManifest(reference string) (*image, answer, error) {
-	got, err := c.do(http.MethodGet, c.path("manifests", reference), nil, "Accept", v1.MediaTypeImageManifest)
+	got, err := c.do(http.MethodGet, c.path("manifests", reference), nil, "Accept", v1.MediaTypeImageManifest+", "+v1.MediaTypeImageIndex)
 	if err != nil {
 		return nil, got, err
 	}

@@ -35,7 +35,7 @@ type remedy struct {
 var remedies = []remedy{
 	{regexp.MustCompile(`'atoll node remove (m\d+)'`), (*step).remove},
 	{regexp.MustCompile(`'atoll cluster refill`), (*step).refill},
-	{regexp.MustCompile(`of node (m\d+) is out of service.*restart the node`), (*step).restartNow},
+	{regexp.MustCompile(`of node (m\d+) is out of service.*restart the node`), (*step).restartForDisk},
 	{regexp.MustCompile(`'atoll node rescue' with the configuration of (m\d+)`), (*step).rescueNode},
 	{regexp.MustCompile(`'atoll node drain (m\d+) --cancel'`), (*step).cancelDrain},
 	{regexp.MustCompile(`'atoll cluster rebalance --resume'`), (*step).resumeRebalancing},
@@ -50,7 +50,14 @@ var remedies = []remedy{
 	{regexp.MustCompile(`'atoll standby (?:rescue|follow)`), (*step).comeBack},
 }
 
-func (s *step) followSomeAdvice() { s.followAdvice(oneOf(s.dice, s.sites()...)) }
+func (s *step) followSomeAdvice() {
+	if !s.unattended {
+		s.followAdvice(oneOf(s.dice, s.sites()...))
+	}
+}
+
+// isLeftAlone reports whether a site has to get over its faults by itself. The operator then only finishes what people have begun.
+func (s *step) isLeftAlone(at *site) bool { return s.unattended && !at.overwhelmed && !at.rolledBack }
 
 // followAdvice reads the status of a site, and the last words of its nodes, and runs the remedies that these name.
 func (s *step) followAdvice(at *site) {
@@ -73,6 +80,7 @@ func (s *step) followAdvice(at *site) {
 			continue
 		}
 		if err := r.run(s, m); !errors.Is(err, errAvoided) {
+			s.remediesRun++
 			s.tell("%s says %q: %s", asked.name, match[0], told(err))
 		}
 	}
@@ -80,6 +88,9 @@ func (s *step) followAdvice(at *site) {
 
 // refill has a node try all sources, and shows it the disks of the removed machines.
 func (s *step) refill(m *machine) error {
+	if s.isLeftAlone(m.site) {
+		return errAvoided
+	}
 	folders := []string{""}
 	for _, former := range m.site.former {
 		for _, v := range former.volumes {
@@ -97,6 +108,13 @@ func (s *step) refill(m *machine) error {
 		}
 	}
 	return nil
+}
+
+func (s *step) restartForDisk(m *machine) error {
+	if s.isLeftAlone(m.site) && s.crosses(diskReturnsAtNight) {
+		return errAvoided
+	}
+	return s.restartNow(m)
 }
 
 func (s *step) restartNow(m *machine) error {

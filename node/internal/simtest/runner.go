@@ -50,7 +50,7 @@ func (r *runner) run(ctx context.Context) bool {
 	for range r.jobs {
 		workers.Go(func() {
 			for seed, more := r.take(deadline); more; seed, more = r.take(deadline) {
-				got := r.simulate(ctx, order{Seed: seed, Steps: r.steps})
+				got := r.simulate(ctx, order{Seed: seed, Steps: r.steps, Crossed: r.crossed})
 				if ctx.Err() != nil {
 					_ = os.RemoveAll(got.Folder) // It is among the temporary files.
 					return

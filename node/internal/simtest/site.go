@@ -26,6 +26,8 @@ type setup struct {
 	byName, scheduledBackups bool
 	// sealed says that nodes start with a seal key. A step may turn it on.
 	sealed bool
+	// unattended says that nobody runs a remedy before the closing checks, and then none for a fault that has passed.
+	unattended bool
 	// repairRate is in bytes a second. At the lowest, repairs take a while, as they do with terabytes.
 	redirect, reads, repairRate string
 	// An untagged of 0 keeps untagged images.
@@ -35,12 +37,12 @@ type setup struct {
 func drawSetup(d dice) setup {
 	return setup{
 		nodes: oneOf(d, 3, 3, 3, 3, 4, 4, 5, 6), zones: oneOf(d, 0, 0, 2, 3), fullPercent: oneOf(d, 0, 0, 0, 55, 60), secondDiskPercent: oneOf(d, 0, 50, 100),
-		byName: d.chance(50), scheduledBackups: d.chance(25),
+		byName: d.chance(50), scheduledBackups: d.chance(40),
 		redirect: oneOf(d, "auto", "auto", "always", "off"), reads: oneOf(d, node.ReadsConsistent, node.ReadsConsistent, node.ReadsAvailable),
 		downAfter: oneOf(d, 15*time.Second, 20*time.Second, time.Minute), scrubPeriod: oneOf(d, 3*time.Minute, 14*24*time.Hour),
 		sweepGrace: oneOf(d, time.Minute, 2*time.Minute), blobGrace: oneOf(d, time.Minute, 3*time.Minute),
 		history: oneOf(d, 2*time.Minute, 24*time.Hour, 24*time.Hour), untagged: oneOf(d, 0, 0, 3*time.Minute),
-		repairRate: oneOf(d, "auto", "1048576"), oldImages: oneOf(d, 0, 15, 30),
+		repairRate: oneOf(d, "auto", "1048576"), oldImages: oneOf(d, 0, 10, 20),
 	}
 }
 
@@ -194,7 +196,7 @@ func isInMaintenance(n operator.NodeStatus) bool { return n.MaintenanceUntil != 
 
 func (s setup) String() string {
 	return fmt.Sprintf("%d nodes in %d zones, by name %t; %d %% have two disks, which are %d %% full; redirect %s, reads %s, scheduled backups %t, repair %s; "+
-		"down after %s, scrub %s, sweep %s, grace %s, history %s, untagged %s, sealed %t",
+		"down after %s, scrub %s, sweep %s, grace %s, history %s, untagged %s, sealed %t, unattended %t",
 		s.nodes, s.zones, s.byName, s.secondDiskPercent, s.fullPercent, s.redirect, s.reads, s.scheduledBackups, s.repairRate,
-		s.downAfter, s.scrubPeriod, s.sweepGrace, s.blobGrace, s.history, s.untagged, s.sealed)
+		s.downAfter, s.scrubPeriod, s.sweepGrace, s.blobGrace, s.history, s.untagged, s.sealed, s.unattended)
 }

@@ -65,14 +65,14 @@ func (s *step) restoreSnapshots() {
 	}
 	at := first.site
 	machines := []*machine{first}
-	if s.standby == nil && s.chance(60) {
+	if at == s.primary && s.chance(60) {
 		machines = those(at.machines, func(m *machine) bool { return m.isFree() && m.snapshot != nil })
 	}
 	slices.SortFunc(machines, func(a, b *machine) int { return cmp.Compare(b.snapshot.taken, a.snapshot.taken) }) // The manual starts the newest first.
 	newest, oldest := machines[0].snapshot, machines[len(machines)-1].snapshot
 	isHarmless := len(machines) == 1 && s.faults == 0 && time.Since(s.lastFault) > 10*time.Second && !at.isDamagedBeside(first)
 	isConsistent := len(machines) == len(at.machines) && newest.taken == oldest.taken && oldest.sound
-	if !isHarmless && s.standby != nil {
+	if !isHarmless && (at != s.primary || s.pair.promoting) {
 		return
 	}
 	snapshots := map[*machine]*snapshot{}
@@ -82,12 +82,14 @@ func (s *step) restoreSnapshots() {
 		at.noteDamage(m)
 	}
 	if !isHarmless {
+		s.moving = true
 		at.rolledBack = true
 		at.forgetSnapshots()
 	}
 	rollBack := sync.OnceFunc(func() {
 		if !isHarmless {
-			s.doubt(oldest.taken)
+			s.loseWrites(oldest.taken)
+			s.moving = false
 		}
 		s.harm(machines, !isHarmless && !isConsistent, func() {
 			for _, m := range machines {

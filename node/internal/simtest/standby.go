@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"slices"
 	"strings"
 	"time"
 
@@ -25,6 +24,8 @@ type pair struct {
 	follows, caughtUp bool
 	// promoting says that a promotion was asked for and may still happen, and forcing that one by force was.
 	promoting, forcing bool
+	// primaryIsBehind says that the primary was wiped, recovered or rolled back, so that the standby may have more.
+	primaryIsBehind bool
 	// stranded are the writes that the last failover may have left behind, and reported what the way back has said of them.
 	stranded []*write
 	reported []standbys.RescuedRecord
@@ -36,15 +37,19 @@ func (s *step) setUpStandby() {
 	}
 	s.moving = true
 	defer func() { s.moving = false }()
-	made, err := call(s.world, s.operator(s.primary), standbys.AddToken, api.WithBody(standbys.NewStandbyToken{Name: s.name("pair")}))
-	if err != nil {
+	if s.newPairToken() != nil {
 		return
 	}
-	s.pair.token = made.Token
 	s.standby = s.form(s.dice, &site{}, oneOf(s.dice, 1, 1, 3))
 	s.tell("%s follows %s: %s", s.standby.name, s.primary.name, told(s.follow(false)))
 	s.watch(s.standby)
 	s.background(s.watchPair)
+}
+
+func (s *step) newPairToken() error {
+	made, err := call(s.world, s.operator(s.primary), standbys.AddToken, api.WithBody(standbys.NewStandbyToken{Name: s.world.name("pair")}))
+	s.pair.token = made.Token
+	return err
 }
 
 func (s *step) follow(force bool) error {
@@ -98,9 +103,19 @@ func (w *world) swapSites(epoch uint64) {
 	w.stirs++
 }
 
-// promote asks for a promotion. A failover often comes after the sites have lost touch.
+// isFenced reports whether the old primary knows of a failover, and has not taken the way back.
+func (s *step) isFenced() bool {
+	if s.standby == nil || s.pair.follows {
+		return false
+	}
+	status, _ := call(s.world, bySocket(s.node(s.standby)), standbys.GetStatus, api.None{}) // After a failure it has no role.
+	return status.Role == standbys.RoleFenced
+}
+
+// promote asks for a promotion. A failover often comes after the sites have lost touch, and sometimes right after another one.
 func (s *step) promote(force bool) {
-	if !s.pair.caughtUp || s.pair.promoting || s.moving {
+	isReady := s.pair.caughtUp || force && s.isFenced()
+	if !isReady || s.pair.promoting || s.pair.primaryIsBehind || s.moving {
 		return
 	}
 	s.moving = true
@@ -122,66 +137,6 @@ func (s *step) promote(force bool) {
 		s.followAdvice(s.standby)
 		_ = promotion() // The roles tell.
 	}
-}
-
-// comeBack takes the way back of the manual: the old primary sends what only it has, and follows the new one.
-func (s *step) comeBack(*machine) error {
-	if s.standby == nil || s.moving || s.pair.promoting {
-		return errAvoided
-	}
-	s.moving = true
-	defer func() { s.moving = false }()
-	rescue := func(options standbys.RescueOptions) error {
-		report, err := call(s.world, bySocket(s.node(s.standby)), standbys.Rescue, api.WithBody(options))
-		s.pair.reported = append(s.pair.reported, report.Records...)
-		if outcomeOf(err) == unknown {
-			s.pair.stranded = nil // Its report is lost.
-		}
-		s.say("the rescue at %s reports %v: %s", s.standby.name, report.Records, told(err))
-		return err
-	}
-	status, err := call(s.world, bySocket(s.node(s.standby)), standbys.GetStatus, api.None{})
-	awaitsRescue := status.Role == standbys.RoleFenced || status.AwaitsRescue
-	if awaitsRescue {
-		err = rescue(standbys.RescueOptions{Force: true})
-	}
-	// The operator gives up what the primary has refused. A fenced site has to take that out of service first.
-	isRefused := func(r standbys.RescuedRecord) bool { return r.Outcome == standbys.Refused }
-	if err == nil && awaitsRescue && slices.ContainsFunc(s.pair.reported, isRefused) {
-		if status.Role == standbys.RoleFenced {
-			err = s.follow(true)
-		}
-		if err == nil {
-			err = rescue(standbys.RescueOptions{Discard: true})
-		}
-	}
-	if err == nil && !s.pair.follows {
-		err = s.follow(false)
-	}
-	if err == nil {
-		s.confirmStranded()
-	}
-	return err
-}
-
-// confirmStranded ends the doubt about the images and removals of the old primary: each holds again, unless the rescue has named it
-// as left out.
-func (w *world) confirmStranded() {
-	for _, stranded := range w.pair.stranded {
-		isRemoval := slices.Contains([]string{gone, revoked, banned}, stranded.value)
-		isPush := stranded.kind == ofImage && stranded.value == present
-		isExcused := slices.ContainsFunc(w.pair.reported, func(r standbys.RescuedRecord) bool {
-			names := stranded.name != "" && strings.Contains(r.What, short(stranded.name)) || slices.Contains(strings.Fields(r.What), stranded.scope)
-			isCarried := stranded.value == revoked && strings.HasPrefix(r.Reason, "revokes ")
-			return names && r.Outcome != standbys.Rescued && r.Outcome != standbys.Conflict && !isCarried
-		})
-		if stranded.ended != never && (isRemoval || isPush) && !isExcused {
-			w.report.Taken[checkOfWayBack]++
-			stranded.doubted = false
-			stranded.ended = w.now()
-		}
-	}
-	w.pair.stranded = nil
 }
 
 // useStandbyToken makes a token that no site uses, or revokes one.

@@ -33,7 +33,7 @@ var invariantTexts = map[invariant]string{
 	acknowledgedIsServed: "what was acknowledged is served",
 	withdrawnIsRefused:   "nothing is served or changed without the right, bans hold, and immutable tags stay",
 	removedStaysGone:     "nothing that was deleted for good or revoked returns",
-	okMeansServed:        "ok means that clients are served, and the status comes to ok",
+	okMeansServed:        "the status keeps its promises, planned stops fail no request, and the status comes to ok",
 	nodesAgree:           "nodes agree, none halts, and no shard stays orphaned",
 	copiesAreEqual:       "copies have the primary's dump, and refusals and dry runs change nothing",
 }
@@ -43,9 +43,11 @@ const (
 	checkOfRefusal = "the dump after a refusal"
 	checkOfRestore = "the dump after a restore"
 	checkOfWayBack = "what the way back has to bring"
+	checkOfPromise = "a stop that the site has allowed"
+	checkOfNight   = "ok without any remedy"
 )
 
-var rareChecks = []string{checkOfRefusal, checkOfRestore, checkOfWayBack}
+var rareChecks = []string{checkOfRefusal, checkOfRestore, checkOfWayBack, checkOfPromise, checkOfNight}
 
 // report is the result of one seed.
 type report struct {
@@ -75,6 +77,7 @@ type world struct {
 	began      time.Time
 	// options are added to those of each node.
 	options []node.Option
+	crossed []crossing
 
 	network     *nettest.Network
 	hosts       []*host
@@ -89,6 +92,7 @@ type world struct {
 	// standby is the other site of a pair, also while it is fenced. hub is another registry. Both may be nil.
 	standby, hub *site
 	pair         pair
+	habit        habit
 	backup       *madeBackup
 	edges        []*edgeHost
 	// moving is set while a step makes a site, or changes the roles of sites.
@@ -96,6 +100,8 @@ type world struct {
 	// thaws counts the attempts to end a freeze.
 	thaws    int
 	restores int
+	// remediesRun counts those that anybody has tried.
+	remediesRun int
 	// sealKeys has the lines of all sites, for a restore.
 	sealKeys string
 

@@ -1,0 +1,57 @@
+package simtest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// crossing is a meeting of steps at which atoll is known to fail. Unless --cross names it, seeds don't draw it, or don't judge its
+// outcome where the steps can't be kept apart. Whoever mends the fault deletes the crossing.
+type crossing string
+
+const (
+	// A client deletes a platform that a live index lists. The index is not reported as broken.
+	deleteListedPlatform crossing = "delete-listed-platform"
+	// An index is deleted for good whose platforms have tags or indexes of their own. The platforms stay.
+	foreverWithHelpers crossing = "forever-with-helpers"
+	// A deletion takes a platform that a running push has sent or confirmed. The push succeeds without it.
+	pushBesideForever crossing = "push-beside-forever"
+	// An index is banned while it is in history. Its platforms are still served.
+	banOfDeletedIndex crossing = "ban-of-deleted-index"
+	// A disk returns after it was taken out of service, and nobody restarts the node. The disk stays out.
+	diskReturnsAtNight crossing = "disk-returns-at-night"
+	// A node is stopped, as the status allows, while a disk of another one hangs. Reads from sound disks fail.
+	stopBesideHangingDisk crossing = "stop-beside-hanging-disk"
+	// One transfer lasts through the restarts of two other nodes. It fails.
+	transferAcrossRestarts crossing = "transfer-across-restarts"
+	// A node that may join starts once with an empty mount point. It can't return with its disk.
+	emptyMountPointMayJoin crossing = "empty-mount-point-may-join"
+	// After a recovery, new machines join without a removal by force. They are refused, so nothing is refilled.
+	joinAfterRecovery crossing = "join-after-recovery"
+	// An upstream answers 404 during an outage. Its images stay withdrawn.
+	outageWith404 crossing = "outage-with-404"
+	// An upstream deletes a digest when its tag moves forward. The status advises a ban.
+	vanishingDigest crossing = "vanishing-digest"
+)
+
+var crossings = []crossing{
+	deleteListedPlatform, foreverWithHelpers, pushBesideForever, banOfDeletedIndex, diskReturnsAtNight, stopBesideHangingDisk,
+	transferAcrossRestarts, emptyMountPointMayJoin, joinAfterRecovery, outageWith404, vanishingDigest,
+}
+
+func (w *world) crosses(c crossing) bool { return slices.Contains(w.crossed, c) }
+
+func (o *options) setCrossed(text string) error {
+	for name := range strings.SplitSeq(text, ",") {
+		switch {
+		case name == "all":
+			o.crossed = append(o.crossed, crossings...)
+		case slices.Contains(crossings, crossing(name)):
+			o.crossed = append(o.crossed, crossing(name))
+		default:
+			return fmt.Errorf("%q is no crossing: give all, or some of %s", name, joined(crossings))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,166 @@
+package simtest
+
+import (
+	"errors"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
+)
+
+// This file stops nodes as the manual says, and holds the site to what it has promised before.
+
+var stopKinds = []kind{
+	{name: "rolling restart", weight: 2, take: (*step).restartInTurn, alone: true},
+	{name: "stop a node after a check", weight: 1, take: (*step).stopAfterCheck, alone: true, routes: []string{operator.CheckStopOp.ID}},
+	{name: "maintenance", weight: 2, take: (*step).maintain, alone: true, routes: []string{operator.BeginMaintenanceOp.ID, operator.EndMaintenanceOp.ID}},
+	stopOfAnyNode,
+}
+
+var stopOfAnyNode = kind{name: "stop any one node", weight: 2, take: (*step).stopAnyNode, alone: true}
+
+// isNoticed reports whether the status has had its time to notice the last fault.
+func (w *world) isNoticed() bool { return time.Since(w.lastFault) > noticeTime }
+
+// awaitNotice mostly waits until a promise of the status can be judged.
+func (s *step) awaitNotice() {
+	if s.chance(70) {
+		s.await(noticeTime+5*time.Second, s.isNoticed)
+	}
+}
+
+// mayStop asks as 'atoll upgrade check' does.
+func (s *step) mayStop(m *machine) bool {
+	check, err := call(s.world, bySocket(m), operator.CheckStopOp, operator.CheckStopInput{})
+	return err == nil && check.Ready
+}
+
+func (s *step) stopAfterCheck() {
+	s.awaitNotice()
+	if m := s.node(s.primary); s.mayStop(m) {
+		s.tryWithout(m, m.name+" says that it may be stopped")
+	}
+}
+
+func (s *step) maintain() {
+	s.awaitNotice()
+	m := s.node(s.primary)
+	in := operator.BeginMaintenanceInput{Node: m.name, For: oneOf(s.dice, "1m", "3m")}
+	begun, err := call(s.world, s.operator(m.site), operator.BeginMaintenanceOp, in)
+	s.tell("%s for %s: %s", m.name, in.For, told(err))
+	if err != nil || begun.Until == nil {
+		return
+	}
+	s.tryWithout(m, "the site says that it can do without "+m.name)
+	s.spawn(func() {
+		s.await(time.Hour, func() bool { return !m.held })
+		s.tell("%s ends: %s", m.name, told(request(s, s.operator(m.site), operator.EndMaintenanceOp, operator.AboutNode{Node: m.name})()))
+	})
+}
+
+func (s *step) stopAnyNode() {
+	s.awaitNotice()
+	asked := s.node(s.primary)
+	status, err := s.status(asked)
+	stopped := oneOf(s.dice, those(asked.site.machines, (*machine).isFree)...)
+	if err == nil && stopped != nil && status.Survives != nil && status.Survives.Nodes > 0 {
+		s.tryWithout(stopped, asked.name+" says that the site survives "+status.SurvivesText)
+	}
+}
+
+// tryWithout stops a node for a while. The others must serve, unless the site has a fault that it can't know of, or gets another one.
+func (s *step) tryWithout(m *machine, promise string) {
+	at := m.site
+	knowsItsFaults := func() bool {
+		isStalled := slices.ContainsFunc(at.machines, (*machine).hasStall) && !s.crosses(stopBesideHangingDisk)
+		return len(at.damaged) == 0 && !at.overwhelmed && !isStalled && !slices.ContainsFunc(at.machines, (*machine).missedRotation)
+	}
+	isJudged := knowsItsFaults() && s.isNoticed() && s.hasCanary(at)
+	if !s.stopForAWhile(m) || !isJudged {
+		return
+	}
+	s.report.Taken[checkOfPromise]++
+	stopped := s.lastFault
+	s.await(endTimeout, func() bool { return !m.runs() || !m.held })
+	s.emptyCaches(at)
+	err := s.persist(recoveryTime, func() error { return s.pullSome(at) })
+	if err != nil && knowsItsFaults() && s.lastFault.Equal(stopped) && at == s.primary {
+		s.violate(okMeansServed, "%s, but without %s it has failed for %s: %v", promise, m.name, recoveryTime, err)
+	}
+}
+
+// pullSome reads the newest images at a node without a fault, if there is one.
+func (s *step) pullSome(at *site) error {
+	m := oneOf(s.dice, those(at.running(), func(m *machine) bool { return m.troubles == 0 })...)
+	if m == nil {
+		return nil
+	}
+	errs := []error{s.clientOf(m, canaryRepository, s.admin).pull(canaryTag)}
+	tags := those(s.keys, func(k key) bool { return k.kind == ofTag })
+	for _, tag := range tags[max(0, len(tags)-6):] {
+		_, owed := s.viewOf(at).pull(s.clientOf(m, tag.scope, s.admin), tag.name)
+		errs = append(errs, owed)
+	}
+	return errors.Join(errs...)
+}
+
+// awaitQuiet reports whether the primary has come to be ok, with no fault and no other step at work on it.
+func (s *step) awaitQuiet() bool {
+	at := s.primary
+	isQuiet := func() bool {
+		isBusy := s.moving || s.freezing || s.pair.promoting || at.restore != nil
+		isSound := len(at.damaged) == 0 && !at.overwhelmed && len(those(at.machines, (*machine).isFree)) == len(at.machines)
+		return s.isCalm() && !isBusy && isSound && at == s.primary && len(at.machines) >= 3
+	}
+	return s.await(time.Minute, isQuiet) && s.checkOK(at) == nil && s.tryCanary(s.node(at)) == nil && isQuiet()
+}
+
+// restartInTurn restarts all nodes but one, at which clients push and pull meanwhile. None of their requests may fail.
+func (s *step) restartInTurn() {
+	if !s.awaitQuiet() {
+		return
+	}
+	kept := s.node(s.primary)
+	s.tell("all but %s", kept.name)
+	kept.setSpeed(nettest.Speed{Delay: lan.Delay, BytesPerSecond: scaledBytesPerSecond})
+	defer kept.setSpeed(lan)
+	lastFault := s.lastFault
+	judge := func(what string, err error) {
+		if err != nil && statusOf(err) != http.StatusInsufficientStorage && s.lastFault.Equal(lastFault) {
+			s.violate(okMeansServed, "the planned restarts of other nodes have failed %s at %s: %v", what, kept.name, err)
+		}
+	}
+	isRestarting, isPushing := true, true
+	s.spawn(func() {
+		for ; isRestarting; s.sleep(3 * time.Second) {
+			judge("a short transfer", s.tryCanary(kept))
+		}
+	})
+	s.spawn(func() {
+		large := s.newImage(s.newLayer(s.dice, largeLayerBytes))
+		judge("a long push", s.slowly(s.clientOf(kept, canaryRepository, s.admin)).push(s.dice, "large", large))
+		isPushing = false
+	})
+	s.sleep(s.between(0, 20*time.Second))
+	for _, m := range those(kept.site.machines, func(m *machine) bool { return m != kept }) {
+		if !s.await(time.Minute, func() bool { return s.mayStop(m) }) || s.restartNow(m) != nil {
+			break
+		}
+		if !s.await(time.Minute, func() bool { return s.isReady(m) }) {
+			break
+		}
+		s.say("%s has restarted, and is ready", m.name)
+		s.await(slowRequestTimeout, func() bool { return !isPushing || s.crosses(transferAcrossRestarts) })
+	}
+	isRestarting = false
+	s.await(slowRequestTimeout, func() bool { return !isPushing })
+	lastFault = time.Now() // The next steps may fail the last short transfer.
+}
+
+func (s *step) isReady(m *machine) bool {
+	_, err := s.clientOf(m, "", s.anonymous).do(http.MethodGet, "http://"+m.at(node.DefaultOperationsPort)+"/readyz", nil)
+	return err == nil
+}
