@@ -10,8 +10,8 @@ import (
 const (
 	largeLayerBytes = 6 << 20
 	maxLargeLayers  = 2
-	// scaledBytesPerSecond is to a large layer what a gigabit is to 5 GB.
-	scaledBytesPerSecond = 128 << 10
+	// scaledBytesPerSecond is to a large layer what a gigabit is to 3 GB.
+	scaledBytesPerSecond = 256 << 10
 	// slowRequestTimeout is longer than any slow transfer.
 	slowRequestTimeout = 4 * time.Minute
 )
@@ -23,7 +23,7 @@ var largeKinds = []kind{
 
 // slowly returns a client that moves a large layer in about a minute.
 func (s *step) slowly(c registryClient) registryClient {
-	c.bytesPerSecond = scaledBytesPerSecond * oneOf(s.dice, 2, 3) / 4
+	c.bytesPerSecond = scaledBytesPerSecond / oneOf(s.dice, 2, 4)
 	return c
 }
 

@@ -124,25 +124,20 @@ func (s *step) restartInTurn() {
 		return
 	}
 	kept := s.node(s.primary)
-	s.tell("all but %s", kept.name)
-	kept.setSpeed(nettest.Speed{Delay: lan.Delay, BytesPerSecond: scaledBytesPerSecond})
 	defer kept.setSpeed(lan)
+	what, isLong, transfer := s.drawTransfer(kept)
+	s.tell("all but %s, beside %s", kept.name, what)
 	lastFault := s.lastFault
-	judge := func(what string, err error) {
-		if err != nil && statusOf(err) != http.StatusInsufficientStorage && s.lastFault.Equal(lastFault) {
-			s.violate(okMeansServed, "the planned restarts of other nodes have failed %s at %s: %v", what, kept.name, err)
-		}
-	}
-	isRestarting, isPushing := true, true
+	isRestarting, isTransferring := true, false
 	s.spawn(func() {
-		for ; isRestarting; s.sleep(3 * time.Second) {
-			judge("a short transfer", s.tryCanary(kept))
+		for ; isRestarting; s.sleep(2 * time.Second) {
+			isTransferring = true
+			err := transfer()
+			isTransferring = false
+			if err != nil && statusOf(err) != http.StatusInsufficientStorage && s.lastFault.Equal(lastFault) {
+				s.violate(okMeansServed, "the planned restarts of other nodes have failed %s at %s: %v", what, kept.name, err)
+			}
 		}
-	})
-	s.spawn(func() {
-		large := s.newImage(s.newLayer(s.dice, largeLayerBytes))
-		judge("a long push", s.slowly(s.clientOf(kept, canaryRepository, s.admin)).push(s.dice, "large", large))
-		isPushing = false
 	})
 	s.sleep(s.between(0, 20*time.Second))
 	for _, m := range those(kept.site.machines, func(m *machine) bool { return m != kept }) {
@@ -153,11 +148,29 @@ func (s *step) restartInTurn() {
 			break
 		}
 		s.say("%s has restarted, and is ready", m.name)
-		s.await(slowRequestTimeout, func() bool { return !isPushing || s.crosses(transferAcrossRestarts) })
+		if isLong && !s.crosses(transferAcrossRestarts) {
+			break
+		}
 	}
 	isRestarting = false
-	s.await(slowRequestTimeout, func() bool { return !isPushing })
-	lastFault = time.Now() // The next steps may fail the last short transfer.
+	s.await(slowRequestTimeout, func() bool { return !isTransferring })
+}
+
+// drawTransfer returns what clients do at a node during a rolling restart. For a long push it slows that node's links.
+func (s *step) drawTransfer(at *machine) (what string, isLong bool, transfer func() error) {
+	if s.chance(40) {
+		return "short pushes and pulls", false, func() error { return s.tryCanary(at) }
+	}
+	c := s.clientOf(at, canaryRepository, s.admin)
+	push := func(c registryClient) error {
+		return c.push(s.dice, "large", s.newImage(s.newLayer(s.dice, largeLayerBytes)))
+	}
+	// A pull that is redirected would be a request to a node that stops.
+	if s.redirect == "off" && push(c) == nil {
+		return "a long pull", true, func() error { return s.slowly(c).pull("large") }
+	}
+	at.setSpeed(nettest.Speed{Delay: lan.Delay, BytesPerSecond: scaledBytesPerSecond})
+	return "a long push", true, func() error { return push(s.slowly(c)) }
 }
 
 func (s *step) isReady(m *machine) bool {
