@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"errors"
 	"net/http"
 	"slices"
 	"time"
@@ -11,7 +12,7 @@ import (
 var pipelineKinds = []kind{
 	{name: "build slowly", weight: 4, take: (*step).buildSlowly},
 	{name: "delete the last release", weight: 3, take: (*step).deleteLastRelease},
-	{name: "delete a platform", weight: 1, take: (*step).deletePlatform},
+	{name: "delete a platform", weight: 1, take: (*step).deletePlatform, crossing: deleteListedPlatform},
 }
 
 // longestWholePush is how long a push may take before rules can have deleted its first platforms as untagged.
@@ -91,7 +92,7 @@ func (s *step) pushBuild(c registryClient, i *image, pause time.Duration) {
 	family := s.begin(key{ofFamily, c.repository, i.digest}, partial)
 	err := s.pushParts(c, i, pause)
 	if err == nil && len(i.parts) > 0 && s.chance(8) {
-		err = errAvoided
+		err = errors.New("the build fails before its index")
 	}
 	if err == nil {
 		err = c.pushBlobs(s.dice, i)
@@ -114,8 +115,8 @@ func (s *step) pushBuild(c registryClient, i *image, pause time.Duration) {
 // pushParts sends what an index lists, unless the repository has it, and then what the jobs of the build leave behind.
 func (s *step) pushParts(c registryClient, i *image, pause time.Duration) error {
 	for _, part := range slices.Concat(i.parts, i.helpers) {
-		_, err := c.do(http.MethodHead, c.path("manifests", part.digest), nil)
-		if err != nil {
+		got, err := c.do(http.MethodHead, c.path("manifests", part.digest), nil)
+		if err != nil || got.isStale() {
 			err = c.push(s.dice, part.digest, part)
 		}
 		if err == nil && i.tagsPlatforms && part.isPlatform {
@@ -135,13 +136,13 @@ func (s *step) settleFamily(family *write, at *site, err error, mustBeWhole bool
 	if slices.ContainsFunc(s.since(family.began), deletes) && !s.crosses(pushBesideForever) {
 		mustBeWhole = false
 	}
-	if err == nil && mustBeWhole {
-		family.value = whole
-	}
+	family.doubted = family.doubted || at != s.primary
 	if outcomeOf(err) != unknown {
 		s.settle(acknowledged, family)
 	}
-	family.doubted = family.doubted || at != s.primary
+	if err == nil && mustBeWhole {
+		s.ripen(family, whole)
+	}
 }
 
 // deleteLastRelease does what a pipeline does with the images of a pull request.
@@ -156,7 +157,7 @@ func (s *step) deleteLastRelease() {
 func (s *step) deletePlatform() {
 	repository := s.drawPipeline()
 	last := s.releases[repository]
-	if last == nil || !s.crosses(deleteListedPlatform) {
+	if last == nil {
 		return
 	}
 	c := s.clientOf(s.node(s.primary), repository, s.admin)

@@ -67,6 +67,7 @@ func (s *step) close() {
 	s.insist(acknowledgedIsServed, 3*patience, s.checkWithdrawals)
 	s.insist(copiesAreEqual, patience, s.compareDumps)
 	for _, at := range s.sites() {
+		s.insist(acknowledgedIsServed, patience, func() error { return s.checkListedTags(at) })
 		s.insist(nodesAgree, patience, func() error { return s.checkSealed(at) })
 		s.insist(nodesAgree, patience, func() error { return s.compareHashes(at) })
 	}
@@ -268,7 +269,7 @@ func (s *step) checkOrphans() {
 
 // orphansAmong asks a node's records, which is the one look inside a node.
 func (s *step) orphansAmong(m *machine, paths []string) (orphans []string) {
-	if !m.runs() {
+	if !m.runs() || m.process.ended || m.process.node.Metadata() == nil {
 		return nil
 	}
 	n := m.process.node

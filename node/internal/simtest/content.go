@@ -73,6 +73,8 @@ type image struct {
 	parts, helpers, signatures []*image
 	// owners are the images that have it as a member.
 	owners []*image
+	// pulls counts those that have read one member, so that each reads the next.
+	pulls int
 	// tag is that of a signature which is no referrer.
 	tag                    string
 	isPlatform, isReferrer bool
@@ -95,7 +97,8 @@ func (i *image) String() string {
 	if len(i.members()) == 0 {
 		return short(i.digest)
 	}
-	return fmt.Sprintf("%s (parts %s, tagged %t, %d helpers, signatures %s)", short(i.digest), i.parts, i.tagsPlatforms, len(i.helpers), i.signatures)
+	return fmt.Sprintf("%s (parts %s, with own tags %t, indexes of jobs %d, signatures %s)",
+		short(i.digest), i.parts, i.tagsPlatforms, len(i.helpers), i.signatures)
 }
 
 // newLayer returns bytes that go into the metadata, into full copies or into stripes.

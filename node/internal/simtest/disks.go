@@ -78,7 +78,7 @@ func (s *step) rotReplacements() {
 		m.held = false
 		pass()
 		replaced := s.orphansAmong(m, those(files(m.volumes, shardFiles), isWholeCopy))
-		s.emptyCaches(m.site)
+		s.noteLosses(m.site, func() { s.emptyCaches(m.site) })
 		others := those(m.site.machines, func(other *machine) bool { return other != m })
 		var hit []string
 		for _, path := range replaced {

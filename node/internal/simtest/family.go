@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -22,8 +23,8 @@ import (
 func (v view) pullMembers(c registryClient, i *image, what string) error {
 	members := i.members()
 	if len(members) > 0 && !v.thorough {
-		v.serial++
-		members = []*image{members[v.serial%len(members)]}
+		i.pulls++
+		members = []*image{members[i.pulls%len(members)]}
 	}
 	var failed error
 	for _, member := range members {
@@ -111,13 +112,38 @@ func (s *step) checkBlobsAreGone() error {
 	}
 	v := s.viewOf(s.primary)
 	var errs []error
-	for _, k := range those(s.keys, func(k key) bool { return k.kind == ofFamily && len(s.writes[k]) == 2 && v.has(k, gone).must }) {
+	wasPushedOnce := func(k key) bool {
+		return len(those(s.writes[k], func(w *write) bool { return w.value == partial })) == 1
+	}
+	for _, k := range those(s.keys, func(k key) bool { return k.kind == ofFamily && wasPushedOnce(k) && v.has(k, gone).must }) {
 		deleted := s.images[k.name]
 		for _, i := range those(append(deleted.members(), deleted), func(i *image) bool { return len(i.blobs) > 0 && len(i.owners) <= 1 }) {
 			c := s.clientOf(s.node(s.primary), k.scope, s.admin)
 			config := digest.FromBytes(i.blobs[len(i.blobs)-1]).String()
 			if got, err := c.do(http.MethodGet, c.path("blobs", config), nil); err == nil && !got.isStale() {
 				errs = append(errs, fmt.Errorf("%s has the blob %s of %s, which was deleted for good", k.scope, short(config), deleted))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// checkListedTags pulls the tags that a site lists and the ledger does not follow, which are those of platforms and signatures.
+func (s *step) checkListedTags(at *site) error {
+	if at.open {
+		return nil
+	}
+	var errs []error
+	for _, repository := range repositories {
+		c := s.clientOf(s.node(at), repository, s.admin)
+		got, _ := c.do(http.MethodGet, c.path("tags", "list"), nil) // The repository may be gone.
+		var list struct{ Tags []string }
+		_ = json.Unmarshal(got.body, &list) // A refusal has no tags.
+		for _, tag := range those(list.Tags, func(tag string) bool { return len(s.writes[key{ofTag, repository, tag}]) == 0 }) {
+			err := c.pull(tag)
+			blob, _ := errors.AsType[blobError](err)
+			if isBanned := statusOf(err) == http.StatusForbidden; err != nil && !isBanned && !at.lost[blob.digest] {
+				errs = append(errs, fmt.Errorf("%s lists %s:%s: %w", c.server, repository, tag, err))
 			}
 		}
 	}

@@ -15,7 +15,7 @@ import (
 var habitKinds = []kind{
 	{name: "the hub limits its rate", weight: 2, take: func(s *step) { s.refuseAtHub(http.StatusTooManyRequests) }},
 	{name: "the hub refuses logins", weight: 1, take: func(s *step) { s.refuseAtHub(http.StatusUnauthorized) }},
-	{name: "the hub has an outage with 404", weight: 2, take: func(s *step) { s.refuseAtHub(http.StatusNotFound) }},
+	{name: "the hub has an outage with 404", weight: 2, take: func(s *step) { s.refuseAtHub(http.StatusNotFound) }, crossing: outageWith404},
 	{name: "the hub replaces a digest", weight: 2, take: (*step).replaceAtHub},
 }
 
@@ -47,9 +47,6 @@ func (w *world) withHabit(next http.Handler) http.Handler {
 
 // refuseAtHub begins while an honest release waits for its minimum age.
 func (s *step) refuseAtHub(status int64) {
-	if status == http.StatusNotFound && !s.crosses(outageWith404) {
-		return
-	}
 	s.beginAging()
 	s.tell("a release: %s", told(s.updateTool()))
 	s.getAged("latest")

@@ -65,6 +65,8 @@ type write struct {
 	began, ended moment
 	// doubted says that it need not have taken effect, or may have been lost in a disaster. It then replaces no earlier write.
 	doubted bool
+	// lastsUntil, unless it is 0, is the moment after which no new read can see it.
+	lastsUntil moment
 }
 
 func (w *write) isPush() bool { return w.kind == ofImage && w.value == present || w.value == whole }
@@ -136,7 +138,8 @@ func (l *ledger) values(k key, from moment) (possible []string) {
 		possible = append(possible, absent)
 	}
 	for _, w := range l.writes[k] {
-		if w.ended > replacedBefore && !slices.Contains(possible, w.value) {
+		isOver := w.lastsUntil != 0 && w.lastsUntil < from && !w.doubted
+		if w.ended > replacedBefore && !isOver && !slices.Contains(possible, w.value) {
 			possible = append(possible, w.value)
 		}
 	}
@@ -164,4 +167,12 @@ func (l *ledger) is(k key, from moment, wanted ...string) odds {
 		result = odds{result.may || matches, result.must && matches}
 	}
 	return result
+}
+
+// ripen gives an acknowledged write another value from its end on. Reads that began before may still see the first one.
+func (l *ledger) ripen(w *write, value string) {
+	earlier := *w
+	earlier.lastsUntil = w.ended
+	l.writes[w.key] = append(l.writes[w.key], &earlier)
+	w.value = value
 }

@@ -56,7 +56,7 @@ func (s *step) followSomeAdvice() {
 	}
 }
 
-// isLeftAlone reports whether a site has to get over its faults by itself. The operator then only finishes what people have begun.
+// isLeftAlone reports whether a site has to get over its faults by itself.
 func (s *step) isLeftAlone(at *site) bool { return s.unattended && !at.overwhelmed && !at.rolledBack }
 
 // followAdvice reads the status of a site, and the last words of its nodes, and runs the remedies that these name.

@@ -174,7 +174,7 @@ func (r *runner) neverTaken() []string {
 		missing[check] = r.total.Taken[check] == 0
 	}
 	for _, k := range allKinds() {
-		missing[k.name] = r.total.Taken[k.name] == 0
+		missing[k.name] = r.total.Taken[k.name] == 0 && k.crossing == ""
 		for _, id := range k.routes {
 			missing[id] = r.total.Routes[id] == 0
 		}

@@ -76,6 +76,7 @@ func (r *runner) explain(found result) {
 	}
 	if len(found.Crossed) > 0 {
 		command += " --cross " + joined(found.Crossed)
+		fmt.Fprintln(r.out, "If it fails without --cross too, this is none of the known faults.")
 	}
 	fmt.Fprintf(r.out, "The nodes' log is in %s. Goroutines run in another order each time, so this may take several tries:\n  %s\n", found.Folder, command)
 }

@@ -26,7 +26,7 @@ type setup struct {
 	byName, scheduledBackups bool
 	// sealed says that nodes start with a seal key. A step may turn it on.
 	sealed bool
-	// unattended says that nobody runs a remedy before the closing checks, and then none for a fault that has passed.
+	// unattended says that no step follows the status, and that a site which has lost nothing is neither refilled nor loses a node.
 	unattended bool
 	// repairRate is in bytes a second. At the lowest, repairs take a while, as they do with terabytes.
 	redirect, reads, repairRate string

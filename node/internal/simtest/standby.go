@@ -20,6 +20,9 @@ var standbyKinds = []kind{
 type pair struct {
 	token string
 	epoch uint64
+	// mark is the place in the primary's log that the standby has yet to report, and marked the moment before it.
+	mark   *standbys.StandbyMark
+	marked moment
 	// follows says that the standby was told to follow the primary, and caughtUp that it has had everything since.
 	follows, caughtUp bool
 	// promoting says that a promotion was asked for and may still happen, and forcing that one by force was.
@@ -63,13 +66,11 @@ func (s *step) follow(force bool) error {
 
 // watchPair learns how far the standby has come, as 'atoll standby status --wait' does, and when it has become the primary.
 func (s *step) watchPair() {
-	var mark *standbys.StandbyMark
-	var marked moment
 	for ; ; s.sleep(2 * time.Second) {
-		if mark == nil {
-			marked = s.now()
-			if got, err := call(s.world, bySocket(s.node(s.primary)), standbys.GetMark, api.None{}); err == nil {
-				mark = got
+		if s.pair.mark == nil {
+			s.pair.marked = s.now()
+			if got, err := call(s.world, bySocket(s.node(s.primary)), standbys.GetMark, api.None{}); err == nil && s.pair.marked != 0 {
+				s.pair.mark = got
 			}
 		}
 		status, err := call(s.world, bySocket(s.node(s.standby)), standbys.GetStatus, api.None{})
@@ -77,13 +78,12 @@ func (s *step) watchPair() {
 		case err != nil:
 		case status.Role == standbys.RolePrimary && status.Epoch > s.pair.epoch && s.pair.promoting:
 			s.swapSites(status.Epoch)
-			mark = nil
-		case mark == nil || !s.pair.follows || status.Role != standbys.RoleStandby || status.Epoch < s.pair.epoch || len(status.Standbys) == 0:
-		case status.Standbys[0].CompleteIndex >= mark.LogIndex && !s.pair.promoting:
-			s.standby.has = marked
+		case s.pair.mark == nil || !s.pair.follows || status.Role != standbys.RoleStandby || status.Epoch < s.pair.epoch || len(status.Standbys) == 0:
+		case status.Standbys[0].CompleteIndex >= s.pair.mark.LogIndex && !s.pair.promoting:
+			s.standby.has = s.pair.marked
 			s.pair.epoch = status.Epoch
 			s.pair.caughtUp = true
-			mark = nil
+			s.pair.mark = nil
 		}
 	}
 }

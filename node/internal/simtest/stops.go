@@ -79,17 +79,24 @@ func (s *step) tryWithout(m *machine, promise string) {
 		return len(at.damaged) == 0 && !at.overwhelmed && !isStalled && !slices.ContainsFunc(at.machines, (*machine).missedRotation)
 	}
 	isJudged := knowsItsFaults() && s.isNoticed() && s.hasCanary(at)
-	if !s.stopForAWhile(m) || !isJudged {
+	if !isJudged || !m.isFree() {
+		s.stopForAWhile(m)
 		return
 	}
+	s.tell("%s stops, since %s", m.name, promise)
 	s.report.Taken[checkOfPromise]++
+	m.held = true
+	pass := s.trouble([]*machine{m})
 	stopped := s.lastFault
-	s.await(endTimeout, func() bool { return !m.runs() || !m.held })
-	s.emptyCaches(at)
+	m.stop()
+	s.noteLosses(at, func() { s.emptyCaches(at) })
 	err := s.persist(recoveryTime, func() error { return s.pullSome(at) })
 	if err != nil && knowsItsFaults() && s.lastFault.Equal(stopped) && at == s.primary {
 		s.violate(okMeansServed, "%s, but without %s it has failed for %s: %v", promise, m.name, recoveryTime, err)
 	}
+	m.start()
+	m.held = false
+	pass()
 }
 
 // pullSome reads the newest images at a node without a fault, if there is one.
@@ -144,8 +151,8 @@ func (s *step) restartInTurn() {
 		if !s.await(time.Minute, func() bool { return s.mayStop(m) }) || s.restartNow(m) != nil {
 			break
 		}
-		if !s.await(time.Minute, func() bool { return s.isReady(m) }) {
-			break
+		if !s.await(time.Minute, func() bool { return s.isReady(m) || m.retired }) && s.lastFault.Equal(lastFault) {
+			s.violate(okMeansServed, "%s is not ready a minute after a planned restart", m.name)
 		}
 		s.say("%s has restarted, and is ready", m.name)
 		if isLong && !s.crosses(transferAcrossRestarts) {
