@@ -29,6 +29,8 @@ const (
 	emptyMountPointMayJoin crossing = "empty-mount-point-may-join"
 	// After a recovery, new machines join without a removal by force. They are refused, so nothing is refilled.
 	joinAfterRecovery crossing = "join-after-recovery"
+	// An unfinished upload loses too many shards. Until it expires, the status says ok, and that the site survives nothing more.
+	lostUpload crossing = "lost-upload"
 	// An upstream answers 404 during an outage. Its images stay withdrawn.
 	outageWith404 crossing = "outage-with-404"
 	// An upstream deletes a digest when its tag moves forward. The status advises a ban.
@@ -37,7 +39,7 @@ const (
 
 var crossings = []crossing{
 	deleteListedPlatform, foreverWithHelpers, pushBesideForever, banOfDeletedIndex, diskReturnsAtNight, stopBesideHangingDisk,
-	transferAcrossRestarts, emptyMountPointMayJoin, joinAfterRecovery, outageWith404, vanishingDigest,
+	transferAcrossRestarts, emptyMountPointMayJoin, joinAfterRecovery, lostUpload, outageWith404, vanishingDigest,
 }
 
 func (w *world) crosses(c crossing) bool { return slices.Contains(w.crossed, c) }
