@@ -59,7 +59,7 @@ func (s *step) rotFiles(machines []*machine, paths []string, beyondPromise bool)
 	})
 }
 
-// rotReplacements keeps a machine away until its shards are rebuilt. Once it is back, the other copies of some small layers rot, so
+// rotReplacements keeps a machine away until its shards are rebuilt. Before it returns, the other copies of its small layers rot, so
 // that its replaced shards are the last ones.
 func (s *step) rotReplacements() {
 	m, isSecond := s.victimOfDamage()
@@ -72,22 +72,20 @@ func (s *step) rotReplacements() {
 	s.spawn(func() {
 		switchOn := s.switchOff(m)
 		s.await(s.downAfter+20*time.Second, func() bool { return s.closing })
-		switchOn()
-		m.start()
-		s.sleep(5 * time.Second)
-		m.held = false
-		pass()
-		replaced := s.orphansAmong(m, those(files(m.volumes, shardFiles), isWholeCopy))
 		s.noteLosses(m.site, func() { s.emptyCaches(m.site) })
 		others := those(m.site.machines, func(other *machine) bool { return other != m })
 		var hit []string
-		for _, path := range replaced {
+		for _, path := range those(files(m.volumes, shardFiles), isWholeCopy) {
 			origin := filepath.Base(path)[:2*layout.OriginBytes]
 			for _, other := range others {
 				hit = append(hit, files(other.volumes, "shards/??/"+origin+"*")...)
 			}
 		}
 		s.rotFiles(others, hit, true)
+		switchOn()
+		m.start()
+		m.held = false
+		pass()
 		s.await(2*s.sweepGrace, func() bool { return len(hit) == 0 }) // The closing checks would find the rot before a sweep.
 	})
 }
