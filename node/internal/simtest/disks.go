@@ -62,8 +62,11 @@ func (s *step) rotFiles(machines []*machine, paths []string, beyondPromise bool)
 // rotReplacements keeps a machine away until its shards are rebuilt. Before it returns, the other copies of its small layers rot, so
 // that its replaced shards are the last ones.
 func (s *step) rotReplacements() {
-	m, isSecond := s.victimOfDamage()
-	if m == nil || isSecond || m.site.overwhelmed {
+	for range 3 { // No backup and no cache has these yet.
+		s.pushBuild(s.clientOf(s.node(s.primary), "blue/app", s.admin), s.newImage(s.newLayer(s.dice, 40<<10)), 0)
+	}
+	m, _ := s.victimOfDamage()
+	if m == nil {
 		return
 	}
 	m.held = true
