@@ -28,7 +28,7 @@ func TestRulesSpareWhatRuns(t *testing.T) {
 	idle := s.push("team/app", "idle")
 	s.push("team/app", "newest")
 	report := s.reportOf("HOST/team/app@"+r.amd64.Digest.String()+" web", "localhost:1/team/app:template nightly", "quay.io/other/tool db")
-	s.atoll(report, "3 new, 0 gone, 1 from other")
+	s.atoll(report, "4 new, 0 gone, 1 from other") // The digest is also in team/copy.
 	s.atoll(report, "0 new, 0 gone")
 	s.refused(s.reportOf(""), "--allow-empty")
 	s.atoll("running list team/app:v1", "prod web", "!nightly")
@@ -44,7 +44,7 @@ func TestRulesSpareWhatRuns(t *testing.T) {
 	for _, held := range []any{r.index.Digest, r.amd64.Digest, r.arm64.Digest, r.referrer.Digest, cosignTag(r.index.Digest.String()), "template"} {
 		s.http(200, "GET", fmt.Sprint("/v2/team/app/manifests/", held), "")
 	}
-	s.atoll("running reporter remove prod", "3 images")
+	s.atoll("running reporter remove prod", "4 images")
 	s.atoll("retention run")
 	s.atoll("tag list team/app", "!template")
 }

@@ -24,7 +24,7 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// idLooks bounds the repositories among which an image is looked for that has only an ID.
+// idLooks bounds the repositories among which a digest or an ID is looked for.
 const idLooks = 1000
 
 // maxNameBytes is what the state takes. One pod with a longer name must not fail its cluster's report.
@@ -69,6 +69,8 @@ type resolver struct {
 	ownHosts map[string]bool
 
 	images map[imageName]*proto.RunningImage
+	// copies has, for a name's host and path, the repositories in which its digests were found.
+	copies map[string][]string
 	// matches counts what lines have led to, which bounds the work.
 	matches int
 	// denied has the images that the caller may not pull, and nameless the IDs that were not found.
@@ -77,26 +79,34 @@ type resolver struct {
 
 func (k *Keeper) resolve(ctx context.Context, reporter, lines string) (*resolver, error) {
 	r := &resolver{Keeper: k, reporter: reporter, pulls: k.api.RepositoryFilter(ctx), ownHosts: map[string]bool{"": false}, images: map[imageName]*proto.RunningImage{}}
+	return r, r.addLines(ctx, lines)
+}
+
+// addLines takes all digests first, since they show under which paths the tags of other lines are.
+func (r *resolver) addLines(ctx context.Context, lines string) error {
+	r.copies = map[string][]string{}
+	if err := r.eachLine(ctx, lines, r.addByDigest); err != nil {
+		return err
+	}
+	return r.eachLine(ctx, lines, r.addByName)
+}
+
+func (r *resolver) eachLine(ctx context.Context, lines string, add func(context.Context, line, string, reference.Reference) error) error {
 	number := 0
 	for text := range strings.FieldsFuncSeq(lines, func(c rune) bool { return c == '\n' }) {
 		if number++; number > running.MaxReportLines || r.matches > 3*running.MaxReportLines {
-			return nil, api.Invalid("the report has more than %d different images, so nothing was changed: divide it among reporters", running.MaxReportLines)
+			return api.Invalid("the report has more than %d different images with their copies, so nothing was changed: divide it among reporters", running.MaxReportLines)
 		}
 		l, err := parseLine(text)
 		host, image, nameErr := running.ParseName(l.name)
-		switch {
-		case err != nil || nameErr != nil && l.name != "":
-			err = api.Invalid("line %d of the report is wrong, so nothing was changed: %.300v", number, cmp.Or(err, nameErr))
-		case l.name == "":
-			err = r.addByID(ctx, l)
-		default:
-			err = r.addByName(ctx, l, host, image)
+		if err != nil || nameErr != nil && l.name != "" {
+			return api.Invalid("line %d of the report is wrong, so nothing was changed: %.300v", number, cmp.Or(err, nameErr))
 		}
-		if err != nil {
-			return nil, err
+		if err := add(ctx, l, host, image); err != nil {
+			return err
 		}
 	}
-	return r, nil
+	return nil
 }
 
 func (r *resolver) warnings() (warnings []string) {
@@ -127,30 +137,59 @@ func (r *resolver) add(l line, repository string, references ...string) {
 	}
 }
 
-func (r *resolver) addByID(ctx context.Context, l line) error {
-	matches, err := r.Store.FindDigest(ctx, l.id, r.pulls, idLooks, idLooks)
-	if len(matches) == 0 {
+// addByDigest holds a line's digest or ID in every repository that has it. A node may pull from another path than its pods show.
+func (r *resolver) addByDigest(ctx context.Context, l line, host string, image reference.Reference) error {
+	digest := cmp.Or(image.Digest, l.id)
+	if digest == "" {
+		return nil
+	}
+	matches, err := r.Store.FindDigest(ctx, digest, r.pulls, idLooks, idLooks)
+	if len(matches) == 0 && l.name == "" {
 		r.nameless = append(r.nameless, l.id)
 	}
+	name := host + "/" + image.Repository
 	for _, match := range matches {
 		r.add(l, match.Repository, match.Manifest)
+		if known := r.copies[name]; len(known) < idLooks && !slices.Contains(known, match.Repository) {
+			r.copies[name] = append(known, match.Repository)
+		}
 	}
 	return err
 }
 
 // addByName holds an image in every repository that has it and that a pull could have read. If none has it, it is listed where it belongs.
 func (r *resolver) addByName(ctx context.Context, l line, host string, image reference.Reference) error {
-	named := cmp.Or(image.Digest, image.Tag)
+	if l.name == "" {
+		return nil
+	}
 	home, others, err := r.repositoriesOf(ctx, host, image.Repository)
 	if err != nil {
 		return err
 	}
-	found := false
-	for _, repository := range slices.Compact(slices.Sorted(slices.Values(append(others, home)))) {
+	hasName, hasImage, err := r.addFrom(ctx, l, image, append(others, home))
+	found := hasImage || hasName && !isElsewhere(home) // Another registry's tag may be another image here.
+	if err == nil && !found {
+		_, hasImage, err = r.addFrom(ctx, l, image, r.copies[host+"/"+image.Repository])
+		found = hasImage && isElsewhere(home) // A copy does not help a pull from a repository here that lacks the image.
+	}
+	switch {
+	case !isElsewhere(home) && !r.pulls(home):
+		r.denied = append(r.denied, l.name)
+	case !found:
+		r.add(l, brief.Cut(home, maxNameBytes), cmp.Or(image.Digest, image.Tag))
+	}
+	return err
+}
+
+// addFrom holds a line in some repositories. It reports whether one has the line's tag or digest, and whether one has that very image.
+func (r *resolver) addFrom(ctx context.Context, l line, image reference.Reference, repositories []string) (hasName, hasImage bool, _ error) {
+	named := cmp.Or(image.Digest, image.Tag)
+	for _, repository := range slices.Compact(slices.Sorted(slices.Values(repositories))) {
 		if repository == "" || isElsewhere(repository) || !r.pulls(repository) {
 			continue
 		}
 		byName, nameErr := r.Store.LocalManifestsOf(repository, named)
+		byTag, tagErr := r.Store.LocalManifestsOf(repository, image.Tag)
 		id := l.id
 		if id == "" && len(byName) == 0 { // Somebody may have deleted a template's tag.
 			id = r.Store.LocalRestorable(repository, named)
@@ -159,24 +198,22 @@ func (r *resolver) addByName(ctx context.Context, l line, host string, image ref
 		if idErr == nil && id != "" && len(byID) == 0 && len(byName) > 0 && image.Digest == "" {
 			byID, idErr = r.twinsOf(ctx, repository, id)
 		}
-		if err := cmp.Or(nameErr, idErr); err != nil {
-			return err
+		if err := cmp.Or(nameErr, tagErr, idErr); err != nil {
+			return false, false, err
 		}
 		if len(byName)+len(byID) > 0 {
-			found = found || !isElsewhere(home) || image.Digest != "" || len(byID) > 0 // The same tag may be another image there.
+			hasName = true
+			hasImage = hasImage || image.Digest != "" || len(byID) > 0
 			r.add(l, repository, named)
 		}
 		if image.Digest == "" || len(byName) == 0 {
 			r.add(l, repository, byID...)
 		}
+		if image.Digest != "" && len(byName) > 0 && len(byTag) > 0 { // NAME:TAG@DIGEST needs no tag, so an absent one is not listed.
+			r.add(l, repository, image.Tag)
+		}
 	}
-	switch {
-	case !isElsewhere(home) && !r.pulls(home):
-		r.denied = append(r.denied, l.name)
-	case !found:
-		r.add(l, brief.Cut(home, maxNameBytes), named)
-	}
-	return nil
+	return hasName, hasImage, nil
 }
 
 // twinsOf returns the manifests of a repository that have the config of one in another repository. An engine takes those for one
