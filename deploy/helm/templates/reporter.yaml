@@ -23,8 +23,8 @@ kind: ClusterRole
 metadata:
   name: {{ .Release.Namespace }}-{{ $name }}
 rules:
-  - {apiGroups: [""], resources: [pods], verbs: [list]}
-  - {apiGroups: [apps], resources: [deployments, statefulsets, daemonsets], verbs: [list]}
+  - {apiGroups: [""], resources: [pods, nodes], verbs: [list]}
+  - {apiGroups: [apps], resources: [deployments, replicasets, statefulsets, daemonsets], verbs: [list]}
   - {apiGroups: [batch], resources: [cronjobs, jobs], verbs: [list]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -74,7 +74,36 @@ func (l *list) askEngine(ctx context.Context, engine string) (err error) {
 			break
 		}
 	}
+	if err == nil && engine == "crictl" {
+		return l.addPinned(ctx)
+	}
 	return err
+}
+
+// addPinned adds the images that a node's engine never removes. Among them is the pause image, which every pod needs and none names.
+func (l *list) addPinned(ctx context.Context) error {
+	output, err := outputOf(ctx, "crictl", "images", "-o", "json")
+	if err != nil {
+		return err
+	}
+	var answer struct {
+		Images []struct {
+			ID                    string
+			RepoTags, RepoDigests []string
+			Pinned                bool
+		}
+	}
+	if err := json.Unmarshal(output, &answer); err != nil {
+		return fmt.Errorf("'crictl images -o json' gave no list of images, so check that it works here: %w", err)
+	}
+	for _, stored := range answer.Images {
+		for _, name := range slices.Concat(stored.RepoTags, stored.RepoDigests) {
+			if stored.Pinned {
+				l.add("pinned", name, stored.ID)
+			}
+		}
+	}
+	return nil
 }
 
 func (l *list) inspectAll(ctx context.Context, engine string) error {

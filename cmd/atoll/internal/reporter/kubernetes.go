@@ -26,9 +26,16 @@ const serviceAccountFolder = "/var/run/secrets/kubernetes.io/serviceaccount"
 // listedResources are those that the chart's reporter may list.
 var listedResources = []string{
 	"api/v1/pods", "apis/apps/v1/deployments", "apis/apps/v1/statefulsets", "apis/apps/v1/daemonsets", "apis/batch/v1/cronjobs", "apis/batch/v1/jobs",
+	"apis/apps/v1/replicasets", "api/v1/nodes",
 }
 
-// kubernetesObject is a pod, or anything with a template of one. It has only the fields that name images and places.
+// optionalResources says what is not held if a role lacks a resource. The rest is still reported then.
+var optionalResources = map[string]string{"replicasets": "replicasets, so no target of a rollback is held", "nodes": "nodes, so no pause image is held"}
+
+// pauseImage finds, in the JSON of a node's images, the usual names of the one that every pod needs and none names.
+var pauseImage = regexp.MustCompile(`"[^"]*[/-]pause(-\w+)?[:@][^/"]+"`)
+
+// kubernetesObject is a node, a pod, or anything with a template of one. It has only the fields that name images and places.
 type kubernetesObject struct {
 	Kind     string
 	Metadata struct {
@@ -40,7 +47,10 @@ type kubernetesObject struct {
 	}
 	Spec     podSpec
 	Template *podTemplate
-	Status   struct{ ContainerStatuses, InitContainerStatuses, EphemeralContainerStatuses []containerStatus }
+	Status   struct {
+		ContainerStatuses, InitContainerStatuses, EphemeralContainerStatuses []containerStatus
+		Images                                                               json.RawMessage // Other kinds than Node may give it any form.
+	}
 }
 
 type podTemplate struct{ Spec podSpec }
@@ -49,6 +59,7 @@ type podSpec struct {
 	Containers, InitContainers, EphemeralContainers []struct{ Name, Image string }
 	Volumes                                         []struct{ Image struct{ Reference string } }
 	Template, JobTemplate                           *podTemplate
+	Replicas                                        json.RawMessage
 }
 
 type containerStatus struct {
@@ -60,6 +71,9 @@ type containerStatus struct {
 
 func (o kubernetesObject) addTo(l *list) error {
 	place, ids := o.place(), map[string]string{}
+	for _, quoted := range pauseImage.FindAllString(string(o.Status.Images), -1) {
+		l.add(place, strings.Trim(quoted, `"`))
+	}
 	for _, status := range slices.Concat(o.Status.ContainerStatuses, o.Status.InitContainerStatuses, o.Status.EphemeralContainerStatuses) {
 		ids[status.Name] = status.ImageID
 		for _, mount := range status.VolumeMounts {
@@ -86,7 +100,8 @@ func (o kubernetesObject) place() string {
 	if owners := o.Metadata.OwnerReferences; len(owners) > 0 && len(o.Spec.Containers) > 0 {
 		kind, name = owners[0].Kind, owners[0].Name
 	}
-	if deployment, found := strings.CutSuffix(name, "-"+o.Metadata.Labels.TemplateHash); found && kind == "ReplicaSet" {
+	isIdle := string(o.Spec.Replicas) == "0" // An earlier revision keeps its own name, since its Deployment does not run it.
+	if deployment, found := strings.CutSuffix(name, "-"+o.Metadata.Labels.TemplateHash); found && kind == "ReplicaSet" && !isIdle {
 		kind, name = "Deployment", deployment
 	}
 	if kind == "Job" && scheduledJob.MatchString(name) {
@@ -128,6 +143,10 @@ func (l *list) readPage(client *http.Client, request *http.Request) (next string
 		return "", err
 	}
 	defer func() { _ = response.Body.Close() }() // only read
+	if gap := optionalResources[path.Base(request.URL.Path)]; gap != "" && response.StatusCode == http.StatusForbidden {
+		l.gaps = append(l.gaps, "the service account may not list "+gap+": add that to its ClusterRole")
+		return "", nil
+	}
 	decoder := json.NewDecoder(response.Body)
 	if begin, _ := decoder.Token(); response.StatusCode != http.StatusOK || begin != json.Delim('{') {
 		return "", fmt.Errorf("it answered %s, and no list: check that the service account may list them in all namespaces", response.Status)

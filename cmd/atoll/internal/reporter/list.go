@@ -38,6 +38,8 @@ type list struct {
 	places map[image][]string
 	// invalid has the names that no engine can pull.
 	invalid map[string]bool
+	// gaps has a warning for each thing that the source has refused to list.
+	gaps []string
 }
 
 func newList() *list { return &list{places: map[image][]string{}, invalid: map[string]bool{}} }
@@ -108,9 +110,9 @@ func (l *list) put(i image, place string) {
 
 func (l *list) warnings() []string {
 	if len(l.invalid) == 0 {
-		return nil
+		return l.gaps
 	}
-	return []string{"these are no names of images, and are left out: " + brief.Join(slices.Sorted(maps.Keys(l.invalid)), maxNamed, ", ")}
+	return append(l.gaps, "these are no names of images, and are left out: "+brief.Join(slices.Sorted(maps.Keys(l.invalid)), maxNamed, ", "))
 }
 
 // lines returns the list as the API takes it. The same containers give the same text, in whatever order they came.

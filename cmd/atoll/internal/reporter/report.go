@@ -35,14 +35,17 @@ func newReportCommand() *cobra.Command {
 		Long: `Read FILE, or standard input for -, and make it the list of the reporter NAME. It has the JSON
 of 'kubectl get', 'docker inspect', podman or crictl, or lines of IMAGE [PLACE]. Only the names
 of images and places are sent. No rule deletes these images until they leave the list.`,
-		Example: `  kubectl get pods,deployments,statefulsets,daemonsets,cronjobs -A -o json | atoll running report prod -
+		Example: `  kubectl get pods,deployments,replicasets,statefulsets,daemonsets,cronjobs,nodes -A -o json | atoll running report prod -
   atoll running report host17 --from docker`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			list, err := f.gather(cmd, args[1:])
 			if err != nil {
 				return fmt.Errorf("%w; nothing was reported", err)
 			}
-			report := running.RunningReport{Lines: list.lines(), AllowEmpty: f.allowEmpty || f.from != "", SilentAfterSeconds: int64(math.Ceil(f.silentAfter.Seconds()))}
+			if f.from != "" && len(list.places) == 0 && !f.allowEmpty {
+				return fmt.Errorf("%s shows this user no containers, so nothing was reported: report rootless ones as their owner or, if nothing runs, give --allow-empty", f.from)
+			}
+			report := running.RunningReport{Lines: list.lines(), AllowEmpty: f.allowEmpty, SilentAfterSeconds: int64(math.Ceil(f.silentAfter.Seconds()))}
 			cli.PrintWarnings(cmd.ErrOrStderr(), list.warnings())
 			answer, err := f.send(cmd, running.ReportInput{OfReporter: running.OfReporter{Name: args[0]}, Body: report})
 			if err != nil {
@@ -55,7 +58,7 @@ of images and places are sent. No rule deletes these images until they leave the
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&f.from, "from", "", "instead of a file, ask this `SOURCE`: docker, podman, crictl or, in a pod, kubernetes")
-	flags.BoolVar(&f.allowEmpty, "allow-empty", false, "accept a file without images, which releases all of the reporter's")
+	flags.BoolVar(&f.allowEmpty, "allow-empty", false, "accept a list without images, which releases all of the reporter's")
 	flags.Var(input.NewDurationFlag(&f.silentAfter, 0), "silent-after", "count the reporter as silent after this `TIME` without a report; by default as before, or 1d")
 	flags.StringVar(&f.passwordFile, "password-file", "", "log in at --server with the robot's secret or the workload's token in this `FILE`")
 	flags.StringVar(&f.username, "username", "", "the `NAME` of that robot")
