@@ -28,6 +28,8 @@ contents:
   - {src: deploy/atoll-report.service, dst: /usr/lib/systemd/system/atoll-report.service, packager: rpm}
   - {src: deploy/atoll-report.timer, dst: /lib/systemd/system/atoll-report.timer, packager: deb}
   - {src: deploy/atoll-report.timer, dst: /usr/lib/systemd/system/atoll-report.timer, packager: rpm}
+  - {src: deploy/package/report-user.service, dst: /usr/lib/systemd/user/atoll-report.service}
+  - {src: deploy/atoll-report.timer, dst: /usr/lib/systemd/user/atoll-report.timer}
   - {src: deploy/package/report-settings, dst: /etc/default/atoll-report, type: config|noreplace}
   - {src: atoll.yaml, dst: /etc/atoll.yaml, type: config|noreplace, file_info: {group: atoll, mode: 0640}}
   - {dst: /etc/atoll, type: dir}
