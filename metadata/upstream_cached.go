@@ -3,8 +3,10 @@ package metadata
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/atollregistry/atoll/proto"
 )
@@ -99,27 +101,59 @@ const (
 	wholeDepth    = 2
 )
 
-// EarlierWhole returns the last image of a tag that can be pulled without the upstream, and was not withdrawn. It returns nil if the
-// current one can, or none. Error: ErrUnavailable.
+// EarlierWhole returns the last image of a tag that serves most platforms without the upstream, and is neither withdrawn nor banned.
+// It returns nil if none is better than the current one. Error: ErrUnavailable.
 func (s *Store) EarlierWhole(ctx context.Context, repository, tag, current string) (earlier *proto.Manifest, err error) {
 	err = s.readNamed(ctx, func(v view) error {
-		if whole, err := v.hasWholePlatform(repository, current, wholeDepth); err != nil || whole {
-			return err
-		}
+		now, nowErr := v.wholePlatforms(repository, current)
+		best := worth(now, now)
 		changes, err := s.tagChanges(v, repository, tag, lastPlace, earlierImages)
 		for _, change := range changes {
-			if err != nil || earlier != nil || change.GetOldDigest() == "" {
+			if err != nil || change.GetOldDigest() == "" {
 				break
 			}
-			whole, wholeErr := v.hasWholePlatform(repository, change.GetOldDigest(), wholeDepth)
+			then, thenErr := v.wholePlatforms(repository, change.GetOldDigest())
 			withdrawn, withdrawnErr := v.isWithdrawn(repository, change.GetOldDigest())
-			if err = cmp.Or(wholeErr, withdrawnErr); err == nil && whole && !withdrawn {
+			banned := s.LocalRulings().Ban(repository, change.GetOldDigest(), time.Now()) != nil
+			if err = cmp.Or(thenErr, withdrawnErr); err == nil && worth(then, now) > best && !withdrawn && !banned {
+				best = worth(then, now)
 				earlier, err = v.manifest(repository, change.GetOldDigest())
 			}
 		}
-		return err
+		return cmp.Or(nowErr, err)
 	})
 	return earlier, err
+}
+
+// worth counts the current image's platforms that are whole in an image. It is 0 if that would take a whole one away.
+func worth(image, current map[string]bool) (rank int) {
+	for named, whole := range current {
+		if image[named] {
+			rank++
+		} else if whole {
+			return 0
+		}
+	}
+	return rank
+}
+
+// wholePlatforms says for each platform of an image whether it is whole, and under "any" whether one is. Attestations are left out.
+func (v view) wholePlatforms(repository, digest string) (map[string]bool, error) {
+	type part struct {
+		Digest   string
+		Platform struct{ OS, Architecture, Variant string }
+	}
+	index := struct{ Manifests []part }{[]part{{Digest: digest}}} // What has no list here is its own part, without a platform.
+	content, _, err := v.Value(bucketManifestContents, keyOf(repository, digest))
+	_ = json.Unmarshal(content, &index)
+	whole := map[string]bool{}
+	for _, part := range index.Manifests {
+		if platform := fmt.Sprint(part.Platform); err == nil && part.Platform.OS != "unknown" && !whole[platform] {
+			whole[platform], err = v.hasWholePlatform(repository, part.Digest, wholeDepth)
+			whole["any"] = whole["any"] || whole[platform]
+		}
+	}
+	return whole, err
 }
 
 // hasWholePlatform reports whether the repository has an image with all its blobs, or an index with such an image.

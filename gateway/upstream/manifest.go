@@ -106,16 +106,19 @@ func (u *Upstreams) answerManifest(ctx context.Context, q question) (*proto.Upst
 	return &proto.UpstreamAnswer{Failure: f, Digest: here.GetDigest(), ValidMs: life.Milliseconds()}, nil
 }
 
-// doubtHollow has a tag checked at each pull while it has moved from a whole image to one whose parts are yet to come. If they
+// doubtHollow has a tag checked at each pull while its image lacks platforms that an earlier one has, and has those fetched. If they
 // can't come, the check fails, and clients get the earlier one.
 func (u *Upstreams) doubtHollow(ctx context.Context, q question, answer *proto.UpstreamAnswer) error {
-	if earlier, err := u.Store.EarlierWhole(ctx, q.repository, q.reference, answer.GetDigest()); err != nil || earlier == nil {
+	earlier, err := u.Store.EarlierWhole(ctx, q.repository, q.reference, answer.GetDigest())
+	if err != nil || earlier == nil {
 		return err
 	}
 	answer.ValidMs = 0
 	if limits := q.client.Limits(); limits.Limit > 0 && limits.Remaining == 0 { // HEAD still works then.
 		return fail(http.StatusTooManyRequests, "its rate limit is used up")
 	}
+	index := blobName{q.repository, answer.GetDigest()}
+	u.following.Join(index, func(ctx context.Context) (any, error) { return nil, u.follow(ctx, index, earlier) })
 	return nil
 }
 

@@ -63,6 +63,8 @@ type Upstreams struct {
 	places, rangePlaces *share.Pool
 	// nameChecks ask whether the default upstream has a name.
 	nameChecks *loop.Flights[question, bool]
+	// following fetches the platforms in use of each index to which a tag has moved. It leaves most transfers to clients.
+	following *loop.Flights[blobName, any]
 
 	mu        sync.Mutex
 	sources   map[string]*source
@@ -80,6 +82,7 @@ func Open(cfg Config) (*Upstreams, error) {
 		places: share.NewPool("transfers from upstreams", maxTransfers), rangePlaces: share.NewPool("ranges from upstreams", maxRanges),
 	}
 	u.nameChecks = &loop.Flights[question, bool]{Background: u.background, Timeout: 2 * checkTimeout, Name: "checks of names", Max: maxNameChecks, Busy: u.refuseBusy}
+	u.following = &loop.Flights[blobName, any]{Background: u.background, Timeout: transferTimeout, Name: "moved tags", Max: maxTransfers / 4, Busy: u.refuseBusy}
 	u.storing = limit.New(maxStoring, transferTimeout, errBusy, limit.Metrics{InUse: u.metrics.storing, Refused: u.metrics.refused})
 	u.storing.MaxWaiting = maxTransfers
 	u.buffers.New = func() any { return new(make([]byte, pieceBytes)) }

@@ -5,8 +5,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
+	"time"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/internal/sighting"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
@@ -24,7 +25,8 @@ func (u *Upstreams) FetchImage(ctx context.Context, repository, name string) err
 	return u.fetchImage(ctx, repository, name, nil)
 }
 
-func (u *Upstreams) fetchImage(ctx context.Context, repository, name string, skipped []platform) (first error) {
+// fetchImage leaves out the named platforms that are not wanted, unless wanted is empty.
+func (u *Upstreams) fetchImage(ctx context.Context, repository, name string, wanted map[platform]bool) (first error) {
 	names := []string{name}
 	for i := 0; i < len(names) && ctx.Err() == nil; i++ {
 		if len(names) > maxManifests {
@@ -40,7 +42,7 @@ func (u *Upstreams) fetchImage(ctx context.Context, repository, name string, ski
 		first = cmp.Or(first, err)
 		platforms := platformsOf(manifest)
 		for _, part := range manifest.GetManifests() {
-			if named, ok := platforms[part.GetDigest()]; !ok || !slices.Contains(skipped, named) {
+			if named := platforms[part.GetDigest()]; len(wanted) == 0 || named.OS == "" || wanted[named] {
 				names = append(names, part.GetDigest())
 			}
 		}
@@ -64,16 +66,26 @@ func platformsOf(manifest *proto.Manifest) map[string]platform {
 	return platforms
 }
 
-// unusedPlatforms returns those of an index that no client has asked for.
-func (u *Upstreams) unusedPlatforms(ctx context.Context, repository string, index *proto.Manifest) []platform {
-	var all, used []platform
+// usedPlatforms says for each platform of an index whether a client has pulled it, which its config shows. In doubt one has.
+func (u *Upstreams) usedPlatforms(ctx context.Context, repository string, index *proto.Manifest) map[platform]bool {
+	used := map[platform]bool{}
 	for digest, named := range platformsOf(index) {
-		all = append(all, named)
-		if part, err := u.stored(ctx, repository, digest); part != nil || err != nil {
-			used = append(used, named)
+		part, err := u.Store.Manifest(ctx, repository, digest)
+		if blobs := part.GetBlobs(); len(blobs) > 0 {
+			_, err = u.Store.Blob(ctx, repository, blobs[0].GetDigest())
 		}
+		used[named] = used[named] || !metadata.IsAbsent(err)
 	}
-	return slices.DeleteFunc(all, func(named platform) bool { return slices.Contains(used, named) })
+	return used
+}
+
+// follow fetches those platforms of an index that were used in an earlier one, and tries again while that fails.
+func (u *Upstreams) follow(ctx context.Context, index blobName, earlier *proto.Manifest) (err error) {
+	used := u.usedPlatforms(ctx, index.repository, earlier)
+	for try := 1; len(used) > 0 && err == nil && u.fetchImage(ctx, index.repository, index.digest, used) != nil; try++ {
+		err = loop.Sleep(ctx, loop.Backoff{First: time.Minute, Max: time.Hour}.After(try))
+	}
+	return err
 }
 
 // leaveWithdrawn moves the cached tags on that the upstream has repaired.
@@ -100,7 +112,7 @@ func (u *Upstreams) moveToWhole(ctx context.Context, q question, here *proto.Man
 	if err != nil || next.Digest == here.GetDigest() {
 		return err
 	}
-	if err := u.fetchImage(ctx, q.repository, next.Digest, u.unusedPlatforms(ctx, q.repository, here)); err != nil {
+	if err := u.fetchImage(ctx, q.repository, next.Digest, u.usedPlatforms(ctx, q.repository, here)); err != nil {
 		return err
 	}
 	if now, err := u.chooseImage(ctx, q, true); err != nil || now.Digest != next.Digest { // The fetch may have taken long.
