@@ -47,8 +47,10 @@ type cluster struct {
 	mu sync.Mutex
 	// images are by tag, by digest, and by the digest of their blob.
 	images map[string]image
-	token  string
-	orders edgewire.Orders
+	// attached has the tags and digests of what is attached to each warm image.
+	attached []string
+	token    string
+	orders   edgewire.Orders
 	// doomed has the digests that reviews name.
 	doomed map[string]bool
 	// refusal is the code with which it refuses the edge, until that enrols with the token.
@@ -158,10 +160,19 @@ func (c *cluster) answerCall(w http.ResponseWriter, r *http.Request, path string
 	case edgewire.PathResolve:
 		tag, digest, _ := strings.Cut(in.ID, "@")
 		found := c.images[digest]
-		return edgewire.WriteJSON(w, edgewire.Contents{
+		contents := edgewire.Contents{
 			Grants: []string{grant(c.edge.ID, found)}, Tagged: c.images[tag] == found,
 			Manifests: []edgewire.Manifest{{Digest: digest, MediaType: manifests.OCIManifestType, Content: []byte(found.manifest)}},
-		})
+		}
+		for _, name := range c.attached {
+			attached := c.images[name]
+			contents.Grants = append(contents.Grants, grant(c.edge.ID, attached))
+			contents.Manifests = append(contents.Manifests, edgewire.Manifest{Digest: digestOf(attached.manifest), MediaType: manifests.OCIManifestType, Content: []byte(attached.manifest)})
+			if name != digestOf(attached.manifest) {
+				contents.Manifests[len(contents.Manifests)-1].Tag = name
+			}
+		}
+		return edgewire.WriteJSON(w, contents)
 	}
 	var blob swarm.Blob
 	if err := authority.Verify(edgewire.PurposeGrant, in.Right, &blob); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/manifests"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
+	"github.com/atollregistry/atoll/proto"
 )
 
 // An edge keeps at most so many tags and manifests for the time offline, with so much content.
@@ -24,14 +25,13 @@ type keptManifest struct {
 	// Name is how clients ask for the repository: see pull.alias.
 	Name       string `json:"name"`
 	Repository string `json:"repository"`
-	// Tag is empty in the entry of a digest. Only that has content.
-	Tag  string `json:"tag,omitempty"`
-	Size int64  `json:"size"`
+	Size       int64  `json:"size"`
+	// Its tag is empty in the entry of a digest. Only that has content.
 	edgewire.Manifest
 
-	// blobs are the digests that its content names.
-	blobs map[string]bool
-	used  bool
+	// parsed is its content, and nil in the entry of a tag.
+	parsed *proto.Manifest
+	used   bool
 }
 
 func keyOf(name, reference string) string {
@@ -45,16 +45,13 @@ func (m *keptManifest) key() string {
 	return keyOf(m.Name, m.Digest)
 }
 
-// check reports whether the content has its digest, and notes its blobs.
+// check reports whether the content has its digest, and parses it.
 func (m *keptManifest) check() bool {
 	if m.Tag != "" {
 		return reference.CheckDigest(m.Digest) == nil
 	}
 	parsed, err := manifests.Parse(m.Content, m.MediaType)
-	m.blobs, m.Size = map[string]bool{}, int64(len(m.Content))
-	for _, blob := range parsed.GetBlobs() {
-		m.blobs[blob.GetDigest()] = true
-	}
+	m.parsed, m.Size = parsed, int64(len(m.Content))
 	return err == nil && reference.HasDigest(m.Content, m.Digest)
 }
 
@@ -168,7 +165,8 @@ func (s *manifestStore) noteUse(m keptManifest) {
 func (s *manifestStore) names(name, digest string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.ContainsFunc(s.all.Values(), func(m *keptManifest) bool { return m.Name == name && m.blobs[digest] })
+	isIt := func(blob *proto.Descriptor) bool { return blob.GetDigest() == digest }
+	return slices.ContainsFunc(s.all.Values(), func(m *keptManifest) bool { return m.Name == name && slices.ContainsFunc(m.parsed.GetBlobs(), isIt) })
 }
 
 func (s *manifestStore) held() (held []edgewire.HeldManifest) {

@@ -2,11 +2,15 @@ package edge
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
 	"strconv"
 	"strings"
+
+	"github.com/opencontainers/go-digest"
+	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/atollregistry/atoll/gateway/headers"
 	"github.com/atollregistry/atoll/gateway/manifests"
@@ -90,6 +94,10 @@ func (x *pull) offlineAnswer() func() error {
 			if kept, found := x.manifests.find(name, x.reference); found && (kept.Content != nil || x.r.Method == http.MethodHead) {
 				return func() error { return x.sendKept(kept) }
 			}
+		case "referrers":
+			if _, found := x.manifests.find(name, x.reference); found {
+				return func() error { return x.sendReferrers(name) }
+			}
 		case "blobs":
 			if !x.manifests.names(name, x.reference) {
 				continue
@@ -120,6 +128,19 @@ func (x *pull) sendKept(kept keptManifest) error {
 	x.cfg.Log.Info().Str("repository", kept.Repository).Str("tag", kept.Tag).Str("digest", kept.Digest).Str("client", x.r.RemoteAddr).Msg("offline pull")
 	x.describe(kept.Digest, kept.MediaType, uint64(kept.Size))
 	return x.reply(http.StatusOK, bytes.NewReader(kept.Content))
+}
+
+// sendReferrers lists the kept manifests that refer to the request's digest. Clients filter by type themselves.
+func (x *pull) sendReferrers(name string) error {
+	list := []v1.Descriptor{}
+	for _, m := range x.manifests.snapshot() {
+		if parsed := m.parsed; m.Name == name && parsed.GetSubject() == x.reference {
+			list = append(list, v1.Descriptor{MediaType: m.MediaType, Digest: digest.Digest(m.Digest), Size: m.Size, ArtifactType: parsed.GetArtifactType(), Annotations: parsed.GetAnnotations()})
+		}
+	}
+	x.w.Header().Set("Content-Type", manifests.OCIIndexType)
+	x.begin(http.StatusOK)
+	return json.NewEncoder(x).Encode(map[string]any{"schemaVersion": 2, "mediaType": manifests.OCIIndexType, "manifests": list})
 }
 
 // describe sets the headers of content.

@@ -30,8 +30,9 @@ const (
 	maxProblems, maxProblemBytes = 20, 300
 )
 
-// warmRounds are the pauses between the rounds in which an edge tries again, and looks whether it still has everything.
-var warmRounds = loop.Backoff{First: time.Second, Max: 2 * time.Minute}
+// warmRounds are the pauses between the rounds in which an edge tries again, and looks whether it still has everything. After each of
+// rechecks, it asks again about an image that it serves offline, since signatures come later.
+var warmRounds, rechecks = loop.Backoff{First: time.Second, Max: 2 * time.Minute}, loop.Backoff{First: 10 * time.Second, Max: time.Hour}
 
 var errNoRoom = errors.New("the edge has no room for it")
 
@@ -48,10 +49,11 @@ type warmImage struct {
 	// sizes has its blobs by their digests, once they are known.
 	sizes map[string]uint64
 	// references are those of its manifests that the edge keeps for the time offline.
-	references []string
-	warm       bool
-	failures   int
-	problem    string
+	references        []string
+	warm              bool
+	failures, fetches int
+	problem           string
+	recheckAt         time.Time
 }
 
 // order replaces the images. With anew, the cluster is also asked about those that the edge has.
@@ -74,7 +76,8 @@ func (w *warmer) run(ctx context.Context) {
 	w.pin(nil)
 	for round := 1; len(w.images) > 0; round++ {
 		for _, image := range w.images {
-			if image.warm && w.stillHas(ctx, image) {
+			due := len(image.references) > 0 && w.connected.Load() && time.Now().After(image.recheckAt)
+			if image.warm && w.stillHas(ctx, image) && !due {
 				continue
 			}
 			err := w.fetch(ctx, image)
@@ -168,6 +171,8 @@ func (w *warmer) fetch(ctx context.Context, image *warmImage) error {
 // keepManifests comes after the blobs, so that a site which is cut off halfway still has the whole image that the tag named before.
 func (w *warmer) keepManifests(image *warmImage, contents edgewire.Contents) {
 	image.references = nil
+	image.fetches++
+	image.recheckAt = time.Now().Add(rechecks.After(image.fetches))
 	for _, manifest := range slices.Backward(contents.Manifests) {
 		kept := keptManifest{Name: image.Repository, Repository: image.Repository, Size: int64(len(manifest.Content)), Manifest: manifest}
 		if image.references = append(image.references, manifest.Digest); contents.Tagged && manifest.Digest == image.Digest {

@@ -8,10 +8,13 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"reflect"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/opencontainers/go-digest"
+	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/gateway/api"
@@ -40,6 +43,8 @@ type fixture struct {
 	hub   *Hub
 	token string
 	e1    edgewire.Credentials
+	// listStatus, unless it is 0, is the status with which lists of referrers fail.
+	listStatus int
 }
 
 // run runs a subtest in virtual time.
@@ -51,7 +56,8 @@ func run(t *testing.T, name string, test func(*fixture)) {
 			gates := gatekeeper.New(gatekeeper.Config{Store: f.Store, Blobs: f.Registry})
 			t.Cleanup(func() { f.Must(gates.Close()) })
 			registry := http.NewServeMux()
-			registry.HandleFunc("/v2/"+app+"/manifests/{digest}", f.serveManifest)
+			registry.HandleFunc("/v2/"+app+"/manifests/{name}", f.serveManifest)
+			registry.HandleFunc("/v2/"+app+"/referrers/{digest}", f.serveReferrers)
 			watcher := peers.New(storetest.NodeID, nil, f.Store.LocalNodes, zerolog.Nop())
 			f.hub = New(Config{Store: f.Store, Peers: watcher, Registry: registry, Gates: gates})
 			f.edit(func(g *proto.EdgeGroup) {
@@ -67,13 +73,32 @@ func run(t *testing.T, name string, test func(*fixture)) {
 
 // serveManifest stands in for the gateway.
 func (f *fixture) serveManifest(w http.ResponseWriter, r *http.Request) {
-	manifest, err := f.Store.Manifest(r.Context(), app, r.PathValue("digest"))
+	lookUp := f.Store.ManifestByTag
+	if strings.Contains(r.PathValue("name"), ":") {
+		lookUp = f.Store.Manifest
+	}
+	manifest, err := lookUp(r.Context(), app, r.PathValue("name"))
 	if err != nil || f.Store.LocalRulings().Names(manifest.GetDigest()) {
 		http.Error(w, `{"errors":[{"message":"missing or banned"}]}`, http.StatusForbidden)
 		return
 	}
 	w.Header().Set("Content-Type", manifest.GetMediaType())
+	w.Header().Set("Docker-Content-Digest", manifest.GetDigest())
 	w.Write(manifest.GetContent())
+}
+
+func (f *fixture) serveReferrers(w http.ResponseWriter, r *http.Request) {
+	if f.listStatus != 0 {
+		http.Error(w, `{"errors":[{"message":"no list"}]}`, f.listStatus)
+		return
+	}
+	referrers, _, err := f.Store.Referrers(r.Context(), app, r.PathValue("digest"), "", 100)
+	f.equal("the error", err, nil)
+	var list v1.Index
+	for _, referrer := range referrers {
+		list.Manifests = append(list.Manifests, v1.Descriptor{Digest: digest.Digest(referrer.GetDigest()), ArtifactType: referrer.GetArtifactType()})
+	}
+	json.NewEncoder(w).Encode(list)
 }
 
 func (f *fixture) equal(what string, got, want any) {

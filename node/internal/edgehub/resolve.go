@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/containerd/platforms"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
@@ -15,14 +16,16 @@ import (
 	"github.com/atollregistry/atoll/gateway/inprocess"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/manifests"
+	"github.com/atollregistry/atoll/metadata/attachment"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
 )
 
 // These bound the parts of a warm image for one platform.
 const (
-	maxImageManifests     = 64
-	maxImageManifestBytes = 6 << 20
-	maxImageBlobs         = 5000
+	maxImageManifests             = 64
+	maxImageManifestBytes         = 6 << 20
+	maxImageBlobs                 = 5000
+	maxAttached, maxAttachedBytes = 16, 64 << 20 // Signatures and referrers beyond these are left out.
 )
 
 // resolver gathers the contents of one image for one edge. It reads through the registry, so gates apply and cached repositories
@@ -36,8 +39,8 @@ type resolver struct {
 	granted    map[string]bool
 	// matched says that it has come to a manifest that is no index. Of several indexes within one, any may have the platform.
 	matched bool
-	// manifestBytes and blobBytes are the sizes of what it has gathered.
-	manifestBytes, blobBytes uint64
+	// manifestBytes and blobBytes are the sizes of what it has gathered. maxBlobBytes bounds the latter, unless it is 0.
+	manifestBytes, blobBytes, maxBlobBytes uint64
 }
 
 // resolve grants the blobs of an image in the edge's orders. It is the only way to a blob without a client's right.
@@ -58,6 +61,8 @@ func (h *Hub) resolve(ctx context.Context, c *Caller, in edgewire.Resolve) (edge
 	r := resolver{Hub: h, caller: c, repository: image.Repository, platform: platform, granted: map[string]bool{}}
 	if err = r.add(ctx, image.Digest); err == nil && !r.matched {
 		err = api.Invalid("the image has nothing for %s: build it for that platform too", platforms.Format(platform))
+	} else if err == nil {
+		r.addAttached(ctx)
 	}
 	if err != nil || !c.OpensOffline(image.Repository) {
 		return edgewire.Contents{Grants: r.contents.Grants}, err
@@ -72,11 +77,36 @@ func (h *Hub) resolve(ctx context.Context, c *Caller, in edgewire.Resolve) (edge
 	return r.contents, nil
 }
 
-func (r *resolver) add(ctx context.Context, digest string) error {
-	answer, err := r.get(ctx, "/manifests/"+digest)
+// addAttached adds the signatures and other referrers of the manifests so far. It leaves out what fails: edges ask again later.
+func (r *resolver) addAttached(ctx context.Context) {
+	signs := map[bool][]string{} // It has the tags and digests, by whether they may be signatures.
+	for _, subject := range r.contents.Manifests {
+		signs[true] = append(signs[true], attachment.Tags(subject.Digest)[1:3]...) // .sig and .att
+		var list v1.Index
+		if answer, err := r.get(ctx, "/referrers/"+subject.Digest); err == nil {
+			_ = json.NewDecoder(answer.Body).Decode(&list)
+			answer.Body.Close()
+		}
+		for _, referrer := range list.Manifests {
+			may := strings.Contains(referrer.ArtifactType, "sig") // The types of cosign, sigstore and notation do.
+			signs[may] = append(signs[may], referrer.Digest.String())
+		}
+	}
+	r.maxBlobBytes = r.blobBytes + maxAttachedBytes
+	names, full := slices.Concat(signs[true], signs[false]), len(r.contents.Manifests)+maxAttached
+	for _, name := range names[:min(len(names), maxImageManifests)] {
+		if before := r.contents.Manifests; len(before) < full && r.add(ctx, name) != nil {
+			r.contents.Manifests = before
+		}
+	}
+}
+
+func (r *resolver) add(ctx context.Context, name string) error {
+	answer, err := r.get(ctx, "/manifests/"+name)
 	if err != nil {
 		return err
 	}
+	digest := answer.Header.Get("Docker-Content-Digest")
 	content, err := io.ReadAll(answer.Body)
 	answer.Body.Close()
 	if err != nil {
@@ -86,12 +116,15 @@ func (r *resolver) add(ctx context.Context, digest string) error {
 	if err != nil {
 		return fmt.Errorf("parse manifest %s: %w", digest, err)
 	}
-	r.contents.Manifests = append(r.contents.Manifests, edgewire.Manifest{Digest: digest, MediaType: manifest.GetMediaType(), Content: content})
+	r.contents.Manifests = append(r.contents.Manifests, edgewire.Manifest{Digest: digest, MediaType: manifest.GetMediaType(), Content: content, Tag: strings.TrimPrefix(name, digest)})
 	r.manifestBytes += uint64(len(content))
 	if len(r.contents.Manifests) > maxImageManifests || r.manifestBytes > maxImageManifestBytes || len(r.granted)+len(manifest.GetBlobs()) > maxImageBlobs {
 		return api.Invalid("the image has more than %d manifests, %d bytes of them, or %d blobs: warm its parts by their digests", maxImageManifests, maxImageManifestBytes, maxImageBlobs)
 	}
 	for _, blob := range manifest.GetBlobs() {
+		if r.maxBlobBytes > 0 && r.blobBytes+blob.GetSize() > r.maxBlobBytes {
+			return api.Invalid("blob %s is too large", blob.GetDigest())
+		}
 		if err := r.grant(ctx, blob.GetDigest()); err != nil {
 			return err
 		}

@@ -164,7 +164,7 @@ type Resolve struct {
 	Platform string `json:"platform"`
 }
 
-// Contents are the parts of an image for one platform.
+// Contents are the parts of an image for one platform, and what is attached to them.
 type Contents struct {
 	// Grants are signed, one for each blob.
 	Grants []string `json:"grants"`
@@ -178,6 +178,7 @@ type Manifest struct {
 	Digest    string `json:"digest"`
 	MediaType string `json:"media_type"`
 	Content   []byte `json:"content"`
+	Tag       string `json:"tag,omitempty"` // In Contents, it is the tag by which a signature is attached.
 }
 
 // Holdings are what an edge has on its disk.
