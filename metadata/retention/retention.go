@@ -173,6 +173,7 @@ func (g *graph) keepTags(rules *policy.Retention, tags []Tag) {
 	}
 	if !rules.ByImage || rules.AlsoByTag {
 		keepAllNewest(rules, own, slices.Clone)
+		keepAllNewest(rules, g.withoutPlatforms(own, len(tags)), slices.Clone)
 	}
 	if rules.ByImage {
 		shareAges(own)
@@ -182,6 +183,31 @@ func (g *graph) keepTags(rules *policy.Retention, tags []Tag) {
 		}
 		keepTogether(g.nodes[:len(tags)])
 	}
+}
+
+// withoutPlatforms has each tag of an index keep the tags of its platforms, and returns the others of some tags. Ranking those in
+// addition to all can only keep more, so no stored rule deletes what it has kept before.
+func (g *graph) withoutPlatforms(some []*ranked, tagCount int) []*ranked {
+	tagsOf := map[string][]*node{}
+	for i := range tagCount {
+		if n := &g.nodes[i]; !n.attached && n.image != nil {
+			tagsOf[n.Digest] = append(tagsOf[n.Digest], n)
+		}
+	}
+	isPlatform := map[*node]bool{}
+	for i := range tagCount {
+		release := &g.nodes[i]
+		if release.attached || release.image == nil {
+			continue
+		}
+		for _, part := range release.image.Children {
+			release.keeps = append(release.keeps, tagsOf[part]...)
+			for _, tag := range tagsOf[part] {
+				isPlatform[tag] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(some), func(r *ranked) bool { return isPlatform[r.node] })
 }
 
 // keepAllNewest applies newest and newest-of. counted returns those of some tags that take a place.

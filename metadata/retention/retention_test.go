@@ -62,6 +62,8 @@ func rulesOf(t testing.TB, rules string) *policy.Retention {
 func TestDecide(t *testing.T) {
 	t.Parallel()
 	three, abc := []Tag{tag("v1", "A", 30), tag("b", "B", 20), tag("c", "C", 10)}, []Image{image("A"), image("B"), image("C")}
+	releases := []Tag{tag("1-amd64", "X", 31), tag("1", "A", 30), tag("2-amd64", "Y", 21), tag("2", "B", 20), tag("3-amd64", "Z", 11), tag("3", "C", 10)}
+	ofReleases := []Image{image("X"), image("A", "X"), image("Y"), image("B", "Y"), image("Z"), image("C", "Z")}
 	for _, test := range []struct {
 		name, rules string
 		tags        []Tag
@@ -91,6 +93,8 @@ func TestDecide(t *testing.T) {
 		{"a signature for another repository", "keep: {newest: 1}", []Tag{tag(about("Z"), "B", 50), three[0]}, abc[:2], ""},
 		{"a signature that nobody reads", "keep: {newest: 1}, untagged-after: 7d", []Tag{tag(about("Z"), "A", 50)}, abc[:1], "Z.sig=43 A=43"},
 		{"a tag after its own digest", "keep: {newest: 1}", []Tag{three[0], tag(about("B"), "B", 5)}, abc[:2], "v1=5 A=5"},
+		{"tags of platforms take no place", "keep: {newest: 2}", releases, ofReleases, "1-amd64=10 1=10 X=10 A=10"},
+		{"and stay with their index", `keep: {tags: ["1"]}`, releases[:4], ofReleases[:4], "2-amd64=20 2=20 Y=20 B=20"},
 		{"a circle", "untagged-after: 1d", []Tag{tag(about("X"), "A", 50)}, []Image{image("A", "X"), image("X")}, ""},
 	} {
 		var got []string
