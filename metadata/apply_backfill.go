@@ -22,6 +22,7 @@ var backfills = []backfill{
 	{listingsLevel, keyListings, bucketRepositories, (*commandTx).listOldRepository},
 	{projectRobotsLevel, keyProjectRobots, bucketAccounts, (*commandTx).listOldRobot},
 	{pullOrderLevel, keyPullOrder, bucketActivity, (*commandTx).sortOldPull},
+	{familyLevel, keyListedDeleted, bucketDeleted, (*commandTx).reorderDeleted},
 }
 
 // beginBackfills starts those of the level that has just begun.

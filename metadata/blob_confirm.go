@@ -42,9 +42,10 @@ func (s *Store) needsConfirming(last int64) bool {
 	return s.Level() >= historyLevel && s.cfg.Now().UnixMilli()-last > confirmEvery.Milliseconds()
 }
 
-// isUnconfirmed reports whether a manifest needs confirming, since retention rules may take it.
+// isUnconfirmed reports whether a manifest needs confirming, since retention rules or the deletion of an index may take it.
 func (s *Store) isUnconfirmed(v view, repository, digest string) (bool, error) {
-	if level, err := v.Level(); err != nil || level < historyLevel || !s.LocalPolicy().Retention(repository).Any() {
+	listed, err := v.isKeptForIndex(repository, digest)
+	if err != nil || s.Level() < historyLevel || !listed && !s.LocalPolicy().Retention(repository).Any() {
 		return false, err
 	}
 	activity, err := v.activity(repository, digest)
@@ -78,8 +79,9 @@ func (c *commandTx) confirmManifest(repository, digest string) error {
 	return c.editActivity(repository, digest, func(a *proto.Activity) { a.ConfirmedUnixMs = c.now })
 }
 
-// notePush counts a push by tag. Where rules apply, a manifest that comes by digest is confirmed until its index or its tag
-// follows. A promoted site confirms one that it has already, since nothing else would show a rescue that push.
+// notePush counts a push by tag. A manifest that comes by digest is confirmed until its index or its tag follows, if
+// rules apply or it may be part of another image.
+// A promoted site confirms one that it has already, since nothing else would show a rescue that push.
 func (c *commandTx) notePush(command *proto.PutManifest, known bool) error {
 	if c.level < historyLevel || c.command.GetFromBackup() {
 		return nil
@@ -93,7 +95,8 @@ func (c *commandTx) notePush(command *proto.PutManifest, known bool) error {
 			return err
 		}
 	}
-	if !c.policy.Retention(repository).Any() {
+	hasRules := c.policy.Retention(repository).Any()
+	if !hasRules && c.level < familyLevel {
 		return nil
 	}
 	named := partsOf(manifest)
@@ -105,7 +108,7 @@ func (c *commandTx) notePush(command *proto.PutManifest, known bool) error {
 			return err
 		}
 	}
-	if attached, err := c.hasSubject(repository, manifest); err != nil || attached || tagged {
+	if attached, err := c.hasSubject(repository, manifest); err != nil || attached || tagged || !hasRules && !known {
 		return err
 	}
 	return c.confirmManifest(repository, manifest.GetDigest())

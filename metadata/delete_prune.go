@@ -159,10 +159,13 @@ func (j pruneJudge) manifestGoes(digest string) (bool, error) {
 	return !needed, err
 }
 
-// leavesHistory reports whether history has a manifest, and no other deleted one needs it.
+// leavesHistory reports whether history has a manifest, and no index or other deleted one needs it.
 func (j pruneJudge) leavesHistory(digest string) (bool, error) {
 	deleted, err := j.deleted(j.GetRepository(), digest)
 	if err != nil || deleted == nil {
+		return false, err
+	}
+	if kept, err := j.isKeptForIndex(j.GetRepository(), digest); err != nil || kept {
 		return false, err
 	}
 	owner, err := j.deletedOwner(j.GetRepository(), deleted)
@@ -269,7 +272,8 @@ func (p *pruning) propose(ctx context.Context, targets []*proto.Target) error {
 		if !p.Now {
 			command.Targets = targets[:min(len(targets), pacedTargets)]
 		}
-		result, err := p.store.propose(ctx, &proto.Command{Forever: p.Forever, KeepHistory: command.GetBasis() == nil, Body: &proto.Command_Prune{Prune: command}})
+		staged := p.Forever && command.GetBasis() == nil // It leaves history in a second round.
+		result, err := p.store.propose(ctx, &proto.Command{Forever: p.Forever, KeepHistory: staged, Body: &proto.Command_Prune{Prune: command}})
 		if err != nil {
 			return err
 		}

@@ -21,6 +21,9 @@ const (
 	changeDrops = 2
 )
 
+// detailWithImage marks the deletion of a tag that has gone with its image. It is no cause, since standbys of level 6 know no further ones.
+const detailWithImage = "with the image that it belongs to"
+
 // recordChange records a change. The caller has set its action, names and digests.
 func (c *commandTx) recordChange(what *proto.Change) error {
 	if err := c.noteRuleChange(what); err != nil {
@@ -31,6 +34,9 @@ func (c *commandTx) recordChange(what *proto.Change) error {
 	}
 	what.TimeUnixMs, what.Account, what.Cause, what.Forever = c.now, c.account, c.cause, c.command.GetForever()
 	what.InPrivateProject = c.policy.InPrivateProject(ChangeScope(what))
+	if prune := c.command.GetPrune(); prune != nil && prune.GetBasis() == nil && what.GetTag() != "" && c.level >= familyLevel {
+		what.Details = []string{detailWithImage}
+	}
 	if err := c.addDetails(what); err != nil {
 		return err
 	}

@@ -140,7 +140,7 @@ func (s *Store) LocalCase(repository, digest string, enough func(*gate.Case) boo
 			return err
 		}
 		isEnough := enough(c) // It may replace the rulings.
-		if err := v.addPlatforms(c); err != nil || isEnough {
+		if err := errors.Join(v.addPlatforms(c), v.addIndexes(c)); err != nil || isEnough {
 			return err
 		}
 		return v.eachIndexAbove(c, func(index string) error {
@@ -154,6 +154,14 @@ func (s *Store) LocalCase(repository, digest string, enough func(*gate.Case) boo
 			return nil
 		})
 	})
+}
+
+// addIndexes lets the ban of an index cover parts that it does not name, since the index was not here when it was made.
+func (v view) addIndexes(c *gate.Case) (err error) {
+	if c.Rulings.HasBans() {
+		c.Indexes, err = v.indexesAbove(c.Repository, c.Digest, maxIndexesAbove, bucketManifestParents, bucketDeletedParents)
+	}
+	return err
 }
 
 // eachIndexAbove visits the indexes that list a manifest, directly or through others, and are not banned. visit can return errStop.

@@ -49,11 +49,14 @@ func (v view) anyManifest(repository, digest string) (manifest *proto.Manifest, 
 	return deleted.GetManifest(), false, err
 }
 
-// keepDeleted puts a manifest that is being dropped into history, if the command or a pin says so and no client has deleted its blobs.
+// keepDeleted puts a manifest that is being dropped into history, if the command, a pin or an index says so and no client has deleted its blobs.
 func (c *commandTx) keepDeleted(repository string, deleted *proto.DeletedManifest) (kept bool, err error) {
 	manifest := deleted.GetManifest()
-	pinned, err := c.isPinned(repository, manifest.GetDigest())
-	if wanted := c.command.GetKeepHistory() || pinned && !c.command.GetForever(); err != nil || !wanted {
+	pinned, pinnedErr := c.isPinned(repository, manifest.GetDigest())
+	listed, listedErr := c.isKeptForIndex(repository, manifest.GetDigest())
+	isNeeded := pinned || listed && deleted.GetSingledOut()
+	wanted := c.command.GetKeepHistory() || isNeeded && !c.command.GetForever()
+	if err := errors.Join(pinnedErr, listedErr); err != nil || !wanted {
 		return false, err
 	}
 	if missing, err := c.missingOf(bucketLinks, repository, manifest.GetBlobs()); err != nil || len(missing) > 0 {
@@ -129,13 +132,18 @@ func subjectOfDeleted(deleted *proto.DeletedManifest) string {
 	return cmp.Or(deleted.GetManifest().GetSubject(), attachment.NamedAfter(deleted.GetAttachedBy()))
 }
 
-// orderDeleted keeps the order in which history goes. A pinned manifest has no place in it.
+// orderDeleted keeps the order in which history goes. A manifest that is pinned, or kept for an index, has no place in it.
 func (c *commandTx) orderDeleted(repository string, deleted *proto.DeletedManifest, present bool) error {
 	digest := deleted.GetManifest().GetDigest()
-	pinned, err := c.isPinned(repository, digest)
+	pinned, pinnedErr := c.isPinned(repository, digest)
+	listed, listedErr := c.isKeptForIndex(repository, digest)
+	err := errors.Join(pinnedErr, listedErr)
+	if c.level >= familyLevel {
+		err = errors.Join(err, c.setMark(bucketListedDeleted, keyOf(repository, digest), present && listed))
+	}
 	for _, scope := range scopesOf(repository) {
 		key := append([]byte(deletedPrefix(scope)), manifestTimeKey(deleted.GetSinceUnixMs(), repository, digest)...)
-		err = errors.Join(err, c.setMark(bucketDeletedByTime, key, present && !pinned))
+		err = errors.Join(err, c.setMark(bucketDeletedByTime, key, present && !pinned && !listed))
 	}
 	return err
 }
@@ -213,8 +221,9 @@ func (v view) oldestHistory(order *span, before int64, limit int) (keys []string
 		if err != nil || unixMS >= before || len(keys) == limit {
 			return cmp.Or(err, errStop)
 		}
-		held, err := v.holdsManifest(splitRepositoryKey(key))
-		if !held {
+		held, heldErr := v.holdsManifest(splitRepositoryKey(key))
+		listed, err := v.isKeptForIndex(splitRepositoryKey(key)) // It is in the order until the backfill has come to it.
+		if err = errors.Join(heldErr, err); !held && !listed {
 			keys = append(keys, key)
 		} else if len(keys) == 0 {
 			order.After = slices.Clone(rest)
@@ -273,8 +282,14 @@ func (v view) nextToDrop(scope policy.Scope, order *span, onRequest bool) (repos
 		repository, digest = splitRepositoryKey(cmp.Or(oldest...))
 		return repository, digest, err
 	}
-	pinned, _, err := v.Suffixes(bucketDeleted, span{Prefix: keyOf(scope.Name, "")}, 1)
-	return scope.Name, cmp.Or(pinned...), err
+	err = v.Scan(bucketDeleted, span{Prefix: keyOf(scope.Name, "")}, func(rest, _ []byte) error {
+		if listed, err := v.isKeptForIndex(scope.Name, string(rest)); err != nil || listed {
+			return err
+		}
+		digest = string(rest)
+		return errStop
+	})
+	return scope.Name, digest, err
 }
 
 // deletedOwner returns a deleted index or subject that a deleted manifest would come back with, or an empty string.
@@ -294,7 +309,8 @@ func (c *commandTx) dropImageOf(repository, digest, reason string, onRequest boo
 	isSpared := func(manifest string) (bool, error) {
 		pinned, pinnedErr := c.isPinned(repository, manifest)
 		held, heldErr := c.holdsManifest(repository, manifest)
-		return (pinned || held) && !onRequest, errors.Join(pinnedErr, heldErr)
+		listed, listedErr := c.isKeptForIndex(repository, manifest)
+		return listed || (pinned || held) && !onRequest, errors.Join(pinnedErr, heldErr, listedErr)
 	}
 	for owner, seen := digest, map[string]bool{}; owner != "" && !seen[owner]; {
 		if spared, err := isSpared(owner); err != nil {
@@ -321,11 +337,11 @@ func (c *commandTx) dropImageOf(repository, digest, reason string, onRequest boo
 		if !goes || spared {
 			continue
 		}
-		_, next, err := c.family(repository, queue[done])
+		next, err := c.membersOf(repository, queue[done])
 		if err := errors.Join(err, c.dropDeleted(repository, queue[done], reason)); err != nil {
 			return err
 		}
-		queue = append(queue, next...)
+		queue = append(queue, next.manifests()...)
 	}
 	return nil
 }

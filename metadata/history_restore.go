@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/atollregistry/atoll/metadata/attachment"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -223,8 +222,8 @@ type TagRestore struct {
 	Precondition            *proto.Precondition
 }
 
-// RestoreTag points a tag at an earlier image, and returns its digest. If the image was deleted, it comes back with its parts,
-// referrers and signature tags. Errors: ErrNotInHistory, ErrPrecondition, also if the tag moves while its history is read,
+// RestoreTag points a tag at an earlier image, and returns its digest. If the image was deleted, it comes back with all that
+// belongs to it. Errors: ErrNotInHistory, ErrPrecondition, also if the tag moves while its history is read,
 // ErrTagImmutable, ErrQuota, ErrCached, ErrLevel, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) RestoreTag(ctx context.Context, wanted TagRestore) (digest string, err error) {
 	command, err := s.restoreCommand(ctx, wanted)
@@ -236,16 +235,16 @@ func (s *Store) RestoreTag(ctx context.Context, wanted TagRestore) (digest strin
 			return "", err
 		}
 	}
-	// Now that the image is there, retention takes no more of its signatures.
-	signatures, err := readCurrent(ctx, s, func(v view) ([]*proto.Target, error) {
-		return s.lostSignatures(v, wanted.Repository, command.GetDigest())
+	// Now that the image is there, retention takes no more of its members.
+	lost, err := readCurrent(ctx, s, func(v view) ([]*proto.Target, error) {
+		return s.lostMembers(v, wanted.Repository, command.GetDigest())
 	})
 	if err == nil {
-		_, err = s.restoreMissing(ctx, wanted.Repository, signatures)
+		_, err = s.restoreMissing(ctx, wanted.Repository, lost)
 	}
 	if err != nil {
 		// The cause is not wrapped: it would say that nothing has changed.
-		return "", fmt.Errorf("%w: %s is back, but not its signatures, so restore that digest again: %s", ErrOutcomeUnknown, command.GetDigest(), err.Error())
+		return "", fmt.Errorf("%w: %s is back, but not all that belongs to it, so restore that digest again: %s", ErrOutcomeUnknown, command.GetDigest(), err.Error())
 	}
 	return command.GetDigest(), nil
 }
@@ -268,29 +267,39 @@ func (s *Store) restoreCommand(ctx context.Context, wanted TagRestore) (*proto.R
 	}))
 }
 
-// lostSignatures returns the signature tags of an image and its parts that retention took, or that went with the repository.
-func (s *Store) lostSignatures(v view, repository, digest string) (lost []*proto.Target, err error) {
-	manifest, _, err := v.anyManifest(repository, digest)
+// lostMembers returns the tags and manifests of an image that have gone with it, with another image or with the repository, or that
+// retention has taken. What somebody has deleted by itself stays away.
+func (s *Store) lostMembers(v view, repository, digest string) (lost []*proto.Target, err error) {
+	f, err := s.familyOf(v, repository, digest)
 	if err != nil {
 		return nil, err
 	}
-	tags, parts := attachment.Tags(digest), manifest.GetManifests()
-	for _, part := range parts[:min(len(parts), maxParts)] {
-		tags = append(tags, attachment.Tags(part.GetDigest())...)
+	tags := f.formerSignatureTags
+	for _, member := range f.digests {
+		deleted, deletedErr := v.deleted(repository, member)
+		err = errors.Join(err, deletedErr)
+		if deleted != nil && !deleted.GetSingledOut() {
+			lost = append(lost, &proto.Target{Digest: member})
+		}
+		if f.isPart[member] {
+			tags = append(tags, f.formerTags[member]...)
+		}
 	}
-	for _, tag := range tags {
+	if err != nil {
+		return nil, err
+	}
+	for _, tag := range slices.Compact(slices.Sorted(slices.Values(tags))) {
 		last, err := s.tagChanges(v, repository, tag, lastPlace, 1)
 		if err != nil {
 			return nil, err
 		}
-		if len(last) == 0 || last[0].GetNewDigest() != "" || last[0].GetCause() == proto.ChangeCause_CHANGE_CAUSE_UNSPECIFIED {
+		if len(last) == 0 || last[0].GetNewDigest() != "" {
 			continue
 		}
-		subject, err := v.tagSubject(repository, tag, last[0].GetOldDigest())
-		if err != nil {
-			return nil, err
+		if last[0].GetCause() == proto.ChangeCause_CHANGE_CAUSE_UNSPECIFIED && !slices.Contains(last[0].GetDetails(), detailWithImage) {
+			continue
 		}
-		if subject != "" {
+		if f.members[last[0].GetOldDigest()] != nil {
 			lost = append(lost, &proto.Target{Tag: tag, Digest: last[0].GetOldDigest(), Earlier: last[0].GetOldTag()})
 		}
 	}

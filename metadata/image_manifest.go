@@ -275,7 +275,11 @@ func (c *commandTx) deleteManifest(command *proto.DeleteManifest) error {
 	if err := c.checkDeletable(repository, digest); err != nil {
 		return err
 	}
-	return c.dropManifest(repository, &proto.DeletedManifest{Manifest: &manifest, SinceUnixMs: c.now, SingledOut: true}, proto.ChangeAction_CHANGE_ACTION_MANIFEST_DELETED)
+	deleted := &proto.DeletedManifest{Manifest: &manifest, SinceUnixMs: c.now, SingledOut: true}
+	if err := c.dropManifest(repository, deleted, proto.ChangeAction_CHANGE_ACTION_MANIFEST_DELETED); err != nil {
+		return err
+	}
+	return c.announceTorn(repository, digest)
 }
 
 // dropManifest removes a manifest and its tags, and records why. Whatever only this manifest referred to begins its
@@ -329,10 +333,13 @@ func (c *commandTx) dropManifestBytes(repository string, manifest *proto.Manifes
 }
 
 // PutManifest stores a manifest and points tags at it. Its config and layers must be linked in the repository; so must
-// the manifests that it lists, if put requires that. Errors: ErrPrecondition, ErrTagImmutable, ErrReferenceUnknown,
+// the manifests that it lists, if put requires that or one of them was deleted lately. Errors: ErrPrecondition, ErrTagImmutable, ErrReferenceUnknown,
 // ErrQuota, ErrHolderUnknown, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutManifest(ctx context.Context, put *proto.PutManifest) error {
 	if err := s.noteExtended(ctx, put); err != nil {
+		return err
+	}
+	if err := s.requireParts(ctx, put); err != nil {
 		return err
 	}
 	_, err := s.proposeWithinQuota(ctx, &proto.Command{Body: &proto.Command_PutManifest{PutManifest: put}})

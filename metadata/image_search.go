@@ -90,11 +90,11 @@ func (s *Store) FindTag(ctx context.Context, prefix string, may func(repository 
 	return matches, err
 }
 
-// IndexOf returns an image index that lists a manifest of the repository, and one of that index's tags. Each is empty if
+// IndexOf returns an image index that lists a manifest of the repository or of its history, and one of that index's tags. Each is empty if
 // there is none. Error: ErrUnavailable.
 func (s *Store) IndexOf(ctx context.Context, repository, digest string) (index, tag string, err error) {
 	err = s.read(ctx, func(v view) error {
-		if live, err := v.Has(bucketManifestAges, keyOf(repository, digest)); err != nil || !live {
+		if manifest, _, err := v.anyManifest(repository, digest); err != nil || manifest == nil {
 			return err
 		}
 		indexes, _, err := v.Suffixes(bucketManifestParents, span{Prefix: keyOf(repository, digest, "")}, 1)

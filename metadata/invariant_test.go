@@ -55,6 +55,9 @@ func (i *invariants) run(v view) error {
 		derived = append(derived, bucketUploadExtents, bucketOwnerUploads, bucketDeletedByTime, bucketDeletedReferrers, bucketDeletedParents)
 		if pending, _, err := v.pendingBackfill(); err == nil && pending == nil {
 			derived = append(derived, bucketTagsByTime, bucketTagsByVersion, bucketRepositoriesByTag, bucketRepositoriesByManifest)
+			if level >= familyLevel {
+				derived = append(derived, bucketListedDeleted)
+			}
 			if level >= pullOrderLevel {
 				derived = append(derived, bucketManifestsByPull, bucketRobotsByProject)
 			}

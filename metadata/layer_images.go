@@ -92,11 +92,11 @@ func (l *layerStates) image(v view, repository string, manifest *proto.Manifest)
 }
 
 // lastUse returns when a manifest was pulled last. A client that has a platform asks only for the index from then on, so that counts
-// for each platform that was ever pulled.
+// for each of its platforms.
 func (v view) lastUse(repository, digest string) (ImagePlace, error) {
 	activity, err := v.activity(repository, digest)
 	last := ImagePlace{PulledUnixMs: activity.GetPulledUnixMs(), Repository: repository, Through: digest, Digest: digest}
-	if err != nil || last.PulledUnixMs == 0 {
+	if err != nil {
 		return last, err
 	}
 	indexes, err := v.indexesOf(repository, digest)

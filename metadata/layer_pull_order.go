@@ -212,18 +212,14 @@ func (l *layerStates) addPulledThrough(v view, after ImagePlace, slice *ImageSli
 // manifestWithParts returns a manifest and all below it by their digests, with nil for those that are missing.
 func (v view) manifestWithParts(repository, top string) (map[string]*proto.Manifest, error) {
 	found := map[string]*proto.Manifest{}
-	for queue := []string{top}; len(queue) > 0; queue = queue[1:] {
-		if _, known := found[queue[0]]; known {
-			continue
+	err := v.eachPart(repository, top, func(digest string, manifest *proto.Manifest, live bool) error {
+		found[digest] = nil
+		if live {
+			found[digest] = manifest
 		}
-		manifest, err := findRecord[*proto.Manifest](v, bucketManifests, keyOf(repository, queue[0]))
-		if err != nil {
-			return nil, err
-		}
-		found[queue[0]] = manifest
-		queue = append(queue, partsOf(manifest)...)
-	}
-	return found, nil
+		return nil
+	})
+	return found, err
 }
 
 // neverPulled reads a page of one repository.

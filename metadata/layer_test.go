@@ -93,7 +93,7 @@ func TestRequestsForAnIndexKeepItsPlatformsInUse(t *testing.T) {
 	k.advance(time.Hour)
 	k.NoteUse("", "app", "index", index)
 	noError(t, k.FlushPulls(t.Context()))
-	for part, want := range map[string]time.Time{"used": k.now(), "other": {}} {
+	for part, want := range map[string]time.Time{"used": k.now(), "other": k.now()} {
 		if image, err := k.LocalLayeredImage("app", digestOf(part)); err != nil || !image.Pulled.Equal(want) {
 			t.Errorf("%s was pulled at %s, want %s: %v", part, image.Pulled, want, err)
 		}

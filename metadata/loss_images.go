@@ -84,18 +84,21 @@ func (c *commandTx) announceLoss(loss *proto.Loss) error {
 	}
 	sources = slices.Compact(sources)
 	for _, image := range images {
-		change := &proto.Change{
-			Action: proto.ChangeAction_CHANGE_ACTION_IMAGE_BROKEN, Repository: image.Repository, NewDigest: image.Digest, Subject: loss.GetDigest(),
-		}
-		for _, tag := range image.Tags {
-			change.Details = append(change.Details, detailTag+tag)
-		}
-		change.Details = append(change.Details, sources...)
-		if err := c.recordChange(change); err != nil {
+		if err := c.announceBroken(image, loss.GetDigest(), sources); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// announceBroken records that an image lacks a blob or a manifest.
+func (c *commandTx) announceBroken(image BrokenImage, lacking string, sources []string) error {
+	change := &proto.Change{Action: proto.ChangeAction_CHANGE_ACTION_IMAGE_BROKEN, Repository: image.Repository, NewDigest: image.Digest, Subject: lacking}
+	for _, tag := range image.Tags {
+		change.Details = append(change.Details, detailTag+tag)
+	}
+	change.Details = append(change.Details, sources...)
+	return c.recordChange(change)
 }
 
 // DetailsOfLoss returns the tags and the sources in a change about a broken image.
@@ -136,14 +139,18 @@ func DescribeTried(tried []*proto.TriedSource) (lines []string) {
 	return lines
 }
 
-// IsBroken reports whether a manifest, or one that it lists, needs a blob that BreaksImages in this node's state. That costs
-// next to nothing while no shard is missing. Errors: ErrCorrupt, ErrClosed.
+// IsBroken reports whether a manifest, or one that it lists, is torn or needs a blob that BreaksImages in this node's state. That costs
+// next to nothing while no shard and no part is missing. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) IsBroken(repository string, manifest *proto.Manifest) (bool, error) {
 	return readLocal(s, func(v view) (bool, error) {
-		if lacks, err := v.lacksShards(s.LocalNodes()); err != nil || !lacks {
+		lacks, err := v.lacksShards(s.LocalNodes())
+		if err == nil && !lacks && s.Level() >= familyLevel {
+			lacks, err = v.HasPrefix(bucketListedDeleted, keyOf(repository, ""))
+		}
+		if err != nil || !lacks {
 			return false, err
 		}
-		return v.isBroken(repository, manifest, map[string]bool{})
+		return s.isBroken(v, repository, manifest, map[string]bool{})
 	})
 }
 
@@ -175,7 +182,7 @@ func (v view) breaksImages(blob string) (bool, error) {
 	return false, err
 }
 
-func (v view) isBroken(repository string, manifest *proto.Manifest, seen map[string]bool) (bool, error) {
+func (s *Store) isBroken(v view, repository string, manifest *proto.Manifest, seen map[string]bool) (bool, error) {
 	for _, blob := range append(blobsOf(manifest), manifest.GetDigest()) {
 		if breaks, err := v.breaksImages(blob); err != nil || breaks {
 			return breaks, err
@@ -190,10 +197,13 @@ func (v view) isBroken(repository string, manifest *proto.Manifest, seen map[str
 		if err != nil {
 			return false, err
 		}
+		var broken bool
 		if part == nil {
-			continue
+			broken, err = s.hasLost(v, repository, manifest, digest)
+		} else {
+			broken, err = s.isBroken(v, repository, part, seen)
 		}
-		if broken, err := v.isBroken(repository, part, seen); err != nil || broken {
+		if err != nil || broken {
 			return broken, err
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/atollregistry/atoll/proto"
 )
@@ -114,7 +113,7 @@ func (s *Store) EarlierWhole(ctx context.Context, repository, tag, current strin
 			}
 			then, thenErr := v.wholePlatforms(repository, change.GetOldDigest())
 			withdrawn, withdrawnErr := v.isWithdrawn(repository, change.GetOldDigest())
-			banned := s.LocalRulings().Ban(repository, change.GetOldDigest(), time.Now()) != nil
+			banned := s.LocalRulings().Ban(repository, change.GetOldDigest(), s.cfg.Now()) != nil
 			if err = cmp.Or(thenErr, withdrawnErr); err == nil && worth(then, now) > best && !withdrawn && !banned {
 				best = worth(then, now)
 				earlier, err = v.manifest(repository, change.GetOldDigest())

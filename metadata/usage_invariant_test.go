@@ -29,8 +29,15 @@ func (i *invariants) history() error {
 		if manifest.GetSubject() != "" {
 			i.expect(bucketDeletedReferrers, keyOf(repository, manifest.GetSubject(), digest))
 		}
+		listed, listedErr := i.isKeptForIndex(repository, digest)
+		noError(i.t, listedErr)
+		if listed {
+			i.expect(bucketListedDeleted, key)
+		}
 		for _, scope := range scopesOf(repository) {
-			i.expect(bucketDeletedByTime, append([]byte(deletedPrefix(scope)), timeKey(deleted.GetSinceUnixMs(), string(key))...))
+			if !listed {
+				i.expect(bucketDeletedByTime, append([]byte(deletedPrefix(scope)), timeKey(deleted.GetSinceUnixMs(), string(key))...))
+			}
 		}
 		for _, part := range partsOf(manifest) {
 			i.expect(bucketDeletedParents, keyOf(repository, part, digest))

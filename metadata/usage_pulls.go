@@ -232,13 +232,5 @@ func (c *commandTx) notePull(a *proto.Activity) {
 
 // indexesOf returns at most creditedIndexes image indexes that list a manifest, or an index that does.
 func (v view) indexesOf(repository, digest string) ([]string, error) {
-	found := []string{digest}
-	for i := 0; i < len(found); i++ {
-		parents, _, err := v.Suffixes(bucketManifestParents, span{Prefix: keyOf(repository, found[i], "")}, creditedIndexes+1-len(found))
-		if err != nil {
-			return nil, err
-		}
-		found = append(found, slices.DeleteFunc(parents, func(parent string) bool { return slices.Contains(found, parent) })...)
-	}
-	return found[1:], nil
+	return v.indexesAbove(repository, digest, creditedIndexes, bucketManifestParents)
 }

@@ -23,11 +23,16 @@ type Case struct {
 	Now     time.Time
 	// Platforms has the manifest and those that it lists, if any ban is about derived images.
 	Platforms []*proto.Manifest
+	// Indexes are those that list the manifest, also from history, if there is any ban.
+	Indexes []string
 }
 
 // Ban returns a ban of the manifest, or nil.
 func (c *Case) Ban() *proto.Ruling {
 	ban := c.Rulings.Ban(c.Repository, c.Digest, c.Now)
+	for _, index := range c.Indexes {
+		ban = cmp.Or(ban, c.Rulings.Ban(c.Repository, index, c.Now))
+	}
 	for _, platform := range c.Platforms {
 		ban = cmp.Or(ban, c.Rulings.BanOfLayers(c.Repository, platform, c.Now))
 	}

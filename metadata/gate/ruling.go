@@ -29,6 +29,7 @@ type Rulings struct {
 	byLayer map[string][]scoped
 	// lastException is the one that was made last.
 	lastException *proto.Ruling
+	hasBans       bool
 }
 
 type scoped struct {
@@ -45,6 +46,7 @@ func NewRulings(all []*proto.Ruling) *Rulings {
 			continue
 		}
 		r.byID[ruling.GetId()] = ruling
+		r.hasBans = r.hasBans || ruling.GetBan()
 		for _, digest := range append([]string{ruling.GetDigest()}, ruling.GetParts()...) {
 			r.byDigest[digest] = append(r.byDigest[digest], scoped{ruling, scope})
 		}
@@ -67,6 +69,9 @@ func (r *Rulings) Find(id string) *proto.Ruling { return r.byID[id] }
 
 // Names reports whether any ruling is about a digest.
 func (r *Rulings) Names(digest string) bool { return len(r.byDigest[digest]) > 0 }
+
+// HasBans reports whether any ruling is a ban.
+func (r *Rulings) HasBans() bool { return r.hasBans }
 
 // InForce reports whether a ruling has not ended.
 func InForce(ruling *proto.Ruling, now time.Time) bool {

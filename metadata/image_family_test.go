@@ -1,0 +1,242 @@
+package metadata
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/atollregistry/atoll/metadata/attachment"
+	"github.com/atollregistry/atoll/metadata/gate"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// list pushes an index of manifests that may be there, a second later.
+func (k *keeper) list(name string, parts []string, tags ...string) error {
+	k.advance(time.Second)
+	index := manifestOf(name)
+	index.Manifests = described(parts...)
+	return k.put("app", index, tags...)
+}
+
+// matrix pushes a release as the jobs of a matrix build do, and signs one platform. It returns all tags and digests.
+func (k *keeper) matrix(release string, platforms ...string) (all []string) {
+	k.t.Helper()
+	for _, platform := range platforms {
+		tag := release + "-" + platform
+		all = append(all, tag, k.image("app", platform, tag), digestOf("job of "+tag))
+		noError(k.t, k.list("job of "+tag, []string{platform}))
+	}
+	noError(k.t, k.list(release, platforms, release))
+	referrer := manifestOf("sbom of " + platforms[0])
+	referrer.Subject = digestOf(platforms[0])
+	noError(k.t, k.put("app", referrer))
+	signature := attachment.Tags(digestOf(platforms[0]))[1]
+	return append(all, release, digestOf(release), referrer.GetDigest(), signature, k.image("app", "signature of "+platforms[0], signature))
+}
+
+// deletes returns what a deletion in "app" has spared, in words.
+func (k *keeper) deletes(reference string, forever bool) string {
+	k.t.Helper()
+	spared, err := k.Delete(k.t.Context(), Deletion{Repository: "app", Reference: reference, Forever: forever})
+	noError(k.t, err)
+	return fmt.Sprint(spared)
+}
+
+func (k *keeper) isBroken(name string) bool {
+	k.t.Helper()
+	index, err := k.Manifest(k.t.Context(), "app", digestOf(name))
+	noError(k.t, err)
+	broken, err := k.IsBroken("app", index)
+	noError(k.t, err)
+	return broken
+}
+
+func (k *keeper) inHistory() int {
+	k.t.Helper()
+	deleted, _, err := k.DeletedImages(k.t.Context(), "app", "", 100)
+	noError(k.t, err)
+	return len(deleted)
+}
+
+func TestImageGoesAndReturnsWithItsMembers(t *testing.T) {
+	t.Parallel()
+	k := openKeeper(t, familyLevel)
+	all := k.matrix("1", "amd64", "arm64")
+	expect(t, "spared", k.deletes(digestOf("1"), false), "[]")
+	expect(t, "left", k.pullable("app", all...), 0)
+	k.restores(TagRestore{Tag: "1"}, digestOf("1"), nil)
+	expect(t, "restored", k.pullable("app", all...), len(all))
+}
+
+func TestUndoBringsWhatASharedPlatformHad(t *testing.T) {
+	t.Parallel()
+	k := openKeeper(t, familyLevel)
+	all := k.matrix("1", "amd64", "arm64")
+	k.deletes(digestOf("1"), false)
+	k.index("2", "amd64", "riscv64")
+	k.restores(TagRestore{Tag: "1"}, digestOf("1"), nil)
+	expect(t, "restored", k.pullable("app", all...), len(all))
+}
+
+func TestUndoLeavesATagThatSomebodyHasDeleted(t *testing.T) {
+	t.Parallel()
+	k := openKeeper(t, familyLevel)
+	k.matrix("1", "amd64", "arm64")
+	k.deletes("1-amd64", false)
+	k.deletes(digestOf("1"), false)
+	k.restores(TagRestore{Tag: "1"}, digestOf("1"), nil)
+	expect(t, "tags of platforms", k.pullable("app", "1-amd64", "1-arm64"), 1)
+}
+
+func TestForeverLeavesNothingInAnyOrder(t *testing.T) {
+	t.Parallel()
+	byProtocol := func(name string) func(*keeper) {
+		return func(k *keeper) { noError(k.t, k.DeleteManifest(k.t.Context(), "app", digestOf(name), nil)) }
+	}
+	for before, do := range map[string]func(*keeper){
+		"nothing":            func(*keeper) {},
+		"the image":          func(k *keeper) { k.deletes(digestOf("1"), false) },
+		"its tag":            func(k *keeper) { k.deletes("1", false) },
+		"a platform's tag":   func(k *keeper) { k.deletes("1-amd64", false) },
+		"the index alone":    byProtocol("1"),
+		"a platform alone":   byProtocol("arm64"),
+		"the index of a job": byProtocol("job of 1-amd64"),
+		"the repository":     func(k *keeper) { noError(k.t, k.DeleteRepository(k.t.Context(), "app")) },
+	} {
+		for _, reference := range []string{"1", digestOf("1")} {
+			t.Run(before+" before "+reference[:1], func(t *testing.T) {
+				k := openKeeper(t, familyLevel)
+				all := k.matrix("1", "amd64", "arm64")
+				do(k)
+				expect(t, "spared", k.deletes(reference, true), "[]")
+				expect(t, "left", k.pullable("app", all...), 0)
+				expect(t, "in history", k.inHistory(), 0)
+			})
+		}
+	}
+}
+
+func TestDeletionNamesWhatItSpares(t *testing.T) {
+	t.Parallel()
+	for why, need := range map[string]func(*keeper){
+		"has it too false":        func(k *keeper) { noError(k.t, k.list("2", []string{"amd64", "riscv64"}, "2")) },
+		"1-amd64 is immutable":    func(k *keeper) { k.setPolicy(`immutable: [{repositories: [app], tags: ["*-amd64"]}]`) },
+		"a push of the last hour": func(k *keeper) { k.image("app", "amd64") },
+		"push of the last hour may": func(k *keeper) {
+			_, err := k.RetainManifest(k.t.Context(), "app", digestOf("amd64"))
+			noError(k.t, err)
+		},
+		digestOf("next job"): func(k *keeper) { noError(k.t, k.list("next job", []string{"amd64"})) },
+	} {
+		k := openKeeper(t, familyLevel)
+		k.matrix("1", "amd64", "arm64")
+		need(k)
+		if spared := k.deletes(digestOf("1"), true); !strings.HasPrefix(spared, "[{"+digestOf("amd64")) || !strings.Contains(spared, why) {
+			t.Errorf("spared %s, want amd64 with %q", spared, why)
+		}
+		ofAMD64 := []string{digestOf("amd64"), "1-amd64", digestOf("sbom of amd64"), attachment.Tags(digestOf("amd64"))[1]}
+		expect(t, why+": left of amd64", k.pullable("app", ofAMD64...), len(ofAMD64))
+		expect(t, why+": left of arm64", k.pullable("app", digestOf("arm64"), "1-arm64", digestOf("job of 1-arm64")), 0)
+	}
+}
+
+func TestTagDeletedForeverLeavesAnImageThatHasAnotherTag(t *testing.T) {
+	t.Parallel()
+	k := openKeeper(t, familyLevel)
+	all := k.matrix("1", "amd64", "arm64")
+	noError(t, k.list("1", []string{"amd64", "arm64"}, "pr-7"))
+	expect(t, "spared", k.deletes("pr-7", true), fmt.Sprintf("[{%s it has the tag 1 false}]", digestOf("1")))
+	expect(t, "left", k.pullable("app", all...), len(all))
+}
+
+func TestIndexIsRefusedAfterItsPartWasDeleted(t *testing.T) {
+	t.Parallel()
+	k := openKeeper(t, familyLevel)
+	k.image("app", "amd64")
+	k.deletes(digestOf("amd64"), true)
+	expectError(t, "the push", k.list("1", []string{"amd64"}, "1"), ErrReferenceUnknown)
+	noError(t, k.list("2", []string{"never pushed"}, "2"))
+	k.advance(2 * time.Hour)
+	noError(t, k.list("1", []string{"amd64"}, "1"))
+	expect(t, "a part that is only not here breaks its index", k.isBroken("1") || k.isBroken("2"), false)
+}
+
+func TestTornIndexIsBrokenUntilItsPartIsBack(t *testing.T) {
+	t.Parallel()
+	for name, mend := range map[string]func(*keeper){
+		"restore": func(k *keeper) { k.restores(TagRestore{Digest: digestOf("amd64")}, digestOf("amd64"), nil) },
+		"push":    func(k *keeper) { k.index("1", "amd64", "arm64") },
+	} {
+		k, ctx := openKeeper(t, familyLevel), t.Context()
+		k.index("1", "amd64", "arm64")
+		noError(t, k.DeleteManifest(ctx, "app", digestOf("amd64"), nil))
+		changes, err := k.Trail(ctx, TrailQuery{Repository: "app", Limit: 1})
+		noError(t, errors.Join(err, k.DeleteHistory(ctx, "app")))
+		expect(t, "the last change", changes[0].GetAction(), proto.ChangeAction_CHANGE_ACTION_IMAGE_BROKEN)
+		k.pass(60 * day)
+		k.pass(day)
+		torn, err := k.LocalTornImages(5)
+		noError(t, err)
+		expect(t, "torn", fmt.Sprint(torn), fmt.Sprintf("[{{app %s [1]} %s}]", digestOf("1"), digestOf("amd64")))
+		expect(t, "broken", k.isBroken("1"), true)
+		expectError(t, "another tag", k.list("1", []string{"amd64", "arm64"}, "stable"), ErrReferenceUnknown)
+		mend(k)
+		expect(t, "broken after the "+name, k.isBroken("1"), false)
+		expect(t, "pullable after the "+name, k.pullable("app", digestOf("amd64")), 1)
+	}
+}
+
+func TestPartOfATornIndexLeavesHistoryWithIt(t *testing.T) {
+	t.Parallel()
+	k := openKeeper(t, familyLevel)
+	k.index("1", "amd64", "arm64")
+	noError(t, k.DeleteManifest(t.Context(), "app", digestOf("amd64"), nil))
+	k.pass(20 * day)
+	k.deletes(digestOf("1"), false)
+	k.pass(20 * day)
+	expect(t, "in history after 20 days", k.inHistory(), 3)
+	k.pass(20 * day)
+	expect(t, "in history after 40 days", k.inHistory(), 0)
+}
+
+func TestGapsFromBeforeTheLevelAreFound(t *testing.T) {
+	t.Parallel()
+	k, ctx := openKeeper(t, familyLevel-1), t.Context()
+	k.index("1", "amd64", "arm64")
+	k.index("2", "s390x", "riscv64")
+	noError(t, k.DeleteManifest(ctx, "app", digestOf("amd64"), nil))
+	noError(t, k.DeleteForever(ctx, "app", digestOf("s390x"), nil))
+	raiseTo(t, k.Store, familyLevel)
+	k.pass(time.Minute)
+	expect(t, "the index whose part history has is broken", k.isBroken("1"), true)
+	for name, part := range map[string]string{"1": "amd64", "2": "s390x"} {
+		index, err := k.Manifest(ctx, "app", digestOf(name))
+		noError(t, err)
+		if lost, err := k.LostParts("app", index); err != nil || !slices.Equal(lost, []string{digestOf(part)}) {
+			t.Errorf("%s has lost %v, want %s: %v", name, lost, part, err)
+		}
+	}
+}
+
+func TestBanCoversThePartsOfAnIndexThatArrivesLater(t *testing.T) {
+	t.Parallel()
+	k, ctx := openKeeper(t, familyLevel), t.Context()
+	noError(t, k.PutRuling(ctx, &proto.Ruling{Id: "ban", Ban: true, Repositories: "**", Digest: digestOf("1"), Reason: "it has a key"}))
+	isBanned := func(name string) bool {
+		c, err := k.LocalCase("app", digestOf(name), func(*gate.Case) bool { return true })
+		noError(t, err)
+		return c.Ban() != nil
+	}
+	k.image("app", "other")
+	k.index("1", "amd64", "arm64")
+	expect(t, "the platform is banned", isBanned("amd64"), true)
+	noError(t, k.DeleteManifest(ctx, "app", digestOf("1"), nil))
+	expect(t, "it is banned while its index is in history", isBanned("amd64"), true)
+	expect(t, "another image is banned", isBanned("other"), false)
+	parts, err := k.PartsOf(ctx, "app", digestOf("1"), 10)
+	noError(t, err)
+	expect(t, "parts for a new ban", len(parts), 2)
+}
