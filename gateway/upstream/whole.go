@@ -80,12 +80,18 @@ func (u *Upstreams) usedPlatforms(ctx context.Context, repository string, index 
 }
 
 // follow fetches those platforms of an index that were used in an earlier one, and tries again while that fails.
-func (u *Upstreams) follow(ctx context.Context, index blobName, earlier *proto.Manifest) (err error) {
+func (u *Upstreams) follow(ctx context.Context, index blobName, earlier *proto.Manifest) error {
 	used := u.usedPlatforms(ctx, index.repository, earlier)
-	for try := 1; len(used) > 0 && err == nil && u.fetchImage(ctx, index.repository, index.digest, used) != nil; try++ {
-		err = loop.Sleep(ctx, loop.Backoff{First: time.Minute, Max: time.Hour}.After(try))
+	pauses := loop.Backoff{First: time.Minute, Max: time.Hour}
+	for failures := 1; len(used) > 0; failures++ {
+		if err := u.fetchImage(ctx, index.repository, index.digest, used); err == nil {
+			break
+		}
+		if err := loop.Sleep(ctx, pauses.After(failures)); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // leaveWithdrawn moves the cached tags on that the upstream has repaired.

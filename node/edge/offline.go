@@ -135,7 +135,10 @@ func (x *pull) sendReferrers(name string) error {
 	list := []v1.Descriptor{}
 	for _, m := range x.manifests.snapshot() {
 		if parsed := m.parsed; m.Name == name && parsed.GetSubject() == x.reference {
-			list = append(list, v1.Descriptor{MediaType: m.MediaType, Digest: digest.Digest(m.Digest), Size: m.Size, ArtifactType: parsed.GetArtifactType(), Annotations: parsed.GetAnnotations()})
+			list = append(list, v1.Descriptor{
+				MediaType: m.MediaType, Digest: digest.Digest(m.Digest), Size: m.Size,
+				ArtifactType: parsed.GetArtifactType(), Annotations: parsed.GetAnnotations(),
+			})
 		}
 	}
 	x.w.Header().Set("Content-Type", manifests.OCIIndexType)

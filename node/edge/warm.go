@@ -30,9 +30,11 @@ const (
 	maxProblems, maxProblemBytes = 20, 300
 )
 
-// warmRounds are the pauses between the rounds in which an edge tries again, and looks whether it still has everything. After each of
-// rechecks, it asks again about an image that it serves offline, since signatures come later.
-var warmRounds, rechecks = loop.Backoff{First: time.Second, Max: 2 * time.Minute}, loop.Backoff{First: 10 * time.Second, Max: time.Hour}
+// warmRounds are the pauses between the rounds in which an edge tries again, and looks whether it still has everything.
+var warmRounds = loop.Backoff{First: time.Second, Max: 2 * time.Minute}
+
+// rechecks are the pauses before an edge asks again about an image that it serves offline, since signatures come later.
+var rechecks = loop.Backoff{First: 10 * time.Second, Max: time.Hour}
 
 var errNoRoom = errors.New("the edge has no room for it")
 

@@ -22,10 +22,12 @@ import (
 
 // These bound the parts of a warm image for one platform.
 const (
-	maxImageManifests             = 64
-	maxImageManifestBytes         = 6 << 20
-	maxImageBlobs                 = 5000
-	maxAttached, maxAttachedBytes = 16, 64 << 20 // Signatures and referrers beyond these are left out.
+	maxImageManifests     = 64
+	maxImageManifestBytes = 6 << 20
+	maxImageBlobs         = 5000
+	// Signatures and referrers beyond these are left out.
+	maxAttached      = 16
+	maxAttachedBytes = 64 << 20
 )
 
 // resolver gathers the contents of one image for one edge. It reads through the registry, so gates apply and cached repositories
@@ -79,23 +81,32 @@ func (h *Hub) resolve(ctx context.Context, c *Caller, in edgewire.Resolve) (edge
 
 // addAttached adds the signatures and other referrers of the manifests so far. It leaves out what fails: edges ask again later.
 func (r *resolver) addAttached(ctx context.Context) {
-	signs := map[bool][]string{} // It has the tags and digests, by whether they may be signatures.
+	var signatures, others []string
 	for _, subject := range r.contents.Manifests {
-		signs[true] = append(signs[true], attachment.Tags(subject.Digest)[1:3]...) // .sig and .att
+		base := attachment.Tags(subject.Digest)[0]
+		signatures = append(signatures, base+".sig", base+".att")
 		var list v1.Index
 		if answer, err := r.get(ctx, "/referrers/"+subject.Digest); err == nil {
-			_ = json.NewDecoder(answer.Body).Decode(&list)
+			_ = json.NewDecoder(answer.Body).Decode(&list) // The next recheck tries again.
 			answer.Body.Close()
 		}
 		for _, referrer := range list.Manifests {
-			may := strings.Contains(referrer.ArtifactType, "sig") // The types of cosign, sigstore and notation do.
-			signs[may] = append(signs[may], referrer.Digest.String())
+			if strings.Contains(referrer.ArtifactType, "sig") { // The types of cosign, sigstore and notation do.
+				signatures = append(signatures, referrer.Digest.String())
+			} else {
+				others = append(others, referrer.Digest.String())
+			}
 		}
 	}
 	r.maxBlobBytes = r.blobBytes + maxAttachedBytes
-	names, full := slices.Concat(signs[true], signs[false]), len(r.contents.Manifests)+maxAttached
+	full := len(r.contents.Manifests) + maxAttached
+	names := slices.Concat(signatures, others)
 	for _, name := range names[:min(len(names), maxImageManifests)] {
-		if before := r.contents.Manifests; len(before) < full && r.add(ctx, name) != nil {
+		before := r.contents.Manifests
+		if len(before) >= full {
+			break
+		}
+		if err := r.add(ctx, name); err != nil {
 			r.contents.Manifests = before
 		}
 	}
@@ -116,7 +127,11 @@ func (r *resolver) add(ctx context.Context, name string) error {
 	if err != nil {
 		return fmt.Errorf("parse manifest %s: %w", digest, err)
 	}
-	r.contents.Manifests = append(r.contents.Manifests, edgewire.Manifest{Digest: digest, MediaType: manifest.GetMediaType(), Content: content, Tag: strings.TrimPrefix(name, digest)})
+	added := edgewire.Manifest{Digest: digest, MediaType: manifest.GetMediaType(), Content: content}
+	if name != digest {
+		added.Tag = name
+	}
+	r.contents.Manifests = append(r.contents.Manifests, added)
 	r.manifestBytes += uint64(len(content))
 	if len(r.contents.Manifests) > maxImageManifests || r.manifestBytes > maxImageManifestBytes || len(r.granted)+len(manifest.GetBlobs()) > maxImageBlobs {
 		return api.Invalid("the image has more than %d manifests, %d bytes of them, or %d blobs: warm its parts by their digests", maxImageManifests, maxImageManifestBytes, maxImageBlobs)
