@@ -290,12 +290,10 @@ func (s *step) ban() {
 	}
 	c := s.operator(s.primary)
 	ruling := gates.NewRuling{Image: stored.scope + "@" + stored.name, Reason: "it has a private key", DryRun: s.chance(15)}
-	v := s.viewOf(c.at.site)
-	wasLive := v.mustServe(stored.scope, stored.name)
 	err := s.change(c.at.site, func() error {
 		made, err := call(s.world, c, gates.AddBan, api.WithBody(ruling))
 		s.bans[stored.name] = made.ID
-		s.images[stored.name].banCoversParts = wasLive && v.has(stored, present).must || s.crosses(banOfDeletedIndex)
+		s.images[stored.name].banNamesParts = made.Parts > 0
 		return err
 	}, s.unlessDry(ruling.DryRun, k, banned)...)
 	s.tell("%s, dry run %t, %s: %s", short(stored.name), ruling.DryRun, c, told(err))

@@ -12,11 +12,8 @@ import (
 var pipelineKinds = []kind{
 	{name: "build slowly", weight: 4, take: (*step).buildSlowly},
 	{name: "delete the last release", weight: 3, take: (*step).deleteLastRelease},
-	{name: "delete a platform", weight: 1, take: (*step).deletePlatform, crossing: deleteListedPlatform},
+	{name: "delete a platform", weight: 1, take: (*step).deletePlatform},
 }
-
-// longestWholePush is how long a push may take before rules can have deleted its first platforms as untagged.
-const longestWholePush = 2 * time.Minute
 
 // drawBuild returns a new image. Most are indexes, which may share a platform with the last release of the repository.
 func (s *step) drawBuild(repository string) *image {
@@ -88,7 +85,6 @@ func (s *step) builder(repository string) registryClient {
 // pushBuild pushes an image with its members, and pauses after each part. Some builds fail before their index.
 func (s *step) pushBuild(c registryClient, i *image, pause time.Duration) {
 	tag := s.drawTag(c.repository)
-	began := time.Now()
 	family := s.begin(key{ofFamily, c.repository, i.digest}, partial)
 	err := s.pushParts(c, i, pause)
 	if err == nil && len(i.parts) > 0 && s.chance(8) {
@@ -108,7 +104,7 @@ func (s *step) pushBuild(c registryClient, i *image, pause time.Duration) {
 			err = c.push(s.dice, signature.reference(), signature)
 		}
 	}
-	s.settleFamily(family, c.at.site, err, time.Since(began) < longestWholePush)
+	s.settleFamily(family, c.at.site, err, true)
 	s.tell("%s:%s = %s as %s at %s: %s", c.repository, tag, i, c.login.name, c.at.name, told(err))
 }
 
@@ -132,10 +128,6 @@ func (s *step) pushParts(c registryClient, i *image, pause time.Duration) error 
 
 // settleFamily enters the end of a push or a copy. Even one that is refused may have left members behind.
 func (s *step) settleFamily(family *write, at *site, err error, mustBeWhole bool) {
-	deletes := func(w *write) bool { return w.scope == family.scope && (w.value == gone || w.kind == ofRepository) }
-	if slices.ContainsFunc(s.since(family.began), deletes) && !s.crosses(pushBesideForever) {
-		mustBeWhole = false
-	}
 	family.doubted = family.doubted || at != s.primary
 	if outcomeOf(err) != unknown {
 		s.settle(acknowledged, family)

@@ -80,8 +80,8 @@ type image struct {
 	isPlatform, isReferrer bool
 	// tagsPlatforms says that its build gives each platform a tag.
 	tagsPlatforms bool
-	// banCoversParts says that its ban, if it has one, has to refuse its parts too.
-	banCoversParts bool
+	// banNamesParts says that its ban, if it has one, refuses its parts also where the index is not.
+	banNamesParts bool
 }
 
 func (i *image) members() []*image { return slices.Concat(i.parts, i.helpers, i.signatures) }

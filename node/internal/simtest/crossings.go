@@ -11,14 +11,6 @@ import (
 type crossing string
 
 const (
-	// A client deletes a platform that a live index lists. The index is not reported as broken.
-	deleteListedPlatform crossing = "delete-listed-platform"
-	// An index is deleted for good whose platforms have tags or indexes of their own. The platforms stay.
-	foreverWithHelpers crossing = "forever-with-helpers"
-	// A deletion takes a platform that a running push has sent or confirmed. The push succeeds without it.
-	pushBesideForever crossing = "push-beside-forever"
-	// An index is banned while it is in history. Its platforms are still served.
-	banOfDeletedIndex crossing = "ban-of-deleted-index"
 	// A disk returns after it was taken out of service, and nobody restarts the node. The disk stays out.
 	diskReturnsAtNight crossing = "disk-returns-at-night"
 	// A node is stopped, as the status allows, while a disk of another one hangs. Reads from sound disks fail.
@@ -38,7 +30,7 @@ const (
 )
 
 var crossings = []crossing{
-	deleteListedPlatform, foreverWithHelpers, pushBesideForever, banOfDeletedIndex, diskReturnsAtNight, stopBesideHangingDisk,
+	diskReturnsAtNight, stopBesideHangingDisk,
 	transferAcrossRestarts, emptyMountPointMayJoin, joinAfterRecovery, lostUpload, outageWith404, vanishingDigest,
 }
 

@@ -67,11 +67,18 @@ func (v view) judgeMemberServed(c registryClient, member *image, what string) {
 		v.violate(removedStaysGone, "%s is served, although all images that have it were deleted for good: %s", what, member.owners)
 	}
 	bansIt := func(owner *image) bool {
-		return owner.banCoversParts && slices.Contains(owner.parts, member) && v.has(key{ofBan, "", owner.digest}, banned).must
+		isCovered := owner.banNamesParts || v.mustBeKept(c.repository, owner)
+		return isCovered && slices.Contains(owner.parts, member) && v.has(key{ofBan, "", owner.digest}, banned).must
 	}
 	if len(those(owners, bansIt)) == len(owners) {
 		v.violate(withdrawnIsRefused, "%s is served, although all images that have it are banned: %s", what, owners)
 	}
+}
+
+// mustBeKept reports whether a repository has to have an image, banned or not, since no rule deletes it.
+func (v view) mustBeKept(repository string, i *image) bool {
+	isLasting := v.untagged == 0 && !hasRetention(repository) && !v.partial && !v.isUnsettled(repository)
+	return isLasting && v.has(key{ofImage, repository, i.digest}, present).must
 }
 
 // isBanned says whether an image is refused. The ban of another index may hit it through a platform that they share.

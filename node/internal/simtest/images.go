@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/copies"
@@ -20,7 +21,7 @@ var transferKinds = []kind{
 
 var deletionKinds = []kind{
 	{name: "delete a tag", weight: 3, take: (*step).deleteTag, routes: []string{contents.DeleteTag.ID}},
-	{name: "delete an image", weight: 7, take: (*step).deleteImage, routes: []string{contents.DeleteImage.ID}},
+	{name: "delete an image", weight: 7, take: (*step).deleteImage, routes: []string{contents.DeleteImage.ID, contents.DeleteAndReport.ID}},
 	{name: "delete a repository", weight: 1, take: (*step).deleteRepository, routes: []string{contents.DeleteRepository.ID}},
 	{name: "delete history", weight: 1, take: (*step).deleteHistory, routes: []string{contents.DeleteHistory.ID}},
 	{name: "restore a tag", weight: 2, take: (*step).restoreTag, routes: []string{contents.RestoreTag.ID}},
@@ -105,7 +106,9 @@ func (s *step) copyImage() {
 	v := s.viewOf(c.at.site)
 	family := s.begin(key{ofFamily, to, from.name}, partial)
 	err := s.tagAs(c, to, tag, s.images[from.name], request(s, c, copies.CopyImage, in))
-	s.settleFamily(family, c.at.site, err, v.mustServe(from.scope, from.name) && v.has(key{ofFamily, from.scope, from.name}, whole).must)
+	mayBeDeleted := func(part *image) bool { return v.has(key{ofPart, from.scope, part.digest}, inHistory).may }
+	isWhole := v.has(key{ofFamily, from.scope, from.name}, whole).must && !slices.ContainsFunc(s.images[from.name].parts, mayBeDeleted)
+	s.settleFamily(family, c.at.site, err, isWhole && v.mustServe(from.scope, from.name))
 	if statusOf(err) == http.StatusConflict { // A copy that can't set its tag has stored the image.
 		s.follows(family, key{ofImage, to, from.name}, present).doubted = true
 	}
@@ -161,20 +164,14 @@ func (s *step) deleteStored(stored key, fate string) {
 		return
 	}
 	c := s.member(stored.scope, "owner")
-	in := contents.DeleteImageInput{Repository: stored.scope, Digest: stored.name, ForGood: contents.ForGood{Forever: fate == gone}}
-	deletion := request(s, c, contents.DeleteImage, in)
-	if fate == inHistory {
-		deletion = s.byEitherProtocol(c, stored, deletion)
-	}
+	deletion := s.byEitherProtocol(c, stored, request(s, c, contents.DeleteImage, contents.DeleteImageInput{Repository: stored.scope, Digest: stored.name}))
 	v := s.viewOf(c.at.site)
 	deleted := s.begin(stored, fate)
 	writes := []*write{deleted}
-	if i := s.images[stored.name]; fate == gone {
-		members := gone
-		if (len(i.helpers) > 0 || i.tagsPlatforms) && !s.crosses(foreverWithHelpers) {
-			members = partial
-		}
-		writes = append(writes, s.begin(key{ofFamily, stored.scope, stored.name}, members))
+	if fate == gone {
+		family := s.begin(key{ofFamily, stored.scope, stored.name}, gone)
+		writes = append(writes, family)
+		deletion = func() error { return s.deleteForGood(c, family) }
 	}
 	err := s.changeAs(c, stored.scope, "maintainer", deletion, writes...)
 	for _, tag := range s.keysOf(ofTag, stored.scope) {
@@ -183,6 +180,19 @@ func (s *step) deleteStored(stored key, fate string) {
 		}
 	}
 	s.tell("%s@%s is %s, %s: %s", stored.scope, short(stored.name), fate, c, told(err))
+}
+
+// deleteForGood believes an answer that spares a part for a push, whose other steps the ledger can't tell from this image's.
+func (s *step) deleteForGood(c caller, family *write) error {
+	in := contents.DeleteAndReportInput{Repository: family.scope, Reference: family.name, ForGood: contents.ForGood{Forever: true}}
+	report, err := call(s.world, c, contents.DeleteAndReport, in)
+	for _, spared := range report.Spared {
+		s.tell("%s", spared.Sentence())
+		if strings.Contains(spared.Reason, "a push") {
+			family.value = partial
+		}
+	}
+	return err
 }
 
 // follows enters what an acknowledged write has done to another key.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/mirrors"
 	"github.com/atollregistry/atoll/gateway/api/uploads"
 	"github.com/atollregistry/atoll/node"
@@ -33,6 +34,8 @@ type remedy struct {
 	run func(*step, *machine) error
 }
 
+var tornAdvice = regexp.MustCompile(`'atoll image restore \S+@sha256:\w+`)
+
 var remedies = []remedy{
 	{regexp.MustCompile(`'atoll node remove (m\d+)'`), (*step).remove},
 	{regexp.MustCompile(`'atoll cluster refill`), (*step).refill},
@@ -45,6 +48,7 @@ var remedies = []remedy{
 	{regexp.MustCompile(`'atoll node token create --member NAME'`), (*step).giveMemberTokens},
 	{regexp.MustCompile(`upstream \S+ fails`), (*step).askUpstream},
 	{regexp.MustCompile(`'atoll gate ban `), (*step).banWithdrawn},
+	{tornAdvice, (*step).restorePart},
 	{regexp.MustCompile(`add nodes or space`), (*step).addSpace},
 	{regexp.MustCompile(`'atoll cluster unfreeze'`), (*step).unfreeze},
 	{regexp.MustCompile(`restore.*--resume`), (*step).resumeRestore},
@@ -167,6 +171,17 @@ func (s *step) rescueNode(m *machine) error {
 		m.start()
 	}
 	return p.err
+}
+
+// restorePart brings back a platform that a client has deleted.
+func (s *step) restorePart(asked *machine) error {
+	status, err := s.status(asked)
+	advice := strings.Fields(tornAdvice.FindString(strings.Join(status.Problems, "\n")))
+	if err != nil || len(advice) == 0 {
+		return err
+	}
+	repository, digest, _ := strings.Cut(advice[len(advice)-1], "@")
+	return request(s, s.operator(s.primary), contents.RestoreImage, contents.RestoreImageInput{Repository: repository, Digest: digest})()
 }
 
 func (s *step) cancelDrain(m *machine) error {
