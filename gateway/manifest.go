@@ -99,7 +99,7 @@ func (g *gateway) lookUpManifest(ctx context.Context, x *exchange) (*proto.Manif
 	switch {
 	case x.cached != nil:
 		return g.cachedManifest(ctx, x)
-	case x.byDigest() && x.r.Method == http.MethodHead && !g.onlyLooks(x):
+	case x.byDigest() && x.r.Method == http.MethodHead && g.mayPush(x):
 		// A client that checks for it without reading it is about to refer to it.
 		return g.metadata.RetainManifest(ctx, x.repository, x.reference)
 	case x.byDigest():

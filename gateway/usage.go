@@ -39,13 +39,6 @@ func (g *gateway) countPull(x *exchange, digest string) {
 	}
 }
 
-// onlyLooks reports whether the client's HEAD must not keep an image: its pulls don't count, and it can't push an index
-// that relies on the answer.
-func (g *gateway) onlyLooks(x *exchange) bool {
-	usage := g.cfg.Usage
-	return usage != nil && g.auth != nil && usage.Uncounted(x.who.Subject.String()) && !usage.LocalPolicy().Rights(x.who.Subject, x.repository).Has(policy.Push)
-}
-
 // warnOfQuotas tells who has pushed of quotas that are nearly used up.
 func (g *gateway) warnOfQuotas(x *exchange) {
 	if g.cfg.Usage == nil {

@@ -57,7 +57,7 @@ var (
 		"settings_changed": "changed the setting", "policy_changed": "changed the policy to", "repository_described": "described",
 		"manifest_admitted": "had the gate admit", "vulnerabilities_found": "found vulnerabilities in", "layer_not_examined": "could not examine a layer of",
 		"cluster_frozen": "froze the registry:", "cluster_unfrozen": "unfroze the registry",
-		"image_broken": "lost a layer of", "image_withdrawn": "withdrew",
+		"image_broken": "lost a part of", "image_withdrawn": "withdrew",
 		"advisories_changed": "changed the advisories to",
 	}
 	// rulingWords are for a ban or an exception in one repository.

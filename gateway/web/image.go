@@ -19,13 +19,23 @@ type compareView struct {
 }
 
 func (p *Pages) deleteImage(w http.ResponseWriter, r *http.Request) error {
-	repository := r.URL.Query().Get("repository")
-	in := contents.DeleteImageInput{
-		Repository: repository, Digest: r.PostFormValue("digest"),
-		ForGood: contents.ForGood{Forever: r.PostFormValue("forever") == "true"},
+	return p.deleteReference(w, r, r.URL.Query().Get("repository"), r.PostFormValue("digest"), "image")
+}
+
+// deleteReference deletes a tag or an image, and returns to its repository unless something stays.
+func (p *Pages) deleteReference(w http.ResponseWriter, r *http.Request, repository, name, what string) error {
+	in := contents.DeleteAndReportInput{Repository: repository, Reference: name, ForGood: contents.ForGood{Forever: r.PostFormValue("forever") == "true"}}
+	report, err := fetch(p, r, contents.DeleteAndReport, in)
+	if err != nil || len(report.Spared) == 0 {
+		return backUnless(w, err, query("repository", "name", repository), what)
 	}
-	err := call(p, r, contents.DeleteImage, in, nil)
-	return backUnless(w, err, query("repository", "name", repository), "image")
+	p.show(w, r, http.StatusOK, "spared", view{Title: "Not all is deleted", Section: "home", Done: done[what], Page: sparedView{repository, report.Spared}})
+	return nil
+}
+
+type sparedView struct {
+	Repository string
+	Spared     []contents.SparedManifest
 }
 
 func (p *Pages) showComparison(w http.ResponseWriter, r *http.Request) {

@@ -115,12 +115,11 @@ func isNotYet(err error) bool {
 
 func (p *Pages) changeRepository(w http.ResponseWriter, r *http.Request) error {
 	name, forever := r.URL.Query().Get("name"), r.PostFormValue("forever")
-	next, did := query("repository", "name", name), "tag"
+	next, did := query("repository", "name", name), ""
 	var err error = errForm
 	switch tag, do := r.PostFormValue("tag"), r.PostFormValue("do"); {
 	case tag != "":
-		in := contents.DeleteTagInput{Repository: name, Tag: tag, ForGood: contents.ForGood{Forever: forever == "true"}}
-		err = call(p, r, contents.DeleteTag, in, nil)
+		return p.deleteReference(w, r, name, tag, "tag")
 	case do == "describe":
 		change := contents.DescriptionChange{Description: new(formText(r, "description"))}
 		if r.PostForm.Has("readme") {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/place"
+	"github.com/atollregistry/atoll/node/verify"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -127,6 +128,9 @@ func (c *check) manifest(ctx context.Context, repository string, manifest *atoll
 		if _, err := c.content(ctx, manifest); err != nil {
 			c.fault(name, err)
 		}
+	}
+	if err := verify.CheckParts(c.archive.Store, repository, manifest); err != nil {
+		c.fault(name, err)
 	}
 	if c.archive.LocalPolicy().Cached(repository) { // Its layers come when they are pulled.
 		return ctx.Err()

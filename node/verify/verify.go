@@ -248,6 +248,9 @@ func (v *verifier) manifest(ctx context.Context, repository, digest string) erro
 		return err
 	}
 	v.so.Manifests++
+	if err := CheckParts(v.store, repository, manifest); err != nil {
+		return v.found(VerifyFault{Kind: "manifest", Digest: digest, Repositories: []string{repository}, Error: err.Error()})
+	}
 	if manifest.GetStoredAsBlob() {
 		return v.progress() // checked by blobs
 	}
@@ -261,6 +264,19 @@ func (v *verifier) manifest(ctx context.Context, repository, digest string) erro
 		return v.progress()
 	}
 	return v.found(VerifyFault{Kind: "manifest", Digest: digest, Repositories: []string{repository}, Error: err.Error()})
+}
+
+// CheckParts fails for an index that has lost a part, and says how to mend that.
+func CheckParts(store *metadata.Store, repository string, index *atoll.Manifest) error {
+	lost, err := store.LostParts(repository, index)
+	if err != nil || len(lost) == 0 {
+		return err
+	}
+	remedy := "push that part again"
+	if restore := store.LocalRemedy(repository, lost[0]); restore != "" {
+		remedy = "run " + restore + ", or push the image again"
+	}
+	return fmt.Errorf("its part %s was deleted: %s", lost[0], remedy)
 }
 
 func (v *verifier) found(fault VerifyFault) error {

@@ -18,6 +18,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata/attachment"
 	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/node/operator/socket"
 )
 
 const (
@@ -56,10 +57,10 @@ func NewDeleteCommand() *cobra.Command {
 patterns with * and ?. A pattern for tags leaves out immutable ones, and signatures
 (like sha256-HEX.sig) unless it begins with sha256-.
 
-Deleting a tag keeps its image. With --forever, the tag's current and earlier images are
-deleted too, unless something else needs them or another tag's history has them;
-'atoll cluster gc --skip-grace' then frees their space. A platform that an index lists is refused:
-delete the index.
+An image takes its platforms and signatures along, and what something else needs is named and
+stays. A platform that an index lists is refused: delete the index. Deleting a tag keeps its
+image, also as REPOSITORY:TAG@DIGEST. With --forever, the tag's current and earlier images are
+deleted too; 'atoll cluster gc --skip-grace' then frees their space.
 
 On a terminal, a command that deletes several things for good first lists them and counts
 down ten seconds, unless you give --yes. If a site reports something as running, it names
@@ -120,6 +121,9 @@ func (d *deleter) deleteOne(ref reference.Reference) error {
 func (d *deleter) expand(arg string) (found []reference.Reference, err error) {
 	if !strings.ContainsAny(arg, wildcards) {
 		ref, err := resolve(d.cmd, arg, reference.ToDelete)
+		if err == nil {
+			ref, err = d.onlyTag(ref)
+		}
 		if err == nil && d.dryRun && (!d.forever || ref.Tag == "") {
 			err = d.exists(ref)
 		}
@@ -262,23 +266,27 @@ func (d *deleter) describe(ref reference.Reference) (name, what string) {
 func (d *deleter) delete(ref reference.Reference) error {
 	name, what := d.describe(ref)
 	did := "would delete"
-	if ref.Digest != "" {
-		ref.Tag = ""
+	var spared []contents.SparedManifest
+	var err error
+	if d.dryRun {
+		err = d.foresee(ref)
+	} else {
+		did = "deleted"
+		spared, err = d.send(ref)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, err)
 	}
 	if d.forever {
 		what += " forever"
 	}
-	if d.dryRun {
-		if err := d.foresee(ref); err != nil {
-			return fmt.Errorf("%s: %w", name, err)
-		}
-	} else {
-		if err := d.send(ref); err != nil {
-			return fmt.Errorf("%s: %w", name, err)
-		}
-		did = "deleted"
+	if len(spared) > 0 {
+		what += ", except:"
 	}
-	_, err := fmt.Fprintln(d.cmd.OutOrStdout(), did, what)
+	for _, one := range spared {
+		what += "\n  " + one.Sentence()
+	}
+	_, err = fmt.Fprintln(d.cmd.OutOrStdout(), did, what)
 	if !d.dryRun && !d.forever && !d.toldUndo {
 		fmt.Fprintln(d.cmd.ErrOrStderr(), undoNote(ref))
 		d.toldUndo = true
@@ -293,21 +301,47 @@ func undoNote(ref reference.Reference) string {
 	return "note: 'atoll tag restore REPOSITORY:TAG' brings a tag back with its image, while history keeps it"
 }
 
-// send asks the API for the deletion that describe names.
-func (d *deleter) send(ref reference.Reference) (err error) {
+// send asks the API for the deletion that describe names, and returns what stays.
+func (d *deleter) send(ref reference.Reference) (_ []contents.SparedManifest, err error) {
 	forGood := contents.ForGood{Forever: d.forever}
 	switch {
 	case d.history:
 		_, err = cli.Run(d.cmd, contents.DeleteHistory, contents.InRepository{Repository: ref.Repository})
-	case ref.Digest != "":
-		in := contents.DeleteImageInput{Repository: ref.Repository, Digest: ref.Digest, ForGood: forGood}
-		_, err = cli.Run(d.cmd, contents.DeleteImage, in)
-	case ref.Tag == "":
+		return nil, err
+	case ref.Tag == "" && ref.Digest == "":
 		_, err = cli.Run(d.cmd, contents.DeleteRepository, contents.DeleteRepositoryInput{Repository: ref.Repository, ForGood: forGood})
+		return nil, err
+	}
+	in := contents.DeleteAndReportInput{Repository: ref.Repository, Reference: cmp.Or(ref.Digest, ref.Tag), ForGood: forGood}
+	report, err := cli.Run(d.cmd, contents.DeleteAndReport, in)
+	switch {
+	case err == nil:
+		return report.Spared, nil
+	case !lacksRoute(err):
+	case ref.Digest != "":
+		_, err = cli.Run(d.cmd, contents.DeleteImage, contents.DeleteImageInput{Repository: ref.Repository, Digest: ref.Digest, ForGood: forGood})
 	default:
 		_, err = cli.Run(d.cmd, contents.DeleteTag, contents.DeleteTagInput{Repository: ref.Repository, Tag: ref.Tag, ForGood: forGood})
 	}
-	return err
+	return nil, err
+}
+
+// lacksRoute reports whether a node is of a release before the route that was called.
+func lacksRoute(err error) bool {
+	refused, ok := errors.AsType[*api.Error](err)
+	return ok && refused.Code == "route_unknown" || errors.Is(err, socket.ErrOlderRelease)
+}
+
+// onlyTag returns just the tag of a name like app:1@sha256:HEX, which has to point at that digest.
+func (d *deleter) onlyTag(ref reference.Reference) (reference.Reference, error) {
+	if ref.Tag == "" || ref.Digest == "" {
+		return ref, nil
+	}
+	image, err := cli.Run(d.cmd, contents.GetImage, contents.GetImageInput{Repository: ref.Repository, Reference: ref.Tag})
+	if err == nil && image.Digest != ref.Digest {
+		err = fmt.Errorf("the tag %s has moved to %s: name only the tag, or only the digest", ref.Tag, image.Digest)
+	}
+	return reference.Reference{Repository: ref.Repository, Tag: ref.Tag}, err
 }
 
 // foresee returns the refusal that a deletion would get for lack of a right, or for an immutable tag.

@@ -67,7 +67,7 @@ func newImageDeleteCommand() *cobra.Command {
 	return d.forCommand(&cobra.Command{
 		Use:   "delete IMAGE",
 		Short: "Delete an image with all tags that point at it",
-		Long: `Delete an image with all tags that point at it; 'atoll tag delete' deletes a tag alone.
+		Long: `Delete an image with its tags, platforms and signatures; 'atoll tag delete' deletes a tag alone.
 An image with an immutable tag can't be deleted, nor one that an index lists.
 
 Like docker's, 'atoll image rm' and 'atoll image remove' delete only the tag if you name one.`,
@@ -80,12 +80,19 @@ Like docker's, 'atoll image rm' and 'atoll image remove' delete only the tag if 
 				return err
 			case ref.Tag == "" && ref.Digest == "":
 				return fmt.Errorf("%s is a repository: name an image by its tag or digest, or delete all with 'atoll repository delete'", args[0])
-			case ref.Digest == "" && cmd.CalledAs() == cmd.Name():
+			case cmd.CalledAs() != cmd.Name():
+				if ref, err = d.onlyTag(ref); err != nil {
+					return fmt.Errorf("%s: %w", args[0], err)
+				}
+			case ref.Digest == "":
 				image, err := cli.Run(cmd, contents.GetImage, contents.GetImageInput{Repository: ref.Repository, Reference: ref.Tag})
 				if err != nil {
 					return fmt.Errorf("%s: %w", args[0], err)
 				}
 				ref.Digest = image.Digest
+			}
+			if ref.Digest != "" {
+				ref.Tag = ""
 			}
 			return d.deleteOne(ref)
 		},

@@ -25,7 +25,7 @@ func printImage(w io.Writer, name string, image *contents.Image) error {
 		fact("withdrawn", "by the registry that it came from: 'atoll image trace' says who has pulled it")
 	}
 	if image.Broken {
-		fact("broken", "a layer is lost, so pulls fail: push the image again")
+		fact("broken", "a layer is lost or a platform was deleted, so pulls fail: push the image again")
 	}
 	if image.Refusal != nil {
 		fact(image.Refusal.Words(), image.Refusal.Reason)

@@ -101,6 +101,7 @@ func (cfg RoutesConfig) Register(a *api.API) {
 	DeleteTag.Handle(g, c.deleteTag)
 	GetImage.HandlePointer(g, c.getImage)
 	DeleteImage.Handle(g, c.deleteImage)
+	DeleteAndReport.Handle(g, c.deleteAndReport)
 	ListManifests.Handle(g, c.listManifests)
 	ListUntaggedImages.Handle(g, c.listUntagged)
 	ListDeletedImages.Handle(g, c.listDeleted)

@@ -57,16 +57,8 @@ func (c *Contents) deleteTag(ctx context.Context, in *DeleteTagInput) (struct{},
 	if !reference.ValidTag(in.Tag) {
 		return struct{}{}, api.Invalid("this is no tag")
 	}
-	wanted, err := in.precondition()
-	if err != nil {
-		return struct{}{}, err
-	}
-	what, remove := in.deletion(in.Repository), c.store.DeleteTag
-	what.Tags = []string{in.Tag}
-	if in.Forever {
-		remove = c.store.DeleteForever
-	}
-	return struct{}{}, c.record(ctx, what, remove(ctx, in.Repository, in.Tag, wanted))
+	_, err := c.deleteAndReport(ctx, &DeleteAndReportInput{Repository: in.Repository, Reference: in.Tag, OnlyIf: in.OnlyIf, ForGood: in.ForGood})
+	return struct{}{}, err
 }
 
 // DeleteImageInput is the input of DeleteImage.
@@ -81,19 +73,61 @@ func (c *Contents) deleteImage(ctx context.Context, in *DeleteImageInput) (struc
 	if reference.CheckDigest(in.Digest) != nil {
 		return struct{}{}, api.Invalid("this is no digest")
 	}
+	_, err := c.deleteAndReport(ctx, &DeleteAndReportInput{Repository: in.Repository, Reference: in.Digest, OnlyIf: in.OnlyIf, ForGood: in.ForGood})
+	return struct{}{}, err
+}
+
+// DeleteAndReportInput is the input of DeleteAndReport.
+type DeleteAndReportInput struct {
+	Repository string `query:"repository" required:"true" maxLength:"255" doc:"The repository's name." example:"team/app"`
+	Reference  string `query:"reference" required:"true" maxLength:"255" doc:"A tag or a digest."`
+	OnlyIf
+	ForGood
+}
+
+// DeletionReport is the answer of DeleteAndReport.
+type DeletionReport struct {
+	Spared []SparedManifest `json:"spared" doc:"What stays of the image, each with its own parts, tags and signatures."`
+}
+
+// SparedManifest is an image or a part that a deletion has left.
+type SparedManifest struct {
+	Digest    string `json:"digest"`
+	Reason    string `json:"reason" doc:"What else needs it."`
+	InHistory bool   `json:"in_history,omitempty" doc:"It can't be pulled, but restored."`
+}
+
+// Sentence tells people of it.
+func (m SparedManifest) Sentence() string {
+	if m.InHistory {
+		return m.Digest + " stays in history, since " + m.Reason
+	}
+	return m.Digest + " stays, since " + m.Reason
+}
+
+func (c *Contents) deleteAndReport(ctx context.Context, in *DeleteAndReportInput) (DeletionReport, error) {
+	report := DeletionReport{Spared: []SparedManifest{}}
 	wanted, err := in.precondition()
 	if err != nil {
-		return struct{}{}, err
+		return report, err
 	}
-	what, remove := in.deletion(in.Repository), c.store.DeleteManifest
-	what.Digest = in.Digest
-	if in.Forever {
-		remove = c.store.DeleteForever
+	what := in.deletion(in.Repository)
+	switch {
+	case reference.ValidTag(in.Reference):
+		what.Tags = []string{in.Reference}
+	case reference.CheckDigest(in.Reference) == nil:
+		what.Digest = in.Reference
+		if err := c.checkUnlisted(ctx, in.Repository, in.Reference); err != nil {
+			return report, c.record(ctx, what, err)
+		}
+	default:
+		return report, api.Invalid("this is neither a tag nor a digest")
 	}
-	if err := c.checkUnlisted(ctx, in.Repository, in.Digest); err != nil {
-		return struct{}{}, c.record(ctx, what, err)
+	spared, err := c.store.Delete(ctx, metadata.Deletion{Repository: in.Repository, Reference: in.Reference, Forever: in.Forever, Precondition: wanted})
+	for _, one := range spared {
+		report.Spared = append(report.Spared, SparedManifest(one))
 	}
-	return struct{}{}, c.record(ctx, what, remove(ctx, in.Repository, in.Digest, wanted))
+	return report, c.record(ctx, what, err)
 }
 
 // checkUnlisted refuses to tear a part out of an index. It guards against mistakes, not against an index that is pushed meanwhile.

@@ -42,7 +42,7 @@ type Image struct {
 	Omitted int `json:"omitted,omitempty" doc:"How many more an index lists."`
 	// Verification is nil in a comparison.
 	Verification *Verification `json:"verification,omitempty" doc:"What the cluster has verified of its signatures and attestations."`
-	Broken       bool          `json:"broken,omitempty" doc:"A layer is lost, so pulls fail. Pushing the image again heals it."`
+	Broken       bool          `json:"broken,omitempty" doc:"A layer is lost or a platform was deleted, so pulls fail. Pushing the image again heals it."`
 	Withdrawn    bool          `json:"withdrawn,omitempty" doc:"Its upstream, or the source of its mirror, has withdrawn it."`
 	Refusal      *Refusal      `json:"refusal,omitempty" doc:"Why pulls of it are refused. Absent if it is served."`
 

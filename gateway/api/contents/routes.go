@@ -30,7 +30,10 @@ var (
 		Summary: "What an image is made of: platforms, and of each its config and layers. Of another artifact, its files and what they say."}
 	DeleteImage = api.Op[DeleteImageInput, api.None]{ID: "deleteImage", Method: "DELETE", Path: "/image", Needs: api.NeedsRights,
 		On: api.May(policy.Delete, "repository"), Audit: audit.EventDelete,
-		Summary: "Delete an image with all tags that point at it. No index may list it."}
+		Summary: "Delete an image with its tags, platforms and signatures. No index may list it."}
+	DeleteAndReport = api.Op[DeleteAndReportInput, DeletionReport]{ID: "deleteAndReport", Method: "DELETE", Path: "/reference",
+		Needs: api.NeedsRights, On: api.May(policy.Delete, "repository"), Audit: audit.EventDelete,
+		Summary: "Delete a tag or an image as deleteTag and deleteImage do, and name what stays because something else needs it."}
 	ListUntaggedImages = api.Op[ListImagesInput, api.List[UntaggedImage]]{ID: "listUntaggedImages", Method: "GET", Path: "/images/untagged",
 		Needs: api.NeedsRights, On: api.May(policy.Pull, "repository"),
 		Summary: "Images that no tag names, no index lists, and no subject keeps. A page may be short, and yet have a next one."}

@@ -46,7 +46,7 @@ type Tag struct {
 	// Use is that of its image, under any name: most clients resolve the tag, and pull the digest.
 	Use
 
-	Broken          bool                      `json:"broken,omitempty" doc:"A layer is lost, so pulls fail. Pushing the image again heals it."`
+	Broken          bool                      `json:"broken,omitempty" doc:"A layer is lost or a platform was deleted, so pulls fail. Pushing the image again heals it."`
 	Withdrawn       bool                      `json:"withdrawn,omitempty" doc:"Its upstream, or the source of its mirror, has withdrawn it."`
 	Refusal         *Refusal                  `json:"refusal,omitempty" doc:"Why pulls of it are refused. Absent if it is served."`
 	Vulnerabilities *vulnerabilities.Overview `json:"vulnerabilities,omitempty" doc:"Only on request, for images, and if there are advisories."`

@@ -20,7 +20,7 @@ func failedLayerOf(change *proto.Change) *FailedLayer {
 	return &FailedLayer{change.GetSubject(), strings.Join(change.GetDetails(), " ")}
 }
 
-// LostLayer is a blob that has too few shards, and of which no other copy was found.
+// LostLayer is a blob that has too few shards, and of which no other copy was found, or a part of an index that a client has deleted.
 type LostLayer struct {
 	Digest string   `json:"digest"`
 	Tags   []string `json:"tags,omitempty" doc:"Some of the image's tags."`

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -162,7 +161,7 @@ func (r *routes) draft(ctx context.Context, ban bool, in NewRuling) (ruling *pro
 	if in.Reach != nil {
 		addReach(ruling, in.Reach)
 	} else if !found && !r.onlyReleases(ctx, repository, ruling) {
-		warnings = append(warnings, "no repository that you may pull from has this digest: if it is that of an index, its platforms are not included")
+		warnings = append(warnings, "no repository that you may pull from has this digest: if it is that of an index, its platforms are included only where it arrives")
 	}
 	if len(ruling.GetParts()) > metadata.MaxRulingParts { // Otherwise a pusher could make an index that nobody can ban.
 		ruling.Parts = ruling.Parts[:metadata.MaxRulingParts]
@@ -236,32 +235,18 @@ func (r *routes) resolve(ctx context.Context, name api.ResolvedName, ruling *pro
 	if err := r.api.CheckRepository(ctx, at, policy.Pull); err != nil {
 		return "", false, err
 	}
-	manifest, err := r.find(ctx, at, cmp.Or(named.Digest, named.Tag))
-	if refused := api.ErrorOf(err); refused != nil && refused.Status == http.StatusNotFound && named.Digest != "" {
+	if named.Digest == "" {
+		manifest, err := r.find(ctx, at, named.Tag)
+		if err != nil {
+			return "", false, err
+		}
+		ruling.Digest = manifest.GetDigest()
+	}
+	ruling.Parts, err = r.store.PartsOf(ctx, at, ruling.GetDigest(), metadata.MaxRulingParts)
+	if metadata.IsAbsent(err) {
 		return named.Repository, false, nil
-	} else if err != nil {
-		return "", false, err
 	}
-	ruling.Digest = manifest.GetDigest()
-	return named.Repository, true, r.addParts(ctx, at, manifest, ruling)
-}
-
-// addParts adds what an index lists to a ruling. It stops once they are too many.
-func (r *routes) addParts(ctx context.Context, repository string, index *proto.Manifest, ruling *proto.Ruling) error {
-	for _, listed := range index.GetManifests() {
-		if len(ruling.Parts) > metadata.MaxRulingParts || slices.Contains(ruling.Parts, listed.GetDigest()) {
-			continue
-		}
-		ruling.Parts = append(ruling.Parts, listed.GetDigest())
-		part, err := r.store.Manifest(ctx, repository, listed.GetDigest())
-		if err == nil {
-			err = r.addParts(ctx, repository, part, ruling)
-		}
-		if err != nil && !errors.Is(err, metadata.ErrManifestUnknown) {
-			return err
-		}
-	}
-	return nil
+	return named.Repository, true, err
 }
 
 // RevokeRulingInput is the input of RevokeRuling.

@@ -92,7 +92,7 @@ func (k *Keeper) Close() error {
 // Look implements gateway.Gates. It is on the path of every pull, and reads a record only where a gate enforces or a ban may apply.
 func (k *Keeper) Look(repository, digest string) (c *gate.Case, passes bool, err error) {
 	gates := enforcing(k.Store.LocalPolicy().Gates(repository))
-	if rulings := k.Store.LocalRulings(); len(gates) == 0 && !rulings.Names(digest) && !rulings.BansLayers() {
+	if rulings := k.Store.LocalRulings(); len(gates) == 0 && !rulings.HasBans() {
 		return nil, true, nil
 	}
 	enough := func(c *gate.Case) bool {

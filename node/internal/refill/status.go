@@ -2,6 +2,7 @@ package refill
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,6 +18,16 @@ const (
 
 // Problems names the broken images, from this node's state.
 func (r *Refiller) Problems(context.Context) (problems, notes []string, err error) {
+	torn, tornErr := r.Store.LocalTornImages(maxNamed)
+	problems, err = r.lostLayers()
+	for _, image := range torn[:min(len(torn), maxNamed)] {
+		problems = append(problems, fmt.Sprintf("%s is broken, since a part of it was deleted: run 'atoll image restore %s@%s', push it again, or delete it",
+			brief.Join(image.Names(), maxNamed, ", "), image.Repository, image.Part))
+	}
+	return problems, nil, errors.Join(tornErr, err)
+}
+
+func (r *Refiller) lostLayers() ([]string, error) {
 	losses, err := r.Store.LocalLosses("", maxExamined)
 	var names, tried []string
 	for i := 0; i < len(losses) && err == nil; i++ {
@@ -33,7 +44,7 @@ func (r *Refiller) Problems(context.Context) (problems, notes []string, err erro
 		}
 	}
 	if len(names) == 0 {
-		return nil, nil, err
+		return nil, err
 	}
 	slices.Sort(names)
 	search := "the leader looks for other copies"
@@ -42,5 +53,5 @@ func (r *Refiller) Problems(context.Context) (problems, notes []string, err erro
 	}
 	problem := fmt.Sprintf("images can't be pulled, since they lack a layer: %s; %s: 'atoll cluster refill' lists all and says why, "+
 		"and 'atoll cluster refill --from' takes shards from an old disk", brief.Join(slices.Compact(names), maxNamed, ", "), search)
-	return []string{problem}, nil, err
+	return []string{problem}, err
 }

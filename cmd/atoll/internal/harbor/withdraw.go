@@ -1,6 +1,7 @@
 package harbor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +11,6 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/direct"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/gateway/transfer/live"
 	"github.com/atollregistry/atoll/node/operator"
@@ -82,7 +82,7 @@ func (c Cluster) Remove(ctx context.Context, withdrawn []Withdrawn) error {
 		manifest := item{digest: w.item.digest}.in(w.repository)
 		if held[manifest] != "" && w.item.tag == "" {
 			w.Fault = "it still has the tag " + held[manifest]
-		} else if err := c.remove(ctx, registry, w.repository, w.item); err != nil {
+		} else if err := remove(ctx, registry, w.repository, w.item); err != nil {
 			w.Fault = err.Error()
 			held[manifest] = w.item.tag
 		}
@@ -96,12 +96,9 @@ func (c Cluster) Remove(ctx context.Context, withdrawn []Withdrawn) error {
 	return nil
 }
 
-func (c Cluster) remove(ctx context.Context, registry *live.Registry, repository string, gone item) (err error) {
-	if gone.tag == "" {
-		_, err = cli.Do(ctx, c.Data, contents.DeleteImage, contents.DeleteImageInput{Repository: repository, Digest: gone.digest})
-	} else {
-		err = registry.DeleteTag(ctx, repository, gone.tag, gone.digest)
-	}
+// remove goes by the registry protocol, which takes no platforms along that Harbor may still have.
+func remove(ctx context.Context, registry *live.Registry, repository string, gone item) error {
+	err := registry.DeleteTag(ctx, repository, cmp.Or(gone.tag, gone.digest), gone.digest)
 	if isNotFound(err) || errors.Is(err, transfer.ErrMissing) {
 		return nil
 	}
