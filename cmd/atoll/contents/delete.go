@@ -121,8 +121,8 @@ func (d *deleter) deleteOne(ref reference.Reference) error {
 func (d *deleter) expand(arg string) (found []reference.Reference, err error) {
 	if !strings.ContainsAny(arg, wildcards) {
 		ref, err := resolve(d.cmd, arg, reference.ToDelete)
-		if err == nil {
-			ref, err = d.onlyTag(ref)
+		if ref.Tag != "" {
+			ref.Digest = ""
 		}
 		if err == nil && d.dryRun && (!d.forever || ref.Tag == "") {
 			err = d.exists(ref)
@@ -330,18 +330,6 @@ func (d *deleter) send(ref reference.Reference) (_ []contents.SparedManifest, er
 func lacksRoute(err error) bool {
 	refused, ok := errors.AsType[*api.Error](err)
 	return ok && refused.Code == "route_unknown" || errors.Is(err, socket.ErrOlderRelease)
-}
-
-// onlyTag returns just the tag of a name like app:1@sha256:HEX, which has to point at that digest.
-func (d *deleter) onlyTag(ref reference.Reference) (reference.Reference, error) {
-	if ref.Tag == "" || ref.Digest == "" {
-		return ref, nil
-	}
-	image, err := cli.Run(d.cmd, contents.GetImage, contents.GetImageInput{Repository: ref.Repository, Reference: ref.Tag})
-	if err == nil && image.Digest != ref.Digest {
-		err = fmt.Errorf("the tag %s has moved to %s: name only the tag, or only the digest", ref.Tag, image.Digest)
-	}
-	return reference.Reference{Repository: ref.Repository, Tag: ref.Tag}, err
 }
 
 // foresee returns the refusal that a deletion would get for lack of a right, or for an immutable tag.

@@ -80,10 +80,8 @@ Like docker's, 'atoll image rm' and 'atoll image remove' delete only the tag if 
 				return err
 			case ref.Tag == "" && ref.Digest == "":
 				return fmt.Errorf("%s is a repository: name an image by its tag or digest, or delete all with 'atoll repository delete'", args[0])
-			case cmd.CalledAs() != cmd.Name():
-				if ref, err = d.onlyTag(ref); err != nil {
-					return fmt.Errorf("%s: %w", args[0], err)
-				}
+			case ref.Tag != "" && cmd.CalledAs() != cmd.Name():
+				ref.Digest = ""
 			case ref.Digest == "":
 				image, err := cli.Run(cmd, contents.GetImage, contents.GetImageInput{Repository: ref.Repository, Reference: ref.Tag})
 				if err != nil {
