@@ -78,6 +78,30 @@ func newGraph(tags []Tag, images []Image) *graph {
 	return g
 }
 
+// keepHelpers has each tagged index keep the earlier untagged ones that list nothing else, as the jobs of a matrix build leave them.
+func (g *graph) keepHelpers(tags []Tag) {
+	releasesWith := map[string][]*node{}
+	for _, tag := range tags {
+		if release := g.find(tag.Digest); release != nil && !release.attached {
+			for _, part := range release.image.Children {
+				releasesWith[part] = append(releasesWith[part], release)
+			}
+		}
+	}
+	for i := len(tags); i < len(g.nodes); i++ {
+		helper := &g.nodes[i]
+		if helper.needed || len(helper.image.Children) == 0 {
+			continue
+		}
+		for _, release := range releasesWith[helper.image.Children[0]] {
+			isOther := func(part string) bool { return !slices.Contains(release.image.Children, part) }
+			if !helper.image.Pushed.After(release.image.Pushed) && !slices.ContainsFunc(helper.image.Children, isOther) {
+				release.keep(helper)
+			}
+		}
+	}
+}
+
 // kindOf returns an image's kind. An index that says nothing of itself is a cache if it lists only caches, as that of nydus does.
 func (g *graph) kindOf(image Image) artifact.Kind {
 	isOther := func(digest string) bool {

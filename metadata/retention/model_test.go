@@ -67,8 +67,20 @@ func (r *repository) addRelease() {
 // stays is the model: it knows releases, and no graph.
 func (r *repository) stays(rules *policy.Retention) map[string]bool {
 	stays := map[string]bool{}
-	for _, release := range r.releases {
-		kept := now.Sub(release.index.Pulled) < rules.UntaggedAfter || len(release.tags) == 0 && rules.UntaggedAfter == 0
+	// An untagged index that lists only platforms of tagged ones is their helper.
+	ownersOf := func(helper release) []release {
+		return slices.DeleteFunc(slices.Clone(r.releases), func(owner release) bool {
+			isOther := func(part string) bool { return !slices.Contains(owner.index.Children, part) }
+			return len(helper.tags) > 0 || len(helper.index.Children) == 0 || len(owner.tags) == 0 || slices.ContainsFunc(helper.index.Children, isOther)
+		})
+	}
+	taggedFirst := slices.SortedStableFunc(slices.Values(r.releases), func(a, b release) int { return len(b.tags) - len(a.tags) })
+	for _, release := range taggedFirst {
+		owners := ownersOf(release)
+		kept := now.Sub(release.index.Pulled) < rules.UntaggedAfter || len(release.tags)+len(owners) == 0 && rules.UntaggedAfter == 0
+		for _, owner := range owners {
+			kept = kept || stays[owner.tags[0].Digest]
+		}
 		for _, tag := range release.tags {
 			newer := slices.DeleteFunc(slices.Clone(r.tags), func(o Tag) bool { return !o.Pushed.After(tag.Pushed) || strings.HasPrefix(o.Name, "sha256-") })
 			stays[tag.Name] = tag.Immutable || len(rules.TagRules) == 0 || len(newer) < rules.Newest || tag.Name[0] == 'v' ||

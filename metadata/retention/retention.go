@@ -122,6 +122,9 @@ func DecideAndSpare(
 ) (decisions []Decision, spared string) {
 	g := newGraph(tags, images)
 	g.due = due
+	if !rules.ByImage {
+		g.keepHelpers(tags)
+	}
 	g.keepTags(rules, tags)
 	g.keepImages(rules, images)
 	if rules.ByImage {
