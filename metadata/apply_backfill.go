@@ -22,7 +22,7 @@ var backfills = []backfill{
 	{listingsLevel, keyListings, bucketRepositories, (*commandTx).listOldRepository},
 	{projectRobotsLevel, keyProjectRobots, bucketAccounts, (*commandTx).listOldRobot},
 	{pullOrderLevel, keyPullOrder, bucketActivity, (*commandTx).sortOldPull},
-	{familyLevel, keyListedDeleted, bucketDeleted, (*commandTx).reorderDeleted},
+	{familyLevel, keyListedDeleted, bucketDeleted, (*commandTx).recheckDeletedPart},
 }
 
 // beginBackfills starts those of the level that has just begun.

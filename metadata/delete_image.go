@@ -66,6 +66,9 @@ func (s *Store) deleteImage(ctx context.Context, d Deletion) ([]Spared, error) {
 	if err != nil {
 		return nil, err
 	}
+	for _, f := range families {
+		f.isNamed = true
+	}
 	absent := s.deleteManifest(ctx, d.Repository, d.Reference, d.Precondition, d.Forever)
 	if absent != nil && (!IsAbsent(absent) || len(families) == 0) {
 		return nil, absent
@@ -75,7 +78,11 @@ func (s *Store) deleteImage(ctx context.Context, d Deletion) ([]Spared, error) {
 		return nil, cutShort(err)
 	}
 	if absent != nil && !d.Forever && done.Tags+done.Images == 0 {
-		return nil, absent
+		// A script may name an index and then its platforms, which have gone with it.
+		deleted, err := readCurrent(ctx, s, func(v view) (*proto.DeletedManifest, error) { return v.deleted(d.Repository, d.Reference) })
+		if err != nil || deleted == nil || deleted.GetSingledOut() {
+			return nil, cmp.Or(err, absent)
+		}
 	}
 	return s.sparedOf(ctx, families, d.Forever)
 }
@@ -182,22 +189,23 @@ func (s *Store) pruneFamilies(ctx context.Context, d Deletion, families []*famil
 	if isDigest(d.Reference) {
 		p.command.Named = d.Reference
 	}
-	var all []*proto.Target
-	for _, f := range families {
-		targets, err := readCurrent(ctx, s, func(v view) ([]*proto.Target, error) { return s.unneeded(v, f) })
-		if err == nil {
-			err = p.run(ctx, targets)
+	prune := func(parents ...bucket) error {
+		for _, f := range families {
+			targets, err := readCurrent(ctx, s, func(v view) ([]*proto.Target, error) { return s.unneeded(v, f, parents...) })
+			if err == nil {
+				err = p.run(ctx, targets)
+			}
+			if err != nil {
+				return err
+			}
 		}
-		if err != nil {
-			return p.done, err
-		}
-		all = append(all, targets...)
+		return nil
 	}
-	if !d.Forever {
-		return p.done, nil
+	err := prune(bucketManifestParents)
+	if err == nil && d.Forever {
+		p.command.FromHistory = true
+		err = prune(bucketManifestParents, bucketDeletedParents)
 	}
-	p.command.FromHistory = true
-	err := p.run(ctx, all)
 	return p.done, err
 }
 
@@ -222,7 +230,11 @@ func (s *Store) sparedOf(ctx context.Context, families []*family, forever bool) 
 				if err != nil {
 					return err
 				}
-				if named[digest] = why != ""; named[digest] {
+				if live && f.isPart[digest] && !named[f.digests[0]] {
+					why = cmp.Or(why, "an index that stays lists it")
+				}
+				if why != "" {
+					named[digest] = true
 					spared = append(spared, Spared{Digest: digest, Reason: why, InHistory: !live})
 				}
 			}

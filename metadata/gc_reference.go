@@ -35,7 +35,7 @@ func (c *commandTx) markReferences(repository string, manifest *proto.Manifest, 
 		if err := c.recheckManifest(repository, child.GetDigest()); err != nil {
 			return err
 		}
-		if err := c.recheckDeletedPart(repository, child.GetDigest(), present); err != nil {
+		if err := c.recheckDeletedPart(repository, child.GetDigest()); err != nil {
 			return err
 		}
 	}

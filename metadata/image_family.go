@@ -22,9 +22,11 @@ type family struct {
 	repository string
 	// digests has the image first, and then its members.
 	digests []string
+	// isNamed says that a deletion names the image itself, so that no index in history keeps it.
+	isNamed bool
 	// members has for each of those what directly belongs to it.
 	members map[string]*members
-	// isPart has the members that an index of the family lists.
+	// isPart has what the image lists, directly or not. What its attachments list is no part.
 	isPart map[string]bool
 	// helpers are the untagged indexes that list only parts of the image, as the jobs of a matrix build leave them.
 	helpers []string
@@ -90,8 +92,17 @@ func (v view) tagTarget(repository, name string) (*proto.Target, error) {
 // familyOf returns an image with its parts and attachments, the tags of its parts, and its helpers. It has no digests if the image is gone.
 func (s *Store) familyOf(v view, repository, digest string) (*family, error) {
 	f := &family{repository: repository, members: map[string]*members{}, isPart: map[string]bool{}}
-	if err := f.add(v, digest); err != nil || s.origin.unchanged != nil {
-		return f, err // A rescue repeats each removal by itself, and must not take what this site has added.
+	err := v.eachPart(repository, digest, func(part string, _ *proto.Manifest, _ bool) error {
+		if part != digest {
+			f.isPart[part] = true
+		}
+		return nil
+	})
+	if err == nil {
+		err = f.add(v, digest)
+	}
+	if err != nil || s.origin.unchanged != nil { // A rescue repeats each removal by itself, and must not take what this site has added.
+		return f, err
 	}
 	for _, member := range slices.Clone(f.digests[:min(len(f.digests), 1+maxParts)]) {
 		if err := s.addFormerSignatures(v, f, member); err != nil {
@@ -101,7 +112,6 @@ func (s *Store) familyOf(v view, repository, digest string) (*family, error) {
 	if len(f.isPart) == 0 {
 		return f, nil
 	}
-	var err error
 	if f.formerTags, err = s.formerTags(v, repository); err != nil {
 		return nil, err
 	}
@@ -143,9 +153,6 @@ func (f *family) add(v view, top string) error {
 		}
 		f.digests = append(f.digests, queue[0])
 		f.members[queue[0]] = found
-		for _, part := range found.parts {
-			f.isPart[part] = true
-		}
 		queue = append(queue, found.manifests()...)
 	}
 	return nil
@@ -171,24 +178,37 @@ func (s *Store) addFormerSignatures(v view, f *family, digest string) error {
 	return nil
 }
 
+// addTagsOf leaves out the tags of a nested index, which is a release of its own, and those that were set after the image was deleted.
 func (f *family) addTagsOf(v view, part string) error {
+	deleted, deletedErr := v.deleted(f.repository, f.digests[0])
 	names, err := v.digestsIn(f.repository, part, bucketTagsByManifest)
-	for i := 0; i < len(names) && err == nil; i++ {
-		var tag *proto.Target
-		tag, err = v.tagTarget(f.repository, names[i])
-		f.members[part].tags = append(f.members[part].tags, tag)
+	if err := errors.Join(deletedErr, err); err != nil || len(f.members[part].parts) > 0 {
+		return err
 	}
-	return err
+	for _, name := range names {
+		tag, err := v.tagTarget(f.repository, name)
+		if err != nil {
+			return err
+		}
+		if deleted == nil || tag.GetPushedUnixMs() <= deleted.GetSinceUnixMs() {
+			f.members[part].tags = append(f.members[part].tags, tag)
+		}
+	}
+	return nil
 }
 
-// addIfHelper leaves out an index that has come after the image and within the last hour, since it may be of the next build.
+// addIfHelper leaves out an index that runs, and one that was pushed after the image and within the last hour: it may be of the next build.
 func (f *family) addIfHelper(v view, digest string, now time.Time) error {
 	index, _, err := v.anyManifest(f.repository, digest)
 	if err != nil || slices.ContainsFunc(partsOf(index), func(part string) bool { return !f.isPart[part] }) {
 		return err
 	}
-	image, _, err := v.anyManifest(f.repository, f.digests[0])
-	if err != nil || index.GetCreatedUnixMs() > max(image.GetCreatedUnixMs(), now.Add(-confirmedFor).UnixMilli()) {
+	image, _, imageErr := v.anyManifest(f.repository, f.digests[0])
+	activity, activityErr := v.activity(f.repository, digest)
+	runs, runsErr := v.isReported(f.repository, digest)
+	pushed := max(index.GetCreatedUnixMs(), activity.GetConfirmedUnixMs())
+	isNew := pushed > max(image.GetCreatedUnixMs(), now.Add(-confirmedFor).UnixMilli())
+	if err := errors.Join(imageErr, activityErr, runsErr); err != nil || isNew || runs {
 		return err
 	}
 	if tagged, err := v.HasPrefix(bucketTagsByManifest, keyOf(f.repository, digest, "")); err != nil || tagged {
@@ -198,8 +218,17 @@ func (f *family) addIfHelper(v view, digest string, now time.Time) error {
 	return f.add(v, digest)
 }
 
+func (f *family) hasTag(name string) bool {
+	return slices.ContainsFunc(f.digests, func(digest string) bool {
+		return slices.ContainsFunc(f.members[digest].tags, func(tag *proto.Target) bool { return tag.GetTag() == name })
+	})
+}
+
 // whyNeeded says what else than the family needs one of its manifests, or returns an empty string. An index counts if one of parents has it.
 func (s *Store) whyNeeded(v view, f *family, digest string, parents ...bucket) (string, error) {
+	if f.isNamed && digest == f.digests[0] {
+		parents = []bucket{bucketManifestParents}
+	}
 	indexes, err := v.digestsIn(f.repository, digest, parents...)
 	if err != nil {
 		return "", err
@@ -215,19 +244,19 @@ func (s *Store) whyNeeded(v view, f *family, digest string, parents ...bucket) (
 		if s.LocalPolicy().Immutable(f.repository, tag) {
 			return "its tag " + tag + " is immutable", nil
 		}
-		if !f.isPart[digest] && (digest == f.digests[0] || attachment.NamedAfter(tag) == "") {
+		if !f.hasTag(tag) {
 			return "it has the tag " + tag, nil
 		}
 	}
 	activity, err := v.activity(f.repository, digest)
 	if f.isPart[digest] && s.cfg.Now().Sub(timeOf(activity.GetConfirmedUnixMs())) < confirmedFor {
-		return "a push of the last hour may need it", err
+		return "a push of the last hour may need it: delete it by its digest if none does", err
 	}
 	return "", err
 }
 
 // unneeded returns the tags and manifests of a family that nothing else needs. A helper stays if all its parts do.
-func (s *Store) unneeded(v view, f *family) (targets []*proto.Target, _ error) {
+func (s *Store) unneeded(v view, f *family, parents ...bucket) (targets []*proto.Target, _ error) {
 	stays := map[string]bool{}
 	keep := func(digests ...string) {
 		for ; len(digests) > 0; digests = digests[1:] {
@@ -238,7 +267,7 @@ func (s *Store) unneeded(v view, f *family) (targets []*proto.Target, _ error) {
 		}
 	}
 	for _, digest := range f.digests {
-		why, err := s.whyNeeded(v, f, digest, bucketManifestParents)
+		why, err := s.whyNeeded(v, f, digest, parents...)
 		if err != nil {
 			return nil, err
 		}

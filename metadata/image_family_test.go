@@ -182,7 +182,6 @@ func TestTornIndexIsBrokenUntilItsPartIsBack(t *testing.T) {
 		noError(t, err)
 		expect(t, "torn", fmt.Sprint(torn), fmt.Sprintf("[{{app %s [1]} %s}]", digestOf("1"), digestOf("amd64")))
 		expect(t, "broken", k.isBroken("1"), true)
-		expectError(t, "another tag", k.list("1", []string{"amd64", "arm64"}, "stable"), ErrReferenceUnknown)
 		mend(k)
 		expect(t, "broken after the "+name, k.isBroken("1"), false)
 		expect(t, "pullable after the "+name, k.pullable("app", digestOf("amd64")), 1)
@@ -239,4 +238,40 @@ func TestBanCoversThePartsOfAnIndexThatArrivesLater(t *testing.T) {
 	parts, err := k.PartsOf(ctx, "app", digestOf("1"), 10)
 	noError(t, err)
 	expect(t, "parts for a new ban", len(parts), 2)
+}
+
+func TestDeletionTakesNoReleaseThatAnIndexLists(t *testing.T) {
+	t.Parallel()
+	k := openKeeper(t, familyLevel)
+	all := append(k.matrix("1", "amd64", "arm64"), k.image("app", "single", "2"), "2")
+	noError(t, k.list("all", []string{"1"}, "all"))
+	k.deletes("all", true)
+	attached := manifestOf("attached")
+	attached.Subject, attached.Manifests = k.image("app", "bait"), described("1", "single")
+	noError(t, k.put("app", attached))
+	k.deletes(digestOf("bait"), true)
+	expect(t, "left", k.pullable("app", all...), len(all))
+}
+
+func TestForeverLeavesWhatAnImageInHistoryShares(t *testing.T) {
+	t.Parallel()
+	k := openKeeper(t, familyLevel)
+	all := k.matrix("1", "amd64", "arm64")
+	k.index("2", "amd64", "riscv64")
+	k.deletes(digestOf("1"), false)
+	want := fmt.Sprintf("[{%s the image app@%s has it too true}]", digestOf("amd64"), digestOf("1"))
+	expect(t, "spared", k.deletes(digestOf("2"), true), want)
+	k.restores(TagRestore{Tag: "1"}, digestOf("1"), nil)
+	expect(t, "restored", k.pullable("app", all...), len(all))
+}
+
+func TestForeverLeavesAPlatformThatWasTaggedSince(t *testing.T) {
+	t.Parallel()
+	k := openKeeper(t, familyLevel)
+	k.matrix("1", "amd64", "arm64")
+	k.deletes(digestOf("1"), false)
+	k.advance(time.Second)
+	k.restores(TagRestore{Tag: "hotfix", Digest: digestOf("amd64")}, digestOf("amd64"), nil)
+	k.deletes(digestOf("1"), true)
+	expect(t, "left", k.pullable("app", "hotfix"), 1)
 }

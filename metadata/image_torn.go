@@ -25,29 +25,25 @@ func (v view) isKeptForIndex(repository, digest string) (bool, error) {
 	return v.HasPrefix(bucketManifestParents, keyOf(repository, digest, ""))
 }
 
-// reorderDeleted is for a manifest that may be in history, and that an index has begun to list.
-func (c *commandTx) reorderDeleted(repository, digest string) error {
+// recheckDeletedPart follows the arrival or the removal of an index. A part gets a new time in history when its last index goes, so that
+// it lasts as long as that. A standby and a restore copy that time.
+func (c *commandTx) recheckDeletedPart(repository, digest string) error {
+	if c.level < familyLevel {
+		return nil
+	}
+	wasKept, wasErr := c.Has(bucketListedDeleted, keyOf(repository, digest))
+	isKept, isErr := c.isKeptForIndex(repository, digest)
+	if err := errors.Join(wasErr, isErr); err != nil {
+		return err
+	}
+	if wasKept && !isKept && !c.command.GetFromBackup() && isPrimary(c.site) {
+		return c.redateDeleted(repository, digest)
+	}
 	deleted, err := c.deleted(repository, digest)
 	if err != nil || deleted == nil {
 		return err
 	}
 	return c.orderDeleted(repository, deleted, true)
-}
-
-// recheckDeletedPart follows the arrival or the removal of an index. A part gets a new time in history when its index goes, so that it
-// lasts as long as that. A standby and a restore copy that time.
-func (c *commandTx) recheckDeletedPart(repository, digest string, isListed bool) error {
-	if c.level < familyLevel {
-		return nil
-	}
-	wasKept, err := c.Has(bucketListedDeleted, keyOf(repository, digest))
-	if err != nil {
-		return err
-	}
-	if wasKept && !isListed && !c.command.GetFromBackup() && isPrimary(c.site) {
-		return c.redateDeleted(repository, digest)
-	}
-	return c.reorderDeleted(repository, digest)
 }
 
 // hasLost reports whether history has a part that was deleted under an index. A cache fetches such a part again.
@@ -84,8 +80,10 @@ func (s *Store) lostParts(v view, repository string, index *proto.Manifest, arri
 	pushBegan := arrived - confirmedFor.Milliseconds()
 	deletions := namedChanges{
 		view: v, repository: repository, limit: maxPage,
-		ends:  func(c RecordedChange) bool { return c.GetTimeUnixMs() < pushBegan },
-		skips: func(c RecordedChange) bool { return c.GetTag() != "" || !slices.Contains(absent, c.GetOldDigest()) },
+		ends: func(c RecordedChange) bool { return c.GetTimeUnixMs() < pushBegan },
+		skips: func(c RecordedChange) bool {
+			return c.GetTag() != "" || c.GetAction() == proto.ChangeAction_CHANGE_ACTION_HISTORY_DROPPED || !slices.Contains(absent, c.GetOldDigest())
+		},
 	}
 	err = deletions.read()
 	for _, part := range absent {
@@ -107,23 +105,16 @@ func (s *Store) LostParts(repository string, index *proto.Manifest) ([]string, e
 	})
 }
 
-// requireParts has the push of an index refused if a deletion has taken one of its parts, or takes one before the push is applied.
+// requireParts has the push of a new index refused if a deletion has taken one of its parts, or takes one before the push is applied.
 func (s *Store) requireParts(ctx context.Context, put *proto.PutManifest) error {
 	if len(put.GetManifest().GetManifests()) == 0 || s.origin.backup || IsFromBackup(ctx) {
 		return nil
 	}
 	return s.read(ctx, func(v view) error {
-		arrived := s.cfg.Now().UnixMilli()
-		known, err := findRecord[*proto.Manifest](v, bucketManifests, keyOf(put.GetRepository(), put.GetManifest().GetDigest()))
-		if err != nil {
-			return err
-		}
-		if known != nil {
-			arrived = known.GetCreatedUnixMs()
-		}
-		absent, lost, err := s.lostParts(v, put.GetRepository(), put.GetManifest(), arrived)
-		put.RequireManifests = put.GetRequireManifests() || len(absent) == 0 || len(lost) > 0
-		return err
+		known, knownErr := v.Has(bucketManifestAges, keyOf(put.GetRepository(), put.GetManifest().GetDigest()))
+		absent, lost, err := s.lostParts(v, put.GetRepository(), put.GetManifest(), s.cfg.Now().UnixMilli())
+		put.RequireManifests = put.GetRequireManifests() || len(absent) == 0 || len(lost) > 0 && !known
+		return errors.Join(knownErr, err)
 	})
 }
 
