@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
 	"strings"
@@ -25,12 +26,13 @@ func TestGatesRefuseWhatTheyCannotExamine(t *testing.T) {
 	s, _ := startReadingSite(t, 1)
 	s.atoll("settings set inventory true")
 	s.loadMuslAdvisories("1.2.5-r1")
-	digest := s.pushAlpine("vulnerable", "3.20.0", "1.2.5-r0")
+	s.pushAlpine("vulnerable", "3.20.0", "1.2.5-r0")
 	_, manifest, err := s.Members[0].Do("GET", "/v2/prod/app/manifests/vulnerable", nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.atoll("delete prod/app@" + digest)
+	manifest = append(manifest, '\n') // So the repository has its layers, and has never had it.
+	digest := fmt.Sprintf("sha256:%x", sha256.Sum256(manifest))
 	s.policy(`{rules: [], gates: [{repositories: ["prod/**"], vulnerabilities: {severity: high}, mode: enforce}]}`)
 
 	// A client takes such a platform from the index or from elsewhere, and then asks only for its layers.

@@ -57,6 +57,7 @@ var apiRoles = []roleRequest{
 	{"GET /image/file", "/image/file?repository=team/app&reference={digest}&file={none}", "", pullers, ""},
 	{"POST /image/copy", "/image/copy?repository=team/app&reference={none}&to=team/copy", "", pushers, ""},
 	{"DELETE /image", "/image?repository=team/app&digest={none}", "", leads, ""},
+	{"DELETE /reference", "/reference?repository=team/app&reference={none}", "", leads, ""},
 	{"GET /referrers", "/referrers?repository=team/app&reference={digest}", "", pullers, ""},
 	{"GET /difference", "/difference?repository=team/app&from={digest}&to={digest}", "", pullers, ""},
 

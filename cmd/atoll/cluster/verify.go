@@ -81,7 +81,7 @@ func verify(ctx context.Context, w io.Writer, data string, rate uint64, asJSON b
 		fmt.Fprintf(w, "read %d blobs and %d manifests, %s\n", last.Blobs, last.Manifests, input.FormatBytes(last.Bytes))
 	}
 	if last.Bad > 0 {
-		return fmt.Errorf("%d blobs or manifests are unreadable or corrupt", last.Bad)
+		return fmt.Errorf("%d blobs or manifests are unreadable, corrupt or incomplete", last.Bad)
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ func printTags(cmd *cobra.Command, in contents.ListTagsInput, columns []string, 
 		cli.PrintWarnings(cmd.ErrOrStderr(), []string{"the source has withdrawn " + brief.Join(withdrawn, maxRefusedNamed, ", ") + ": see 'atoll upstream withdrawn'"})
 	}
 	if len(broken) > 0 {
-		cli.PrintWarnings(cmd.ErrOrStderr(), []string{"a layer is lost in " + brief.Join(broken, maxRefusedNamed, ", ") + ": push that again"})
+		cli.PrintWarnings(cmd.ErrOrStderr(), []string{"a layer or a platform is lost in " + brief.Join(broken, maxRefusedNamed, ", ") + ": push that again"})
 	}
 	if len(refused) > 0 {
 		named := strings.Join(brief.List(refused, maxRefusedNamed, "and %d more"), ", ")

@@ -31,6 +31,7 @@ func TestRights(t *testing.T) {
 		{"GET", "/difference", []string{"from", "v1", "to", "v1"}},
 		{"DELETE", "/tag", []string{"tag", "none"}},
 		{"DELETE", "/image", []string{"digest", gone}},
+		{"DELETE", "/reference", []string{"reference", gone}},
 		{"DELETE", "/repository", nil},
 	}
 	asked := map[string]bool{"/repositories": true, "/search": true, "/name": true, "/usage": true, "/usage/below": true} // which have tests of their own
@@ -40,17 +41,17 @@ func TestRights(t *testing.T) {
 		repository string
 		want       string // one status for each route
 	}{
-		{"nobody", nobody, "team/app", "401 401 401 401 401 401 401 401"},
-		{"nobody", nobody, "team/none", "401 401 401 401 401 401 401 401"},
-		{"nobody", nobody, "public/app", "200 200 200 200 200 401 401 401"},
-		{"a stranger", user("eve"), "team/app", "403 403 403 403 403 403 403 403"},
-		{"a stranger", user("eve"), "team/none", "403 403 403 403 403 403 403 403"},
-		{"a reader", user("bob"), "team/app", "200 200 200 200 200 403 403 403"},
-		{"a reader", user("bob"), "team/none", "404 404 404 404 404 403 403 403"},
-		{"a robot", robot("ci"), "team/app", "200 200 200 200 200 404 404 403"},
-		{"a robot of a user's name", robot("ann"), "team/app", "403 403 403 403 403 403 403 403"},
-		{"admin of the team", user("ann"), "team/app", "200 200 200 200 200 404 404 200"},
-		{"admin of the team", user("ann"), "other/app", "403 403 403 403 403 403 403 403"},
+		{"nobody", nobody, "team/app", "401 401 401 401 401 401 401 401 401"},
+		{"nobody", nobody, "team/none", "401 401 401 401 401 401 401 401 401"},
+		{"nobody", nobody, "public/app", "200 200 200 200 200 401 401 401 401"},
+		{"a stranger", user("eve"), "team/app", "403 403 403 403 403 403 403 403 403"},
+		{"a stranger", user("eve"), "team/none", "403 403 403 403 403 403 403 403 403"},
+		{"a reader", user("bob"), "team/app", "200 200 200 200 200 403 403 403 403"},
+		{"a reader", user("bob"), "team/none", "404 404 404 404 404 403 403 403 403"},
+		{"a robot", robot("ci"), "team/app", "200 200 200 200 200 404 404 404 403"},
+		{"a robot of a user's name", robot("ann"), "team/app", "403 403 403 403 403 403 403 403 403"},
+		{"admin of the team", user("ann"), "team/app", "200 200 200 200 200 404 404 404 200"},
+		{"admin of the team", user("ann"), "other/app", "403 403 403 403 403 403 403 403 403"},
 	} {
 		for _, repository := range []string{"team/app", "public/app", "other/app"} {
 			r.pushImage(repository, []byte(`{}`), []int64{10}, "v1")

@@ -52,7 +52,7 @@ func TestFirstPull(t *testing.T) {
 			index := f.Index(app, f.image)
 			f.set(f.image, f.signed(index))
 			f.Ban(index)
-		}, unsigned, false},
+		}, "is banned", false},
 	} {
 		run(t, test.name, test.policy, func(f *fixture) {
 			test.prepare(f)

@@ -2,7 +2,6 @@ package gatekeeper
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"time"
 
@@ -18,13 +17,12 @@ const maxShownReasons = 3
 // Refusals implements contents.Refuser. What is not on record is judged at a glance, for all manifests together.
 func (k *Keeper) Refusals(ctx context.Context, repository string, manifests []*proto.Manifest) map[string]*contents.Refusal {
 	t := k.termsInForce()
-	gated := len(enforcing(t.rules.Gates(repository))) > 0 || t.rulings.BansLayers()
-	isRuled := func(part *proto.Descriptor) bool { return t.rulings.Names(part.GetDigest()) }
+	gated := len(enforcing(t.rules.Gates(repository))) > 0 || t.rulings.HasBans()
 	judge := k.unlessDecided(k.judgeToShow(false))
 	refusals := map[string]*contents.Refusal{}
 	for _, manifest := range manifests {
 		digest := manifest.GetDigest()
-		if _, done := refusals[digest]; done || !gated && !t.rulings.Names(digest) && !slices.ContainsFunc(manifest.GetManifests(), isRuled) {
+		if _, done := refusals[digest]; done || !gated {
 			continue
 		}
 		verdict, err := k.judgeImage(ctx, t, subject{repository: repository, from: repository, digest: digest, enforcedOnly: true}, judge)

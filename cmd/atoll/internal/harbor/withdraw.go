@@ -11,6 +11,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/direct"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/gateway/transfer/live"
 	"github.com/atollregistry/atoll/node/operator"
@@ -82,7 +83,7 @@ func (c Cluster) Remove(ctx context.Context, withdrawn []Withdrawn) error {
 		manifest := item{digest: w.item.digest}.in(w.repository)
 		if held[manifest] != "" && w.item.tag == "" {
 			w.Fault = "it still has the tag " + held[manifest]
-		} else if err := remove(ctx, registry, w.repository, w.item); err != nil {
+		} else if err := c.remove(ctx, registry, w.repository, w.item); err != nil {
 			w.Fault = err.Error()
 			held[manifest] = w.item.tag
 		}
@@ -97,7 +98,16 @@ func (c Cluster) Remove(ctx context.Context, withdrawn []Withdrawn) error {
 }
 
 // remove goes by the registry protocol, which takes no platforms along that Harbor may still have.
-func remove(ctx context.Context, registry *live.Registry, repository string, gone item) error {
+func (c Cluster) remove(ctx context.Context, registry *live.Registry, repository string, gone item) error {
+	if gone.tag == "" {
+		image, err := cli.Do(ctx, c.Data, contents.GetImage, contents.GetImageInput{Repository: repository, Reference: gone.digest})
+		if err != nil && !isNotFound(err) {
+			return err
+		}
+		if err == nil && image.Index != "" {
+			return fmt.Errorf("the index %s lists it, and would break without it", image.Index)
+		}
+	}
 	err := registry.DeleteTag(ctx, repository, cmp.Or(gone.tag, gone.digest), gone.digest)
 	if isNotFound(err) || errors.Is(err, transfer.ErrMissing) {
 		return nil
