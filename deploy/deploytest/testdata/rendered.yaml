@@ -1,4 +1,4 @@
-# Written by '.ci/chart -update' from the chart with the hash 61213d6ebad2ccb3a68b952d189d1d4c4f0efd4ea98f1639e6f802fdc96d1ef0.
+# Written by '.ci/chart -update' from the chart with the hash 86f5301d8925d55c06d7e3ef9e6ff82c3edd4a046118f02c368ee598ce62780a.
 ---
 # Source: atoll/templates/disruptionbudget.yaml
 apiVersion: policy/v1
