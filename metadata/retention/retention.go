@@ -8,6 +8,7 @@ package retention
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"time"
 
@@ -188,6 +189,9 @@ func (g *graph) keepTags(rules *policy.Retention, tags []Tag) {
 	}
 }
 
+// platformTag matches tags like 3-amd64, whose index may never have come or may be gone.
+var platformTag = regexp.MustCompile(`(^|[-_])(amd64|x86_64|arm64|aarch64|arm|armv[67]|386|ppc64le|s390x|riscv64)([-_]|$)`)
+
 // withoutPlatforms has each tag of an index keep the tags of its platforms, and returns the others of some tags. Ranking those in
 // addition to all can only keep more, so no stored rule deletes what it has kept before.
 func (g *graph) withoutPlatforms(some []*ranked, tagCount int) []*ranked {
@@ -210,7 +214,7 @@ func (g *graph) withoutPlatforms(some []*ranked, tagCount int) []*ranked {
 			}
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(some), func(r *ranked) bool { return isPlatform[r.node] })
+	return slices.DeleteFunc(slices.Clone(some), func(r *ranked) bool { return isPlatform[r.node] || platformTag.MatchString(r.Tag) })
 }
 
 // keepAllNewest applies newest and newest-of. counted returns those of some tags that take a place.

@@ -94,6 +94,7 @@ func TestDecide(t *testing.T) {
 		{"a signature that nobody reads", "keep: {newest: 1}, untagged-after: 7d", []Tag{tag(about("Z"), "A", 50)}, abc[:1], "Z.sig=43 A=43"},
 		{"a tag after its own digest", "keep: {newest: 1}", []Tag{three[0], tag(about("B"), "B", 5)}, abc[:2], "v1=5 A=5"},
 		{"tags of platforms take no place", "keep: {newest: 2}", releases, ofReleases, "1-amd64=10 1=10 X=10 A=10"},
+		{"also without their index", "keep: {newest: 2}", releases[:5], ofReleases[:5], ""},
 		{"and stay with their index", `keep: {tags: ["1"]}`, releases[:4], ofReleases[:4], "2-amd64=20 2=20 Y=20 B=20"},
 		{"the index of a job goes with its release", "keep: {newest: 1}", three[:2], []Image{image("A", "X", "Y"), image("B", "Z"), image("J", "X"), image("K", "Z"), image("X"), image("Y"), image("Z")}, "v1=20 A=20 J<A=20 X<A=20 Y<A=20"},
 		{"a circle", "untagged-after: 1d", []Tag{tag(about("X"), "A", 50)}, []Image{image("A", "X"), image("X")}, ""},
