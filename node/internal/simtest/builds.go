@@ -86,7 +86,7 @@ func (s *step) builder(repository string) registryClient {
 func (s *step) pushBuild(c registryClient, i *image, pause time.Duration) {
 	tag := s.drawTag(c.repository)
 	family := s.begin(key{ofFamily, c.repository, i.digest}, partial)
-	err := s.pushParts(c, i, pause)
+	err := s.pushParts(c, i, tag, pause)
 	if err == nil && len(i.parts) > 0 && s.chance(8) {
 		err = errors.New("the build fails before its index")
 	}
@@ -109,14 +109,14 @@ func (s *step) pushBuild(c registryClient, i *image, pause time.Duration) {
 }
 
 // pushParts sends what an index lists, unless the repository has it, and then what the jobs of the build leave behind.
-func (s *step) pushParts(c registryClient, i *image, pause time.Duration) error {
+func (s *step) pushParts(c registryClient, i *image, tag string, pause time.Duration) error {
 	for _, part := range slices.Concat(i.parts, i.helpers) {
 		got, err := c.do(http.MethodHead, c.path("manifests", part.digest), nil)
 		if err != nil || got.isStale() {
 			err = c.push(s.dice, part.digest, part)
 		}
 		if err == nil && i.tagsPlatforms && part.isPlatform {
-			err = c.putManifest("platform-"+short(part.digest), part)
+			err = c.putManifest("part"+short(part.digest)+"-"+tag, part)
 		}
 		if err != nil {
 			return err

@@ -62,7 +62,11 @@ func (v view) pullMember(c registryClient, owner, member *image, what string) er
 // judgeMemberServed checks that some image may still have a member that was served.
 func (v view) judgeMemberServed(c registryClient, member *image, what string) {
 	v.judgeRight(c.login, v.mayPull(c.login, projectOf(c.repository)), what+" is served")
-	owners := those(member.owners, func(owner *image) bool { return v.has(key{ofFamily, c.repository, owner.digest}, whole, partial).may })
+	owners := member.owners
+	if len(member.parts) > 0 { // The index of a job belongs to each image that has its platform.
+		owners = member.parts[0].owners
+	}
+	owners = those(owners, func(owner *image) bool { return v.has(key{ofFamily, c.repository, owner.digest}, whole, partial).may })
 	if len(owners) == 0 {
 		v.violate(removedStaysGone, "%s is served, although all images that have it were deleted for good: %s", what, member.owners)
 	}

@@ -182,13 +182,13 @@ func (s *step) deleteStored(stored key, fate string) {
 	s.tell("%s@%s is %s, %s: %s", stored.scope, short(stored.name), fate, c, told(err))
 }
 
-// deleteForGood believes an answer that spares a part for a push, whose other steps the ledger can't tell from this image's.
+// deleteForGood believes an answer that spares a part for a push or for a tag of its own, which the ledger does not follow.
 func (s *step) deleteForGood(c caller, family *write) error {
 	in := contents.DeleteAndReportInput{Repository: family.scope, Reference: family.name, ForGood: contents.ForGood{Forever: true}}
 	report, err := call(s.world, c, contents.DeleteAndReport, in)
 	for _, spared := range report.Spared {
 		s.tell("%s", spared.Sentence())
-		if strings.Contains(spared.Reason, "a push") {
+		if !strings.HasPrefix(spared.Reason, "the image ") {
 			family.value = partial
 		}
 	}
