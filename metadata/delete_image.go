@@ -152,13 +152,14 @@ func (s *Store) formerTags(v view, repository string) (map[string][]string, erro
 	tags, forgotten := map[string][]string{}, map[string]bool{}
 	for _, c := range changes.found {
 		name, digest := c.GetTag(), c.GetOldDigest()
+		isGone := c.GetForever() && slices.Contains(c.GetDetails(), detailWithImage)
 		switch subject, err := v.tagSubject(repository, name, digest); {
 		case err != nil:
 			return nil, err
 		case name == "", forgotten[name], subject != "":
 		case c.GetAction() == proto.ChangeAction_CHANGE_ACTION_HISTORY_DROPPED:
 			forgotten[name] = true
-		case digest != "" && !slices.Contains(tags[digest], name):
+		case digest != "" && !isGone && !slices.Contains(tags[digest], name):
 			tags[digest] = append(tags[digest], name)
 		}
 	}

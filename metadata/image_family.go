@@ -1,11 +1,10 @@
 package metadata
 
 import (
-	"context"
 	"errors"
-	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/atollregistry/atoll/metadata/attachment"
@@ -33,6 +32,8 @@ type family struct {
 	// formerTags are those of the whole repository, if the image has parts. An index that has had one is a release, and no helper.
 	formerTags          map[string][]string
 	formerSignatureTags []string
+	// names are the present and former tags of an image that has parts.
+	names []string
 }
 
 // members are what directly belongs to one manifest.
@@ -115,6 +116,10 @@ func (s *Store) familyOf(v view, repository, digest string) (*family, error) {
 	if f.formerTags, err = s.formerTags(v, repository); err != nil {
 		return nil, err
 	}
+	if f.names, err = v.digestsIn(repository, digest, bucketTagsByManifest); err != nil {
+		return nil, err
+	}
+	f.names = append(f.names, f.formerTags[digest]...)
 	for _, part := range slices.Clone(f.digests) {
 		if !f.isPart[part] {
 			continue
@@ -178,11 +183,20 @@ func (s *Store) addFormerSignatures(v view, f *family, digest string) error {
 	return nil
 }
 
-// addTagsOf leaves out the tags of a nested index, which is a release of its own, and those that were set after the image was deleted.
+// isNamedAfterImage reports whether a tag is one of the image's with a prefix or a suffix, as 1-amd64 is of 1. Any other tag of a
+// platform, like stable, is a release of its own.
+func (f *family) isNamedAfterImage(tag string) bool {
+	tag = strings.ReplaceAll(tag, "_", "-")
+	return slices.ContainsFunc(f.names, func(name string) bool {
+		name = strings.ReplaceAll(name, "_", "-")
+		return strings.HasPrefix(tag, name+"-") || strings.HasSuffix(tag, "-"+name)
+	})
+}
+
+// addTagsOf leaves out the tags of a nested index, which is a release of its own.
 func (f *family) addTagsOf(v view, part string) error {
-	deleted, deletedErr := v.deleted(f.repository, f.digests[0])
 	names, err := v.digestsIn(f.repository, part, bucketTagsByManifest)
-	if err := errors.Join(deletedErr, err); err != nil || len(f.members[part].parts) > 0 {
+	if err != nil || len(f.members[part].parts) > 0 {
 		return err
 	}
 	for _, name := range names {
@@ -190,7 +204,7 @@ func (f *family) addTagsOf(v view, part string) error {
 		if err != nil {
 			return err
 		}
-		if deleted == nil || tag.GetPushedUnixMs() <= deleted.GetSinceUnixMs() {
+		if f.isNamedAfterImage(name) {
 			f.members[part].tags = append(f.members[part].tags, tag)
 		}
 	}
@@ -216,132 +230,4 @@ func (f *family) addIfHelper(v view, digest string, now time.Time) error {
 	}
 	f.helpers = append(f.helpers, digest)
 	return f.add(v, digest)
-}
-
-func (f *family) hasTag(name string) bool {
-	return slices.ContainsFunc(f.digests, func(digest string) bool {
-		return slices.ContainsFunc(f.members[digest].tags, func(tag *proto.Target) bool { return tag.GetTag() == name })
-	})
-}
-
-// whyNeeded says what else than the family needs one of its manifests, or returns an empty string. An index counts if one of parents has it.
-func (s *Store) whyNeeded(v view, f *family, digest string, parents ...bucket) (string, error) {
-	if f.isNamed && digest == f.digests[0] {
-		parents = []bucket{bucketManifestParents}
-	}
-	indexes, err := v.digestsIn(f.repository, digest, parents...)
-	if err != nil {
-		return "", err
-	}
-	if at := slices.IndexFunc(indexes, func(index string) bool { return f.members[index] == nil }); at >= 0 {
-		return fmt.Sprintf("the image %s@%s has it too", f.repository, indexes[at]), nil
-	}
-	tags, err := v.digestsIn(f.repository, digest, bucketTagsByManifest)
-	if err != nil {
-		return "", err
-	}
-	for _, tag := range tags {
-		if s.LocalPolicy().Immutable(f.repository, tag) {
-			return "its tag " + tag + " is immutable", nil
-		}
-		if !f.hasTag(tag) {
-			return "it has the tag " + tag, nil
-		}
-	}
-	activity, err := v.activity(f.repository, digest)
-	if f.isPart[digest] && s.cfg.Now().Sub(timeOf(activity.GetConfirmedUnixMs())) < confirmedFor {
-		return "a push of the last hour may need it: delete it by its digest if none does", err
-	}
-	return "", err
-}
-
-// unneeded returns the tags and manifests of a family that nothing else needs. A helper stays if all its parts do.
-func (s *Store) unneeded(v view, f *family, parents ...bucket) (targets []*proto.Target, _ error) {
-	stays := map[string]bool{}
-	keep := func(digests ...string) {
-		for ; len(digests) > 0; digests = digests[1:] {
-			if own := f.members[digests[0]]; own != nil && !stays[digests[0]] {
-				stays[digests[0]] = true
-				digests = append(digests, own.manifests()...)
-			}
-		}
-	}
-	for _, digest := range f.digests {
-		why, err := s.whyNeeded(v, f, digest, parents...)
-		if err != nil {
-			return nil, err
-		}
-		if why != "" {
-			keep(digest)
-		}
-	}
-	for _, helper := range f.helpers {
-		if !slices.ContainsFunc(f.members[helper].parts, func(part string) bool { return !stays[part] }) {
-			keep(helper)
-		}
-	}
-	for _, digest := range f.digests {
-		if !stays[digest] {
-			targets = append(targets, &proto.Target{Digest: digest})
-			targets = append(targets, f.members[digest].tags...)
-		}
-	}
-	return targets, nil
-}
-
-// indexesAbove returns at most limit indexes that list a manifest, or an index that does, according to parents.
-func (v view) indexesAbove(repository, digest string, limit int, parents ...bucket) ([]string, error) {
-	found := []string{digest}
-	for i := 0; i < len(found); i++ {
-		for _, b := range parents {
-			indexes, _, err := v.Suffixes(b, span{Prefix: keyOf(repository, found[i], "")}, limit+1-len(found))
-			if err != nil {
-				return nil, err
-			}
-			found = append(found, slices.DeleteFunc(indexes, func(index string) bool { return slices.Contains(found, index) })...)
-		}
-	}
-	return found[1:], nil
-}
-
-// eachPart visits a manifest and then all that it lists, directly or not, each once. A manifest is nil if neither the repository nor its
-// history has it. visit can return errStop.
-func (v view) eachPart(repository, top string, visit func(digest string, manifest *proto.Manifest, live bool) error) error {
-	seen := map[string]bool{}
-	for queue := []string{top}; len(queue) > 0; queue = queue[1:] {
-		if seen[queue[0]] {
-			continue
-		}
-		seen[queue[0]] = true
-		manifest, live, err := v.anyManifest(repository, queue[0])
-		if err == nil {
-			err = visit(queue[0], manifest, live)
-		}
-		if errors.Is(err, errStop) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		queue = append(queue, partsOf(manifest)...)
-	}
-	return nil
-}
-
-// PartsOf returns what an index of a repository or of its history lists, also what is missing. It returns one more than limit if there
-// are more. Errors: ErrManifestUnknown, ErrUnavailable.
-func (s *Store) PartsOf(ctx context.Context, repository, index string, limit int) (parts []string, err error) {
-	err = s.read(ctx, func(v view) error {
-		return v.eachPart(repository, index, func(digest string, manifest *proto.Manifest, _ bool) error {
-			switch {
-			case digest == index && manifest == nil:
-				return fmt.Errorf("%w: %s in repository %q", ErrManifestUnknown, index, repository)
-			case len(parts) > limit:
-				return errStop
-			case digest != index:
-				parts = append(parts, digest)
-			}
-			return nil
-		})
-	})
-	return parts, err
 }

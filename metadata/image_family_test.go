@@ -129,7 +129,9 @@ func TestDeletionNamesWhatItSpares(t *testing.T) {
 			_, err := k.RetainManifest(k.t.Context(), "app", digestOf("amd64"))
 			noError(k.t, err)
 		},
-		digestOf("next job"): func(k *keeper) { noError(k.t, k.list("next job", []string{"amd64"})) },
+		"it has the tag stable":  func(k *keeper) { k.image("app", "amd64", "stable") },
+		"it has the tag 2-amd64": func(k *keeper) { k.image("app", "amd64", "2-amd64") },
+		digestOf("next job"):     func(k *keeper) { noError(k.t, k.list("next job", []string{"amd64"})) },
 	} {
 		k := openKeeper(t, familyLevel)
 		k.matrix("1", "amd64", "arm64")
@@ -137,7 +139,7 @@ func TestDeletionNamesWhatItSpares(t *testing.T) {
 		if spared := k.deletes(digestOf("1"), true); !strings.HasPrefix(spared, "[{"+digestOf("amd64")) || !strings.Contains(spared, why) {
 			t.Errorf("spared %s, want amd64 with %q", spared, why)
 		}
-		ofAMD64 := []string{digestOf("amd64"), "1-amd64", digestOf("sbom of amd64"), attachment.Tags(digestOf("amd64"))[1]}
+		ofAMD64 := []string{digestOf("amd64"), digestOf("sbom of amd64"), attachment.Tags(digestOf("amd64"))[1]}
 		expect(t, why+": left of amd64", k.pullable("app", ofAMD64...), len(ofAMD64))
 		expect(t, why+": left of arm64", k.pullable("app", digestOf("arm64"), "1-arm64", digestOf("job of 1-arm64")), 0)
 	}
@@ -274,4 +276,23 @@ func TestForeverLeavesAPlatformThatWasTaggedSince(t *testing.T) {
 	k.restores(TagRestore{Tag: "hotfix", Digest: digestOf("amd64")}, digestOf("amd64"), nil)
 	k.deletes(digestOf("1"), true)
 	expect(t, "left", k.pullable("app", "hotfix"), 1)
+}
+
+func TestForeverLeavesWhatAnotherTagCanBeRolledBackTo(t *testing.T) {
+	t.Parallel()
+	k := openKeeper(t, familyLevel)
+	k.image("app", "amd64", "stable")
+	k.image("app", "next", "stable")
+	k.index("pr-7", "amd64", "arm64")
+	expect(t, "spared", k.deletes("pr-7", true), fmt.Sprintf("[{%s the history of the tag stable has it too true}]", digestOf("amd64")))
+	k.restores(TagRestore{Tag: "stable"}, digestOf("amd64"), nil)
+}
+
+func TestSharedPlatformGoesWithItsLastRelease(t *testing.T) {
+	t.Parallel()
+	k := openKeeper(t, familyLevel)
+	all := slices.Concat(k.matrix("1", "amd64", "arm64"), k.matrix("2", "amd64", "riscv64"))
+	k.deletes("1", true)
+	expect(t, "spared", k.deletes("2", true), "[]")
+	expect(t, "left", k.pullable("app", all...)+k.inHistory(), 0)
 }

@@ -26,11 +26,12 @@ func TestGatesRefuseWhatTheyCannotExamine(t *testing.T) {
 	s, _ := startReadingSite(t, 1)
 	s.atoll("settings set inventory true")
 	s.loadMuslAdvisories("1.2.5-r1")
-	s.pushAlpine("vulnerable", "3.20.0", "1.2.5-r0")
+	pushed := s.pushAlpine("vulnerable", "3.20.0", "1.2.5-r0")
 	_, manifest, err := s.Members[0].Do("GET", "/v2/prod/app/manifests/vulnerable", nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
+	s.atoll("delete prod/app@" + pushed)
 	manifest = append(manifest, '\n') // So the repository has its layers, and has never had it.
 	digest := fmt.Sprintf("sha256:%x", sha256.Sum256(manifest))
 	s.policy(`{rules: [], gates: [{repositories: ["prod/**"], vulnerabilities: {severity: high}, mode: enforce}]}`)

@@ -10,18 +10,20 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/gateway/api/gates"
-	"github.com/atollregistry/atoll/node/nodetest"
 )
 
 // pushAlpine pushes an image that has one version of musl.
 func (s *site) pushAlpine(tag, release, musl string) string {
 	s.t.Helper()
-	layer := layerWith("etc/os-release", "ID=alpine\nVERSION_ID="+release+"\n", "lib/apk/db/installed", "P:musl\nV:"+musl+"\nA:x86_64\no:musl\n\n")
-	digest, err := s.PushImage("prod/app", tag, [][]byte{layer}, s.Members...)
+	digest, err := s.PushImage("prod/app", tag, [][]byte{alpineLayer(release, musl)}, s.Members...)
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	return digest
+}
+
+func alpineLayer(release, musl string) []byte {
+	return layerWith("etc/os-release", "ID=alpine\nVERSION_ID="+release+"\n", "lib/apk/db/installed", "P:musl\nV:"+musl+"\nA:x86_64\no:musl\n\n")
 }
 
 // loadMuslAdvisories activates a feed with a critical advisory for each version that fixes one: CVE-2025-1000, CVE-2025-1001 and so on.
@@ -79,11 +81,11 @@ func TestGatesOnVulnerabilities(t *testing.T) {
 	gets(403, "vulnerable")
 
 	// An admitted index does not vouch for a platform that it lacked.
-	s.atoll("delete prod/app@" + nodetest.Digest([]byte(index(fixed, vulnerable))) + " prod/app@" + vulnerable)
-	s.http(201, "PUT", "/v2/prod/app/manifests/sparse", index(vulnerable, fixed))
+	late := s.pushLayers("staging/app", "late", alpineLayer("3.20.2", "1.2.5-r0"))
+	s.http(201, "PUT", "/v2/prod/app/manifests/sparse", index(late, fixed))
 	gets(200, "sparse")
-	s.pushAlpine("vulnerable", "3.20.0", "1.2.5-r0")
-	gets(403, vulnerable)
+	s.pushAlpine("late", "3.20.2", "1.2.5-r0")
+	gets(403, late)
 
 	s.loadMuslAdvisories("1.2.5-r1", "1.2.5-r2")
 	gets(200, "fixed")

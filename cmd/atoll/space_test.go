@@ -216,7 +216,7 @@ func TestWrongPushIsUndone(t *testing.T) {
 func TestPlatformsAndShortDigests(t *testing.T) {
 	s := startSite(t, 1)
 	const app = "docker.io/team/app"
-	platform := s.push(app, "platform")
+	platform := s.push(app, "v1-amd64")
 	s.http(201, "PUT", "/v2/"+app+"/manifests/v1", index(platform))
 	s.http(201, "PUT", "/v2/team/app/manifests/v1", index(platform))
 	release := nodetest.Digest([]byte(index(platform)))
@@ -228,7 +228,7 @@ func TestPlatformsAndShortDigests(t *testing.T) {
 	s.atoll("image restore "+app+"@"+platform[:19], platform)
 	s.atoll("image restore "+app+"@"+release[7:19], release)
 	s.http(202, "DELETE", "/v2/"+app+"/manifests/"+platform, "")
-	s.atoll("delete " + app + "@" + platform + " --forever")
+	s.refused("delete "+app+"@"+platform+" --forever", "delete the index")
 
 	for n, seen := 0, map[string]string{}; ; n++ {
 		body := index(fmt.Sprintf("sha256:%064x", n))

@@ -71,7 +71,7 @@ func runCache(t *testing.T, name string, test func(*fixture)) {
 		listener, err := nettest.Of(t).Host("hub").Listen("127.0.0.1:5000")
 		c.must(err)
 		server := &http.Server{Handler: hub}
-		go server.Serve(listener)
+		go func() { _ = server.Serve(listener) }() // It ends with the test.
 		defer server.Close()
 
 		store, _ := membertest.OpenStore(t)

@@ -70,6 +70,9 @@ func kindOf(c *proto.Change) string {
 		if c.GetCause() == proto.ChangeCause_CHANGE_CAUSE_RETENTION {
 			return KindExpired
 		}
+		if c.GetTag() != "" && len(c.GetDetails()) > 0 { // It has gone with its image, and comes back with that.
+			return ""
+		}
 		return KindDeleted
 	case proto.ChangeAction_CHANGE_ACTION_MANIFEST_EXPIRED:
 		return KindExpired

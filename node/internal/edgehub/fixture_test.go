@@ -98,7 +98,7 @@ func (f *fixture) serveReferrers(w http.ResponseWriter, r *http.Request) {
 	for _, referrer := range referrers {
 		list.Manifests = append(list.Manifests, v1.Descriptor{Digest: digest.Digest(referrer.GetDigest()), ArtifactType: referrer.GetArtifactType()})
 	}
-	json.NewEncoder(w).Encode(list)
+	_ = json.NewEncoder(w).Encode(list) // The reader notices a broken answer.
 }
 
 func (f *fixture) equal(what string, got, want any) {
