@@ -36,6 +36,9 @@ func deletedPrefix(scope policy.Scope) string { return string(keyOf(scope.String
 
 // deleted returns a manifest that history keeps, or nil.
 func (v view) deleted(repository, digest string) (*proto.DeletedManifest, error) {
+	if level, err := v.Level(); err != nil || level < historyLevel {
+		return nil, err
+	}
 	return findRecord[*proto.DeletedManifest](v, bucketDeleted, keyOf(repository, digest))
 }
 

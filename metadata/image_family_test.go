@@ -296,3 +296,11 @@ func TestSharedPlatformGoesWithItsLastRelease(t *testing.T) {
 	expect(t, "spared", k.deletes("2", true), "[]")
 	expect(t, "left", k.pullable("app", all...)+k.inHistory(), 0)
 }
+
+func TestAbsentManifestIsLookedUpWithoutHistory(t *testing.T) {
+	t.Parallel()
+	k := openKeeper(t, OldestLevel)
+	index, _, err := k.IndexOf(t.Context(), "app", digestOf("absent"))
+	noError(t, err)
+	expect(t, "its index", index, "")
+}

@@ -48,7 +48,7 @@ func (c *commandTx) recheckDeletedPart(repository, digest string) error {
 
 // hasLost reports whether history has a part that was deleted under an index. A cache fetches such a part again.
 func (s *Store) hasLost(v view, repository string, index *proto.Manifest, part string) (bool, error) {
-	if s.Level() < historyLevel || s.LocalPolicy().Cached(repository) {
+	if s.LocalPolicy().Cached(repository) {
 		return false, nil
 	}
 	deleted, err := v.deleted(repository, part)
