@@ -33,6 +33,9 @@ func (f certificateFile) trusts(other certificateFile) bool {
 // an operator gives it a token.
 func (m *machine) missedRotation() bool { return m.hasHadFault && m.hasReplacedAuthority() }
 
+// hasLockedOut reports whether one of its machines has missed a rotation.
+func (s *site) hasLockedOut() bool { return slices.ContainsFunc(s.machines, (*machine).missedRotation) }
+
 // hasReplacedAuthority reports whether another machine of the site has gone on to a CA with which the two can't talk.
 func (m *machine) hasReplacedAuthority() bool {
 	own, found := m.readCertificate()

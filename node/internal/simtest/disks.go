@@ -139,7 +139,7 @@ func (s *step) changeByte(path string) uint32 {
 // damageMetadata destroys the beginning of a stopped node's state or log. Only systemd comes to help.
 func (s *step) damageMetadata() {
 	m := s.victim()
-	if m == nil || len(m.site.machines) < 3 || len(m.site.damaged) > 0 { // The loss of a second voter could cost the quorum for good.
+	if m == nil || len(m.site.machines) < 3 || len(m.site.damaged) > 0 || m.site.hasLockedOut() { // A second lost voter could cost the quorum for good.
 		return
 	}
 	name := oneOf(s.dice, "state/state.db", "raft/raft.db")
@@ -220,7 +220,7 @@ func (s *step) replaceMachine() {
 	}
 	// The loss of a second voter could cost the quorum for good.
 	token, err := s.joinToken(s.node(m.site))
-	if err != nil || !m.isFree() || m.site.isDamagedBeside(m) || len(m.site.machines) < 3 {
+	if err != nil || !m.isFree() || m.site.isDamagedBeside(m) || m.site.hasLockedOut() || len(m.site.machines) < 3 {
 		return
 	}
 	m.site.noteDamage(m)

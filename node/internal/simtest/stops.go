@@ -76,7 +76,7 @@ func (s *step) tryWithout(m *machine, promise string) {
 	at := m.site
 	knowsItsFaults := func() bool {
 		isStalled := slices.ContainsFunc(at.machines, (*machine).hasStall) && !s.crosses(stopBesideHangingDisk)
-		return len(at.damaged) == 0 && !at.overwhelmed && !isStalled && !slices.ContainsFunc(at.machines, (*machine).missedRotation)
+		return len(at.damaged) == 0 && !at.overwhelmed && !isStalled && !at.hasLockedOut()
 	}
 	isJudged := knowsItsFaults() && s.isNoticed() && s.hasCanary(at)
 	if !isJudged || !m.isFree() {
