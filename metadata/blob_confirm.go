@@ -99,7 +99,7 @@ func (c *commandTx) notePush(command *proto.PutManifest, known bool) error {
 	if !hasRules && c.level < familyLevel {
 		return nil
 	}
-	named := partsOf(manifest)
+	named := DirectParts(manifest)
 	if tagged {
 		named = append(named, manifest.GetDigest())
 	}

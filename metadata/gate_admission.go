@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -143,16 +144,7 @@ func (s *Store) LocalCase(repository, digest string, enough func(*gate.Case) boo
 		if err := errors.Join(v.addPlatforms(c), v.addIndexes(c)); err != nil || isEnough {
 			return err
 		}
-		return v.eachIndexAbove(c, func(index string) error {
-			var above proto.Admission
-			if _, err := v.Record(bucketAdmissions, keyOf(repository, index), &above); err != nil || len(above.GetProofs()) == 0 {
-				return err
-			}
-			if c.Inherited = append(c.Inherited, above.GetProofs()...); enough(c) {
-				return errStop
-			}
-			return nil
-		})
+		return v.addInherited(c, enough)
 	})
 }
 
@@ -164,27 +156,22 @@ func (v view) addIndexes(c *gate.Case) (err error) {
 	return err
 }
 
-// eachIndexAbove visits the indexes that list a manifest, directly or through others, and are not banned. visit can return errStop.
-func (v view) eachIndexAbove(c *gate.Case, visit func(index string) error) error {
-	queue, stopped := []string{c.Digest}, false
-	for i := 0; i < len(queue) && !stopped; i++ {
-		err := v.Scan(bucketManifestParents, span{Prefix: keyOf(c.Repository, queue[i], "")}, func(rest, _ []byte) error {
-			index := string(rest)
-			if slices.Contains(queue, index) || c.Rulings.Ban(c.Repository, index, c.Now) != nil {
-				return nil
+// addInherited adds the proofs of the indexes above a manifest until enough is true. None comes from a banned index, or through one.
+func (v view) addInherited(c *gate.Case, enough func(*gate.Case) bool) error {
+	left := maxIndexesAbove
+	return walk([]string{c.Digest}, func(digest string) ([]string, error) {
+		if digest != c.Digest {
+			above, err := findRecord[*proto.Admission](v, bucketAdmissions, keyOf(c.Repository, digest))
+			c.Inherited = append(c.Inherited, above.GetProofs()...)
+			if err != nil || len(above.GetProofs()) > 0 && enough(c) {
+				return nil, cmp.Or(err, errStop)
 			}
-			queue = append(queue, index)
-			err := visit(index)
-			if stopped = errors.Is(err, errStop) || err == nil && len(queue) > maxIndexesAbove; stopped {
-				return errStop
-			}
-			return err
-		})
-		if err != nil {
-			return err
 		}
-	}
-	return nil
+		indexes, _, err := v.Suffixes(bucketManifestParents, span{Prefix: keyOf(c.Repository, digest, "")}, left)
+		indexes = slices.DeleteFunc(indexes, func(index string) bool { return c.Rulings.Ban(c.Repository, index, c.Now) != nil })
+		left -= len(indexes)
+		return indexes, err
+	})
 }
 
 // LocalFirstPusher returns the account that has brought a manifest into its repository less than pusherTime ago, or an empty string.

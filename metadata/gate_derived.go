@@ -30,7 +30,7 @@ func (v view) platformsOf(repository, digest string) (platforms []*proto.Manifes
 		if err != nil {
 			return nil, 0, err
 		}
-		queue = append(queue[1:], partsOf(manifest)...)
+		queue = append(queue[1:], DirectParts(manifest)...)
 		if manifest == nil {
 			unknown++
 		} else if len(manifest.GetBlobs()) > 0 && (looks == 0 || artifact.KindOf(manifest) == artifact.Image) {

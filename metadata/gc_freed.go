@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -74,45 +75,30 @@ func (v view) linkFate(repository, digest string, command *proto.Expire) (fate, 
 	if command.GetManifestsBeforeUnixMs() == 0 {
 		return stays, nil
 	}
-	kept, err := v.anyStays(bucketBlobReferences, repository, digest, map[string]bool{})
+	kept, err := v.anyStays(repository, digest)
 	if kept || err != nil {
 		return stays, err
 	}
 	return goesLater, nil
 }
 
-// anyStays reports whether any manifest that a bucket lists for a digest is kept when untagged ones are collected.
-// Those in seen are not: otherwise the search would have ended.
-func (v view) anyStays(b bucket, repository, digest string, seen map[string]bool) (kept bool, err error) {
-	err = v.Scan(b, span{Prefix: keyOf(repository, digest, "")}, func(manifest, _ []byte) error {
-		var err error
-		if kept, err = v.manifestStays(repository, string(manifest), seen); err == nil && kept {
-			err = errStop
+// anyStays reports whether any manifest that names a blob is kept when untagged ones are collected: because it has a tag, or because
+// its subject or an image index that lists it is kept.
+func (v view) anyStays(repository, blob string) (kept bool, _ error) {
+	manifests, namingErr := v.digestsIn(repository, blob, bucketBlobReferences)
+	err := walk(manifests, func(digest string) ([]string, error) {
+		manifest, err := findRecord[*proto.Manifest](v, bucketManifests, keyOf(repository, digest))
+		if err != nil || manifest == nil {
+			return nil, err
 		}
-		return err
+		if kept, err = v.HasPrefix(bucketTagsByManifest, keyOf(repository, digest, "")); err != nil || kept {
+			return nil, cmp.Or(err, errStop)
+		}
+		owners, err := v.digestsIn(repository, digest, bucketManifestParents)
+		if manifest.GetSubject() != "" {
+			owners = append(owners, manifest.GetSubject())
+		}
+		return owners, err
 	})
-	return kept, err
-}
-
-// manifestStays reports whether a manifest is kept: because it has a tag, or because its subject or an image index
-// that lists it is kept.
-func (v view) manifestStays(repository, digest string, seen map[string]bool) (bool, error) {
-	if seen[digest] {
-		return false, nil
-	}
-	seen[digest] = true
-	var manifest proto.Manifest
-	found, err := v.Record(bucketManifests, keyOf(repository, digest), &manifest)
-	if err != nil || !found {
-		return false, err
-	}
-	if tagged, err := v.HasPrefix(bucketTagsByManifest, keyOf(repository, digest, "")); err != nil || tagged {
-		return tagged, err
-	}
-	if manifest.GetSubject() != "" {
-		if kept, err := v.manifestStays(repository, manifest.GetSubject(), seen); err != nil || kept {
-			return kept, err
-		}
-	}
-	return v.anyStays(bucketManifestParents, repository, digest, seen)
+	return kept, cmp.Or(namingErr, err)
 }

@@ -121,7 +121,7 @@ func (c *commandTx) indexDeleted(repository string, deleted *proto.DeletedManife
 	}
 	c.grow(repository, growth{bytes: size, own: size, history: size})
 	err = errors.Join(err, c.orderDeleted(repository, deleted, present))
-	for _, part := range partsOf(manifest) {
+	for _, part := range DirectParts(manifest) {
 		err = errors.Join(err, c.setMark(bucketDeletedParents, keyOf(repository, part, digest), present))
 	}
 	if err != nil || subjectOfDeleted(deleted) == "" {

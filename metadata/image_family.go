@@ -50,7 +50,7 @@ func (v view) membersOf(repository, digest string) (*members, error) {
 	if err != nil || manifest == nil {
 		return nil, err
 	}
-	found := &members{parts: partsOf(manifest)}
+	found := &members{parts: DirectParts(manifest)}
 	if found.attached, err = v.digestsIn(repository, digest, bucketReferrers, bucketDeletedReferrers); err != nil {
 		return nil, err
 	}
@@ -145,22 +145,18 @@ func (s *Store) familyOf(v view, repository, digest string) (*family, error) {
 
 // add adds a manifest with all that is below it.
 func (f *family) add(v view, top string) error {
-	for queue := []string{top}; len(queue) > 0; queue = queue[1:] {
-		if f.members[queue[0]] != nil {
-			continue
+	return walk([]string{top}, func(digest string) ([]string, error) {
+		if f.members[digest] != nil {
+			return nil, nil
 		}
-		found, err := v.membersOf(f.repository, queue[0])
-		if err != nil {
-			return err
+		found, err := v.membersOf(f.repository, digest)
+		if err != nil || found == nil {
+			return nil, err
 		}
-		if found == nil {
-			continue
-		}
-		f.digests = append(f.digests, queue[0])
-		f.members[queue[0]] = found
-		queue = append(queue, found.manifests()...)
-	}
-	return nil
+		f.digests = append(f.digests, digest)
+		f.members[digest] = found
+		return found.manifests(), nil
+	})
 }
 
 // addFormerSignatures adds what the signature tags of a manifest have pointed at before they moved or went.
@@ -214,7 +210,7 @@ func (f *family) addTagsOf(v view, part string) error {
 // addIfHelper leaves out an index that runs, and one that was pushed after the image and within the last hour: it may be of the next build.
 func (f *family) addIfHelper(v view, digest string, now time.Time) error {
 	index, _, err := v.anyManifest(f.repository, digest)
-	if err != nil || slices.ContainsFunc(partsOf(index), func(part string) bool { return !f.isPart[part] }) {
+	if err != nil || slices.ContainsFunc(DirectParts(index), func(part string) bool { return !f.isPart[part] }) {
 		return err
 	}
 	image, _, imageErr := v.anyManifest(f.repository, f.digests[0])

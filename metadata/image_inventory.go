@@ -146,14 +146,6 @@ func (in *Inventory) begin(v view) error {
 	return errors.Join(policyErr, positionErr, clockErr, usageErr, projectErr)
 }
 
-// partsOf returns the digests that an image index lists.
-func partsOf(index *proto.Manifest) (digests []string) {
-	for _, part := range index.GetManifests() {
-		digests = append(digests, part.GetDigest())
-	}
-	return digests
-}
-
 func (v view) tagFacts(repository, name string, tag *proto.Tag, countingSince int64) (TagFacts, error) {
 	activity, err := v.activity(repository, name)
 	pushed := tag.GetUpdatedUnixMs()
@@ -174,7 +166,7 @@ func (v view) imageFacts(repository string, m *proto.Manifest, countingSince int
 	since, _, ageErr := v.untaggedSince(repository, m.GetDigest())
 	activity, err := v.activity(repository, m.GetDigest())
 	facts := ImageFacts{
-		Digest: m.GetDigest(), MediaType: m.GetMediaType(), ArtifactType: m.GetArtifactType(), Subject: m.GetSubject(), Children: partsOf(m),
+		Digest: m.GetDigest(), MediaType: m.GetMediaType(), ArtifactType: m.GetArtifactType(), Subject: m.GetSubject(), Children: DirectParts(m),
 		Bytes: m.GetSize(), Pushed: time.UnixMilli(m.GetCreatedUnixMs()), Untagged: timeOf(trulyUntagged(since, activity)),
 		Pulled: pulledOf(activity, m.GetCreatedUnixMs(), countingSince), SourcePushed: timeOf(activity.GetSourcePushedUnixMs()),
 		Kind: artifact.KindOf(m),

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -150,7 +151,7 @@ func (s *Store) IsBroken(repository string, manifest *proto.Manifest) (bool, err
 		if err != nil || !lacks {
 			return false, err
 		}
-		return s.isBroken(v, repository, manifest, map[string]bool{})
+		return s.isBroken(v, repository, manifest)
 	})
 }
 
@@ -182,30 +183,28 @@ func (v view) breaksImages(blob string) (bool, error) {
 	return false, err
 }
 
-func (s *Store) isBroken(v view, repository string, manifest *proto.Manifest, seen map[string]bool) (bool, error) {
-	for _, blob := range append(blobsOf(manifest), manifest.GetDigest()) {
-		if breaks, err := v.breaksImages(blob); err != nil || breaks {
-			return breaks, err
+func (s *Store) isBroken(v view, repository string, top *proto.Manifest) (broken bool, err error) {
+	looks := 0
+	err = walk([]string{top.GetDigest()}, func(digest string) (_ []string, err error) {
+		manifest := top
+		if digest != top.GetDigest() {
+			manifest, err = findRecord[*proto.Manifest](v, bucketManifests, keyOf(repository, digest))
 		}
-	}
-	for _, digest := range partsOf(manifest) {
-		if seen[digest] || len(seen) == maxExaminedParts {
-			continue
+		looks++
+		if err != nil || manifest == nil || looks > 1+maxExaminedParts {
+			return nil, err
 		}
-		seen[digest] = true
-		part, err := findRecord[*proto.Manifest](v, bucketManifests, keyOf(repository, digest))
-		if err != nil {
-			return false, err
+		for _, blob := range append(blobsOf(manifest), digest) {
+			if broken, err = v.breaksImages(blob); err != nil || broken {
+				return nil, cmp.Or(err, errStop)
+			}
 		}
-		var broken bool
-		if part == nil {
-			broken, err = s.hasLost(v, repository, manifest, digest)
-		} else {
-			broken, err = s.isBroken(v, repository, part, seen)
+		for _, part := range DirectParts(manifest) {
+			if broken, err = s.hasLost(v, repository, manifest, part); err != nil || broken {
+				return nil, cmp.Or(err, errStop)
+			}
 		}
-		if err != nil || broken {
-			return broken, err
-		}
-	}
-	return false, nil
+		return DirectParts(manifest), nil
+	})
+	return broken, err
 }

@@ -68,47 +68,6 @@ func (v view) reportedNames(repository, digest string) (reported []string, _ err
 	return reported, nil
 }
 
-// relatives returns a manifest with all its parts, the indexes above it, and their other parts. Only its own parts may exceed the limit.
-func (v view) relatives(repository, digest string, limit int) (found []string, _ error) {
-	seen := map[string]bool{}
-	add := func(digests []string, room int) {
-		for _, next := range digests {
-			if !seen[next] && len(found) < room {
-				seen[next] = true
-				found = append(found, next)
-			}
-		}
-	}
-	addParts := func(from, room int) error {
-		for i := from; i < len(found) && len(found) < room; i++ {
-			manifest, _, err := v.anyManifest(repository, found[i])
-			if err != nil {
-				return err
-			}
-			add(partsOf(manifest), room)
-		}
-		return nil
-	}
-	add([]string{digest}, 1)
-	if err := addParts(0, math.MaxInt); err != nil {
-		return nil, err
-	}
-	own := len(found)
-	for queue := []string{digest}; len(queue) > 0; queue = queue[1:] {
-		for _, parents := range []bucket{bucketManifestParents, bucketDeletedParents} {
-			before := len(found)
-			indexes, _, err := v.Suffixes(parents, span{Prefix: keyOf(repository, queue[0], "")}, own+limit-before)
-			if err != nil {
-				return nil, err
-			}
-			add(indexes, own+limit)
-			queue = append(queue, found[before:]...)
-		}
-	}
-	err := addParts(own, own+limit)
-	return found, err
-}
-
 // holdsTag reports whether a list has a tag, or the image that the tag is named after, as that of a signature is.
 func (v view) holdsTag(repository, tag string) (bool, error) {
 	if listed, err := v.isReported(repository, tag); err != nil || listed {

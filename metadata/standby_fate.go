@@ -94,19 +94,20 @@ func (v view) describeImage(record *proto.StrandedRecord, digest string) error {
 		record.Within = &proto.Project{CreatedUnixMs: project.GetCreatedUnixMs(), Visibility: project.GetVisibility()}
 	}
 	record.Digest = digest
-	for queue := []string{digest}; len(queue) > 0 && len(record.GetKeeps()) < maxKeeps; queue = queue[1:] {
-		manifest, live, err := v.anyManifest(repository, queue[0])
-		if err != nil {
-			return err
-		}
+	err = walk([]string{digest}, func(part string) ([]string, error) {
+		manifest, live, err := v.anyManifest(repository, part)
 		record.ImageUnixMs = max(record.GetImageUnixMs(), manifest.GetCreatedUnixMs())
-		if live && !slices.Contains(record.GetKeeps(), queue[0]) {
-			record.Keeps = append(record.Keeps, queue[0])
-			queue = append(queue, partsOf(manifest)...)
+		if err != nil || !live {
+			return nil, err
 		}
-	}
+		record.Keeps = append(record.Keeps, part)
+		if len(record.GetKeeps()) == maxKeeps {
+			return nil, errStop
+		}
+		return DirectParts(manifest), nil
+	})
 	slices.Reverse(record.GetKeeps())
-	return nil
+	return err
 }
 
 // date adds the times that only the trail has. A manifest that has come back from history still has that of its first push.

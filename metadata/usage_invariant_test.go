@@ -39,7 +39,7 @@ func (i *invariants) history() error {
 				i.expect(bucketDeletedByTime, append([]byte(deletedPrefix(scope)), timeKey(deleted.GetSinceUnixMs(), string(key))...))
 			}
 		}
-		for _, part := range partsOf(manifest) {
+		for _, part := range DirectParts(manifest) {
 			i.expect(bucketDeletedParents, keyOf(repository, part, digest))
 		}
 		for _, blob := range manifest.GetBlobs() {

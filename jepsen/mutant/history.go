@@ -7,7 +7,7 @@ func brokenHistory() []Mutant {
 		Breaks: "retention deletes the parts of an index with it, even those that another index lists",
 		Patches: []Patch{{File: "metadata/delete_prune.go",
 			Old: "\t\treturn c.dropManifest(",
-			New: `		for _, digest := range partsOf(manifest) {
+			New: `		for _, digest := range DirectParts(manifest) {
 			if part, live, _ := c.anyManifest(repository, digest); live {
 				_ = c.dropManifest(repository, &proto.DeletedManifest{Manifest: part, SinceUnixMs: c.now}, why)
 			}
