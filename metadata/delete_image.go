@@ -62,12 +62,9 @@ func (s *Store) deleteRepositoryForever(ctx context.Context, repository string) 
 
 // deleteImage reads the family first, since history may not keep the image.
 func (s *Store) deleteImage(ctx context.Context, d Deletion) ([]Spared, error) {
-	families, err := s.families(ctx, d.Repository, []string{d.Reference})
+	families, err := s.families(ctx, d, []string{d.Reference})
 	if err != nil {
 		return nil, err
-	}
-	for _, f := range families {
-		f.isNamed = true
 	}
 	absent := s.deleteManifest(ctx, d.Repository, d.Reference, d.Precondition, d.Forever)
 	if absent != nil && (!IsAbsent(absent) || len(families) == 0) {
@@ -121,7 +118,7 @@ func (s *Store) deleteTagForever(ctx context.Context, d Deletion) ([]Spared, err
 			spared = append(spared, Spared{Digest: digest, Reason: "the history of the tag " + others[0] + " has it too"})
 		}
 	}
-	families, err := s.families(ctx, repository, own)
+	families, err := s.families(ctx, d, own)
 	if err != nil {
 		return nil, err
 	}
@@ -167,11 +164,12 @@ func (s *Store) formerTags(v view, repository string) (map[string][]string, erro
 }
 
 // families leaves out the images that are gone.
-func (s *Store) families(ctx context.Context, repository string, digests []string) (all []*family, _ error) {
+func (s *Store) families(ctx context.Context, d Deletion, digests []string) (all []*family, _ error) {
 	for _, digest := range digests {
 		err := s.read(ctx, atLevel(historyLevel, func(v view) error {
-			f, err := s.familyOf(v, repository, digest)
+			f, err := s.familyOf(v, d.Repository, digest)
 			if err == nil && len(f.digests) > 0 {
+				f.isNamed = digest == d.Reference
 				all = append(all, f)
 			}
 			return err
