@@ -53,26 +53,18 @@ type contentReader struct {
 
 // image returns an error only for a failure of the metadata. What can't be read of the image makes it Unread.
 func (r contentReader) image(ctx context.Context, digest string, into *retention.Content) error {
-	seen := map[string]bool{digest: true}
-	for queue := []string{digest}; len(queue) > 0; queue = queue[1:] {
-		if len(seen) > maxParts {
-			into.Unread = true
-			return nil
-		}
-		manifest, err := r.store.Manifest(ctx, r.repository, queue[0])
+	whole, err := metadata.Walk([]string{digest}, maxParts, func(part string) ([]string, error) {
+		manifest, err := r.store.Manifest(ctx, r.repository, part)
 		if errors.Is(err, metadata.ErrManifestUnknown) || errors.Is(err, metadata.ErrRepositoryUnknown) {
-			continue
+			return nil, nil
 		} else if err != nil {
-			return err
+			return nil, err
 		}
 		r.manifest(ctx, manifest, into)
-		for _, part := range manifest.GetManifests() {
-			if !seen[part.GetDigest()] {
-				seen[part.GetDigest()], queue = true, append(queue, part.GetDigest())
-			}
-		}
-	}
-	return nil
+		return metadata.DirectParts(manifest), nil
+	})
+	into.Unread = into.Unread || !whole
+	return err
 }
 
 // manifest adds what one manifest and its config say.

@@ -42,11 +42,9 @@ func storedManifestOf(listed metadata.ListedManifest) StoredManifest {
 	stored := StoredManifest{
 		Digest:       listed.Manifest.GetDigest(),
 		Subject:      listed.Manifest.GetSubject(),
+		Parts:        metadata.DirectParts(listed.Manifest),
 		SourcePushed: api.OptionalTime(listed.Activity.GetSourcePushedUnixMs()),
 		Pulled:       api.OptionalTime(listed.Activity.GetPulledUnixMs()),
-	}
-	for _, part := range listed.Manifest.GetManifests() {
-		stored.Parts = append(stored.Parts, part.GetDigest())
 	}
 	for _, name := range slices.Sorted(maps.Keys(listed.Tags)) {
 		stored.Tags = append(stored.Tags, StoredTag{Name: name, Imported: listed.Tags[name].GetImported()})

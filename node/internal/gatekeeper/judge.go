@@ -73,10 +73,8 @@ func (k *Keeper) judge(ctx context.Context, t terms, s subject) (*gate.Verdict, 
 	if !t.rules.Cached(s.from) {
 		s.fetch = fetchNothing
 	}
-	var evidence gate.Evidence
-	for _, part := range manifest.GetManifests()[:min(len(manifest.GetManifests()), maxProvenParts)] {
-		evidence.Parts = append(evidence.Parts, part.GetDigest())
-	}
+	parts := metadata.DirectParts(manifest)
+	evidence := gate.Evidence{Parts: parts[:min(len(parts), maxProvenParts)]}
 	if !allOf(gates, c.Proven) {
 		if err := k.gatherProofs(ctx, t, s, c, &evidence); err != nil {
 			return nil, err
@@ -224,26 +222,15 @@ func (k *Keeper) scan(ctx context.Context, t terms, s subject, manifest *proto.M
 
 // eachPart visits a manifest and all that it lists, with nil for each one that is missing. whole is false if they are too many.
 func (k *Keeper) eachPart(ctx context.Context, s subject, top *proto.Manifest, visit func(*proto.Manifest) error) (whole bool, err error) {
-	digests := []string{top.GetDigest()}
-	for i, manifest := 0, top; i < len(digests); i++ {
-		if i > 0 {
-			if manifest, err = k.part(ctx, s, digests[i]); err != nil {
-				return false, err
+	return metadata.Walk([]string{top.GetDigest()}, 1+maxParts, func(digest string) (_ []string, err error) {
+		manifest := top
+		if digest != top.GetDigest() {
+			if manifest, err = k.part(ctx, s, digest); err != nil {
+				return nil, err
 			}
 		}
-		if err := visit(manifest); err != nil {
-			return false, err
-		}
-		for _, part := range manifest.GetManifests() {
-			if !slices.Contains(digests, part.GetDigest()) {
-				digests = append(digests, part.GetDigest())
-			}
-			if len(digests) > 1+maxParts {
-				return false, nil
-			}
-		}
-	}
-	return true, nil
+		return metadata.DirectParts(manifest), visit(manifest)
+	})
 }
 
 // part returns a manifest, or nil if it is missing.

@@ -46,9 +46,7 @@ func (k *Keeper) members(ctx context.Context, s subject) (members []member, _ er
 		members = append(members, m)
 		seen[m.digest] = true
 		hasPlatform = hasPlatform || !isIndex(manifest) && !m.attachment
-		for _, part := range manifest.GetManifests() {
-			listed = append(listed, part.GetDigest())
-		}
+		listed = append(listed, metadata.DirectParts(manifest)...)
 		return nil
 	})
 	if err != nil || whole && !k.Store.LocalPolicy().Cached(s.from) { // Only a cache gets what it lacks.
