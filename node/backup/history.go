@@ -20,26 +20,11 @@ import (
 
 // eachDeleted calls visit for deleted manifests, the children of an image index before it.
 func eachDeleted(archive *metadata.Archive, repository string, digests []string, visit func(*metadata.ArchivedImage) error) error {
-	done := make(map[string]bool)
-	var one func(digest string) error
-	one = func(digest string) error {
-		if done[digest] {
-			return nil
-		}
-		done[digest] = true
-		image, err := archive.DeletedImage(repository, digest)
-		if err != nil || image == nil {
-			return err
-		}
-		for _, child := range image.Manifest.GetManifests() {
-			if err := one(child.GetDigest()); err != nil {
-				return err
-			}
-		}
-		return visit(image)
-	}
+	read := func(digest string) (*metadata.ArchivedImage, error) { return archive.DeletedImage(repository, digest) }
+	partsOf := func(image *metadata.ArchivedImage) []string { return metadata.DirectParts(image.Manifest) }
+	walk := partsFirst(read, partsOf, visit)
 	for _, digest := range digests {
-		if err := one(digest); err != nil {
+		if err := walk(digest); err != nil {
 			return err
 		}
 	}

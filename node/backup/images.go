@@ -10,30 +10,40 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// eachManifest calls visit for a repository's manifests, the children of an image index before it.
-func eachManifest(ctx context.Context, store *metadata.Store, repository string, visit func(*atoll.Manifest) error) error {
-	done := make(map[string]bool)
-	var manifest func(digest string) error
-	manifest = func(digest string) error {
+// partsFirst returns a function that visits an image after its parts, and none twice over all its calls. read returns nil for an image
+// that is left out.
+func partsFirst[Image any](read func(digest string) (*Image, error), partsOf func(*Image) []string, visit func(*Image) error) (walk func(digest string) error) {
+	done := map[string]bool{}
+	walk = func(digest string) error {
 		if done[digest] {
 			return nil
 		}
 		done[digest] = true
-		found, err := store.Manifest(ctx, repository, digest)
-		if errors.Is(err, metadata.ErrManifestUnknown) {
-			return nil // an image index may list missing manifests
-		}
-		if err != nil {
+		image, err := read(digest)
+		if err != nil || image == nil {
 			return err
 		}
-		for _, child := range found.GetManifests() {
-			if err := manifest(child.GetDigest()); err != nil {
+		for _, part := range partsOf(image) {
+			if err := walk(part); err != nil {
 				return err
 			}
 		}
-		return visit(found)
+		return visit(image)
 	}
-	return verify.EachPage(func(after string) ([]string, bool, error) { return store.Manifests(ctx, repository, after, listPage) }, manifest)
+	return walk
+}
+
+// eachManifest calls visit for a repository's manifests, the children of an image index before it.
+func eachManifest(ctx context.Context, store *metadata.Store, repository string, visit func(*atoll.Manifest) error) error {
+	read := func(digest string) (*atoll.Manifest, error) {
+		manifest, err := store.Manifest(ctx, repository, digest)
+		if errors.Is(err, metadata.ErrManifestUnknown) {
+			return nil, nil // an image index may list missing manifests
+		}
+		return manifest, err
+	}
+	page := func(after string) ([]string, bool, error) { return store.Manifests(ctx, repository, after, listPage) }
+	return verify.EachPage(page, partsFirst(read, metadata.DirectParts, visit))
 }
 
 // eachTag calls visit for the tags of a repository.

@@ -89,19 +89,18 @@ func (r *restore) bringAs(ctx context.Context, repository, reference string, man
 
 // bringImage restores an awaited manifest after its parts and blobs.
 func (r *restore) bringImage(ctx context.Context, repository, digest string, manifests awaited) error {
-	if !manifests.has(digest) {
-		return nil
-	}
-	delete(manifests, digest)
-	manifest, err := r.archive.Manifest(ctx, repository, digest)
-	if err != nil {
-		return err
-	}
-	for _, part := range manifest.GetManifests() {
-		if err := r.bringImage(ctx, repository, part.GetDigest(), manifests); err != nil {
-			return err
+	read := func(digest string) (*atoll.Manifest, error) {
+		if !manifests.has(digest) {
+			return nil, nil
 		}
+		delete(manifests, digest)
+		return r.archive.Manifest(ctx, repository, digest)
 	}
+	bring := func(manifest *atoll.Manifest) error { return r.bringWithBlobs(ctx, repository, manifest) }
+	return partsFirst(read, metadata.DirectParts, bring)(digest)
+}
+
+func (r *restore) bringWithBlobs(ctx context.Context, repository string, manifest *atoll.Manifest) error {
 	var group errgroup.Group
 	group.SetLimit(backupConcurrency)
 	for _, blob := range blobsOf(manifest) {
@@ -115,7 +114,7 @@ func (r *restore) bringImage(ctx context.Context, repository, digest string, man
 	if err := cmp.Or(group.Wait(), ctx.Err()); err != nil {
 		return err
 	}
-	return r.put(ctx, repository, digest, manifest, nil)
+	return r.put(ctx, repository, manifest.GetDigest(), manifest, nil)
 }
 
 func blobsOf(manifest *atoll.Manifest) (digests []string) {
