@@ -29,7 +29,6 @@ import (
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/link"
 	"github.com/atollregistry/atoll/blobstore/upkeep"
-	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -42,8 +41,6 @@ const (
 	memoryWait = 10 * time.Second
 	// closeWait bounds how long Close waits for cancelled work. A disk that hangs can keep it forever.
 	closeWait = 5 * time.Second
-	// lostDiskInterval is how often records are compared with files while a disk is out of service.
-	lostDiskInterval = time.Hour
 )
 
 // Store stores blobs on the nodes of the cluster. It is safe for concurrent use.
@@ -75,10 +72,17 @@ type Store struct {
 	// readers counts open readers, and reading the bytes of the budget that they hold.
 	readers, reading atomic.Int64
 	// These are semaphores: fetches for groups being fetched for clients, repairFetches for those that restore redundancy,
-	// diskReads for this node's reads of its own disk, rebuilds for rebuilds outside of the budget, and spills for groups
+	// searches for searches of this node's disks, rebuilds for rebuilds outside of the budget, and spills for groups
 	// being written to scratch files.
-	fetches, repairFetches, diskReads, rebuilds, spills chan struct{}
-	hedges                                              hedges
+	fetches, repairFetches, searches, rebuilds, spills chan struct{}
+	hedges                                             hedges
+	// ownReads reads this node's disks for its own transfers.
+	ownReads *disk.Reader
+	// unreported counts the disks that are written off while their shards are being reported, and unclaimed those that are back while
+	// their shards are being put on record again.
+	unreported, unclaimed atomic.Int64
+	// rescues counts the extents of appends that are being stored again.
+	rescues atomic.Int64
 	// adopted has the ids of the former members whose disks this process has taken over.
 	adopted []string
 	// confirmPace bounds the reads that confirm shards.
@@ -116,21 +120,22 @@ func Open(cfg Config, cluster Cluster, catalog Catalog) (*Store, error) {
 		return nil, fmt.Errorf("open blob store: %w", err)
 	}
 	s := &Store{
-		cfg:       cfg,
-		cluster:   cluster,
-		catalog:   catalog,
-		disks:     disks,
-		buffers:   buffer.NewPool(cfg.BufferBytes),
-		erasure:   &layout.Erasure{},
-		pace:      newPace(func() uint64 { return catalog.LocalSettings().GetRepairBytesPerSecond() }, cfg.RepairYieldsTo),
-		log:       cfg.Logger,
-		opened:    time.Now(),
-		nodeWait:  nodeWait,
-		diskReads: make(chan struct{}, cfg.MaxShardReads),
-		fetches:   make(chan struct{}, maxFetches),
-		rebuilds:  make(chan struct{}, maxRebuilds),
-		reports:   upkeep.NewReports(catalog, cfg.Logger),
-		running:   make(map[*context.CancelCauseFunc]struct{}),
+		cfg:      cfg,
+		cluster:  cluster,
+		catalog:  catalog,
+		disks:    disks,
+		buffers:  buffer.NewPool(cfg.BufferBytes),
+		erasure:  &layout.Erasure{},
+		pace:     newPace(func() uint64 { return catalog.LocalSettings().GetRepairBytesPerSecond() }, cfg.RepairYieldsTo),
+		log:      cfg.Logger,
+		opened:   time.Now(),
+		nodeWait: nodeWait,
+		ownReads: disks.NewReader(cfg.MaxShardReads),
+		searches: make(chan struct{}, cfg.MaxShardReads),
+		fetches:  make(chan struct{}, maxFetches),
+		rebuilds: make(chan struct{}, maxRebuilds),
+		reports:  upkeep.NewReports(catalog, cfg.Logger),
+		running:  make(map[*context.CancelCauseFunc]struct{}),
 
 		confirmPace:   rate.NewLimiter(rate.Limit(cfg.ScrubBytesPerSecond), layout.MaxReadBytes),
 		confirmations: make(chan struct{}, cfg.MaxShardReads),
@@ -176,28 +181,19 @@ func (s *Store) Run(ctx context.Context) error {
 	if s.cache != nil {
 		others.Go(func() { s.cache.Run(ctx) })
 	}
-	for _, d := range s.disks.Serving() {
+	for _, d := range s.disks.All {
 		others.Go(func() { s.watch(ctx, d) })
 	}
 	return nil
 }
 
-// watch watches a disk. Once it is out of service, watch reports its shards as missing, and does so again every
-// lostDiskInterval to catch records that were under way.
-func (s *Store) watch(ctx context.Context, d *Disk) {
-	if !d.Watch(ctx) {
-		return
-	}
-	s.CompareShards()
-	for range loop.Ticks(ctx, lostDiskInterval) {
-		s.CompareShards()
-	}
-}
-
-// Disks returns the status of every shard folder, in no order.
+// Disks returns the status of every shard folder, in the order of the configuration.
 func (s *Store) Disks() []DiskStatus { return s.disks.Status() }
 
-// ServingDisks returns the disks that are in service, for measuring their speed.
+// AllDisks returns the disks, in service or not, for measuring their speed.
+func (s *Store) AllDisks() []*disk.Disk { return s.disks.All }
+
+// ServingDisks returns the disks that are in service.
 func (s *Store) ServingDisks() []*disk.Disk { return s.disks.Serving() }
 
 // DamagedShards returns how often this node has found a shard lost or corrupt, on its own disks or on other nodes.

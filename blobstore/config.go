@@ -80,7 +80,7 @@ type Config struct {
 	// MaxShardWriters bounds the shards being written on this node at once; beyond it, writes are refused with ErrBusy.
 	// Each costs an open file and its checksums.
 	MaxShardWriters int
-	// MaxShardReads bounds the concurrent reads that this node serves to other nodes; others wait.
+	// MaxShardReads bounds the concurrent reads of each disk for other nodes, and as many for this one; others wait.
 	MaxShardReads int
 	// MaxOpenShards bounds the files kept open for later reads.
 	MaxOpenShards int

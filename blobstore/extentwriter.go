@@ -57,9 +57,15 @@ type extentWriter struct {
 	// changed receives a value for each holder that is settled.
 	changed chan struct{}
 	cancel  context.CancelFunc
-	ended   bool
-	// reviewed is when the placement was last found to be good.
-	reviewed time.Time
+	// over is closed once the extent is finished or dropped.
+	over     <-chan struct{}
+	finished bool
+
+	// turn is held to write a stripe or to end the extent, which review does from another goroutine. It guards what follows, and the size.
+	turn  chan struct{}
+	ended bool
+	// era is that of the end.
+	era uint64
 }
 
 // openExtent places a new extent and returns once every holder has accepted its shard. A node that does not is
@@ -81,6 +87,7 @@ func (s *Store) openExtent(ctx context.Context, plan extentPlan) (*extentWriter,
 		}
 		failed := w.failedNodes()
 		if len(failed) == 0 {
+			s.goWork(func() { w.review(plan) })
 			return w, nil
 		}
 		refused = w.holderErrors()
@@ -187,7 +194,8 @@ func (s *Store) nodesWithout(plan extentPlan) []NodeInfo {
 
 func (s *Store) newExtentWriter(ctx context.Context, id []byte, l layout.Layout, nodes []string) *extentWriter {
 	ctx, cancel := context.WithCancel(ctx)
-	w := &extentWriter{store: s, id: id, layout: l, changed: make(chan struct{}, len(nodes)), cancel: cancel, reviewed: time.Now()}
+	w := &extentWriter{store: s, id: id, layout: l, changed: make(chan struct{}, len(nodes)), cancel: cancel}
+	w.over, w.turn = ctx.Done(), make(chan struct{}, 1)
 	for number, node := range nodes {
 		h := &holder{
 			store:   s,
@@ -221,8 +229,14 @@ func (w *extentWriter) waitOpen(ctx context.Context) error {
 
 // write passes a stripe to all working holders, and waits while the queue of one is full. Only the last stripe may be
 // incomplete. The caller keeps its reference. It fails with ErrTooFewShards if too many holders have failed for the
-// extent to be readable.
-func (w *extentWriter) write(st *stripe) error {
+// extent to be readable, and with errEndedEarly. Unless it fails with that, the hasher gets the stripe too.
+func (w *extentWriter) write(st *stripe, hasher *hasher) error {
+	w.turn <- struct{}{}
+	defer func() { <-w.turn }()
+	if w.ended {
+		return errEndedEarly
+	}
+	hasher.write(st)
 	data, err := st.encode(w.layout, w.store.erasure)
 	if err != nil {
 		return err
@@ -276,19 +290,38 @@ func (w *extentWriter) isFull() bool {
 // hasFailed reports whether a holder has failed, so that the extent should end.
 func (w *extentWriter) hasFailed() bool { return len(w.failedNodes()) > 0 }
 
-// reviewInterval is how often a running extent looks whether one of its holders was set aside.
+// reviewInterval is how often a running extent looks whether one of its holders is stopping or was set aside.
 const reviewInterval = time.Second
 
-// isHeldUp reports whether a holder was set aside, and a new extent would do without it.
-func (w *extentWriter) isHeldUp(next extentPlan) bool {
-	if time.Since(w.reviewed) < reviewInterval {
-		return false
+// errEndedEarly means that a stripe has to go into the next extent.
+var errEndedEarly = errors.New("the extent has ended early")
+
+// review ends the extent after its last whole stripe once it should leave a holder. That does not wait for the client's next bytes,
+// since a node that stops can't.
+func (w *extentWriter) review(next extentPlan) {
+	for {
+		select {
+		case <-w.over:
+			return
+		case <-time.After(reviewInterval):
+		}
+		if w.shouldLeaveHolder(next) {
+			w.end(false)
+			return
+		}
 	}
-	w.reviewed = time.Now()
+}
+
+// shouldLeaveHolder reports whether a holder is stopping or was set aside, and a new extent would do without it. Repair always gives way
+// to a stop, since it tries again.
+func (w *extentWriter) shouldLeaveHolder(next extentPlan) bool {
 	for _, n := range w.store.cluster.Nodes() {
-		if n.SetAside && slices.ContainsFunc(w.holders, func(h *holder) bool { return h.node == n.ID }) {
-			placed, err := w.store.place(next)
-			return err == nil && !slices.Contains(placed.nodes, n.ID)
+		if !n.Stopping && !n.SetAside || !slices.ContainsFunc(w.holders, func(h *holder) bool { return h.node == n.ID }) {
+			continue
+		}
+		placed, err := w.store.place(next)
+		if n.Stopping && w.patient || err == nil && !slices.Contains(placed.nodes, n.ID) {
+			return true
 		}
 	}
 	return false
@@ -330,8 +363,8 @@ func (w *extentWriter) holderErrors() error {
 // without progress for as much time again, but at least Config.LateDelay; a patient writer waits for all. It fails with
 // ErrTooFewShards if the extent can't be read.
 func (w *extentWriter) finish(ctx context.Context) (extent *proto.Extent, err error) {
-	era := w.store.catalog.Era() // must come before any shard is named, so that the sweep can't find one in an earlier era
 	w.end(false)
+	w.finished = true
 	defer w.cancel()
 	began := time.Now()
 	var late *flow.Watchdog
@@ -353,7 +386,7 @@ func (w *extentWriter) finish(ctx context.Context) (extent *proto.Extent, err er
 		return nil, fmt.Errorf("finish extent: %d of %d shards are durable: %w: %w",
 			durable, len(w.holders), ErrTooFewShards, w.holderErrors())
 	}
-	extent = &proto.Extent{Id: w.id, Size: w.layout.Size, Layout: w.holders[0].header.GetLayout(), Era: era}
+	extent = &proto.Extent{Id: w.id, Size: w.layout.Size, Layout: w.holders[0].header.GetLayout(), Era: w.era}
 	for _, h := range w.holders {
 		if h.err != nil {
 			extent.Holders = append(extent.Holders, "")
@@ -410,9 +443,9 @@ func (w *extentWriter) suspectFailed() {
 	}
 }
 
-// drop gives up the extent, unless it has ended. The holders release their cells on their own.
+// drop gives up the extent, unless it was finished. The holders release their cells on their own.
 func (w *extentWriter) drop() {
-	if w.ended {
+	if w.finished {
 		return
 	}
 	w.end(true)
@@ -420,11 +453,17 @@ func (w *extentWriter) drop() {
 	w.cancel()
 }
 
-// end tells the holders that there are no more stripes.
+// end tells the holders that there are no more stripes. Only the first call counts.
 func (w *extentWriter) end(dropped bool) {
+	w.turn <- struct{}{}
+	defer func() { <-w.turn }()
+	if w.ended {
+		return
+	}
 	w.ended = true
+	w.era = w.store.catalog.Era() // must come before any shard is named, so that the sweep can't find one in an earlier era
 	for _, h := range w.holders {
-		h.size, h.dropped = w.layout.Size, dropped
+		h.size, h.dropped = w.layout.Size, dropped || w.layout.Size == 0
 		close(h.cells)
 	}
 }

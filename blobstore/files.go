@@ -1,6 +1,7 @@
 package blobstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/upkeep"
 	"github.com/atollregistry/atoll/proto"
@@ -65,22 +67,29 @@ func (s *Store) confirm(ctx context.Context, shard *proto.ShardRef) error {
 	if shard.GetNodeId() != s.cluster.Self() {
 		return fmt.Errorf("this is not node %s: %w", shard.GetNodeId(), ErrInvalid)
 	}
+	var silence error
 	for _, d := range s.disks.Serving() {
-		file, err := d.Identify(id)
-		if errors.Is(err, ErrShardUnknown) {
-			continue
-		}
-		if err != nil {
+		switch err := d.Use(func() error { return s.confirmOnDisk(ctx, d, id) }); {
+		case errors.Is(err, ErrBusy):
+			silence = err
+		case !errors.Is(err, ErrShardUnknown):
 			return err
 		}
-		wait := func(bytes int) error { return s.confirmPace.WaitN(ctx, bytes) }
-		if file.Age().Abs() < freshFor {
-			wait = func(int) error { return ctx.Err() }
-		}
-		_, err, _ = s.confirmReads.Do(id.String(), func() (any, error) { return d.Verify(id, wait) })
+	}
+	return cmp.Or(silence, ErrShardUnknown)
+}
+
+func (s *Store) confirmOnDisk(ctx context.Context, d *Disk, id layout.ShardID) error {
+	file, err := d.Identify(id)
+	if err != nil {
 		return err
 	}
-	return ErrShardUnknown
+	wait := func(bytes int) error { return s.confirmPace.WaitN(ctx, bytes) }
+	if file.Age().Abs() < freshFor {
+		wait = func(int) error { return ctx.Err() }
+	}
+	_, err, _ = s.confirmReads.Do(d.Dir()+id.String(), func() (any, error) { return d.Verify(id, wait) })
+	return err
 }
 
 // confirmOn implements upkeep.Holders.
@@ -96,7 +105,7 @@ func (s *Store) confirmOn(ctx context.Context, node string, shards []*proto.Shar
 
 // Find implements proto.ShardFilesServer.
 func (f fileService) Find(ctx context.Context, request *proto.FindShardsRequest) (*proto.FindShardsResponse, error) {
-	return onDisks(ctx, f.store.diskReads, func() (*proto.FindShardsResponse, error) {
+	return onDisks(ctx, f.store.searches, func() (*proto.FindShardsResponse, error) {
 		var files []*proto.ShardFile
 		if id := request.GetExtentId(); len(id) == ExtentIDBytes {
 			files = f.store.filesOfOrigin(id)
@@ -110,22 +119,28 @@ func (f fileService) Find(ctx context.Context, request *proto.FindShardsRequest)
 // filesOfOrigin returns the files here that descend from the same extent as one with this id. They share its folder.
 func (s *Store) filesOfOrigin(extentID []byte) (files []*proto.ShardFile) {
 	for _, d := range s.disks.Serving() {
-		err := d.List(extentID[0], func(ids []layout.ShardID) error {
-			for _, id := range ids {
-				if !layout.SameOrigin(id.Extent[:], extentID) {
-					continue
-				}
-				if file, err := d.Describe(id); err == nil { // A damaged one is of no use.
-					files = append(files, file)
-				}
-			}
-			return nil
-		})
+		found, err := disk.Use(d, func() ([]*proto.ShardFile, error) { return filesOfOriginOn(d, extentID) })
 		if err != nil {
 			s.log.Warn().Err(err).Msg("cannot search a disk for shards")
 		}
+		files = append(files, found...)
 	}
 	return files
+}
+
+func filesOfOriginOn(d *Disk, extentID []byte) (files []*proto.ShardFile, err error) {
+	err = d.List(extentID[0], func(ids []layout.ShardID) error {
+		for _, id := range ids {
+			if !layout.SameOrigin(id.Extent[:], extentID) {
+				continue
+			}
+			if file, err := d.Describe(id); err == nil { // A damaged one is of no use.
+				files = append(files, file)
+			}
+		}
+		return nil
+	})
+	return files, err
 }
 
 // findFiles returns what the nodes that answer have found, by their ids.

@@ -185,6 +185,8 @@ func (g *group) release() {
 type readMemory struct {
 	buf  *buffer.Buffer
 	refs atomic.Int32
+	// tainted is set if a disk that hangs may write to the memory at any later time.
+	tainted atomic.Bool
 	// counted is what to subtract from Store.reading then.
 	counted int64
 	store   *Store
@@ -222,6 +224,10 @@ func (m *readMemory) release() {
 	if m.refs.Add(-1) > 0 {
 		return
 	}
-	m.buf.Release()
+	if m.tainted.Load() {
+		m.buf.Forfeit()
+	} else {
+		m.buf.Release()
+	}
 	m.store.reading.Add(-m.counted)
 }

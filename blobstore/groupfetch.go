@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -51,6 +52,8 @@ type shardFetch struct {
 	buf    []byte
 	memory *readMemory
 	read   *shardRead
+	// release drops the read's own reference to the memory, once.
+	release func()
 	// moved is the read's progress at the last look, and still how long it has not changed.
 	moved uint64
 	still time.Duration
@@ -160,6 +163,8 @@ const (
 	reconnectPause = 100 * time.Millisecond
 )
 
+var errNoHolder = errors.New("the others are on no node")
+
 // retryUnreachable requests shards again from holders that could not be reached: a node that has just restarted may not
 // be connected yet, and the read fails without it. It fails with ErrTooFewShards if that can't help, or has not for
 // long enough.
@@ -179,7 +184,8 @@ func (f *groupFetch) retryUnreachable(ctx context.Context, began time.Time) erro
 		wait = 0
 	}
 	if f.count(fetchGood)+len(away) < f.source.layout.Data || time.Since(began) > wait {
-		return fmt.Errorf("%d of %d shards: %w: %w", f.count(fetchGood), f.source.layout.Data, ErrTooFewShards, errors.Join(errs...))
+		reason := cmp.Or(errors.Join(errs...), errNoHolder)
+		return fmt.Errorf("%d of %d shards: %w: %w", f.count(fetchGood), f.source.layout.Data, ErrTooFewShards, reason)
 	}
 	if err := loop.Sleep(ctx, reconnectPause); err != nil {
 		return err
@@ -255,8 +261,9 @@ func (f *groupFetch) startRead(ctx context.Context, number int) error {
 	shard.state = fetchRunning
 	shard.read = read
 	shard.still = 0
-	buf, memory := shard.buf, shard.memory
-	memory.retain()
+	shard.memory.retain()
+	shard.release = sync.OnceFunc(shard.memory.release)
+	buf, release := shard.buf, shard.release
 	f.store.goWork(func() { // ends with ctx, or when the disk answers
 		paced := f.source.repairs && read.node != f.store.cluster.Self()
 		if paced {
@@ -267,7 +274,7 @@ func (f *groupFetch) startRead(ctx context.Context, number int) error {
 			f.store.pace.endRead(len(buf), err)
 		}
 		f.store.hedges.end(read, err == nil)
-		memory.release()
+		release()
 		f.results <- shardResult{number: number, err: err}
 	})
 	return nil
@@ -374,12 +381,18 @@ func (f *groupFetch) rebuild(i int, runs [][]byte, wanted []bool) error {
 	return f.store.erasure.Reconstruct(f.source.layout, cells, wanted)
 }
 
-// end releases what only the fetch needed.
+// end releases what only the fetch needed. A read of this node's disks can't be cancelled, so it gives its share of the budget back.
 func (f *groupFetch) end() {
 	for i := range f.shards {
-		if memory := f.shards[i].memory; memory != nil {
-			memory.release()
+		shard := &f.shards[i]
+		if shard.memory == nil {
+			continue
 		}
+		if shard.state != fetchGood && shard.read.node == f.store.cluster.Self() {
+			shard.memory.tainted.Store(true)
+			shard.release()
+		}
+		shard.memory.release()
 	}
 	if f.rebuilding {
 		<-f.store.rebuilds

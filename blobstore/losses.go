@@ -70,21 +70,24 @@ func (s *Store) AdoptDisks(isFormerMember func(nodeID string) bool) (err error) 
 	return err
 }
 
-// claimShards has the shards of a former member recorded on this node, as far as its disks have them. The leader would plan that only
-// where they fit a second time. What fails here is left to it.
-func (s *Store) claimShards(ctx context.Context, former string) {
+// claimShards has shards put on record as sound and on this node, as far as its disks have them: those of a former member, or its own
+// that count as missing. The leader would plan that only where they fit a second time, and after its pauses. What fails here is left to it.
+func (s *Store) claimShards(ctx context.Context, holder string) {
 	for after := []byte(nil); ctx.Err() == nil; {
-		extents, err := s.catalog.ExtentsOn(former, after, upkeep.MaxRepairTasks)
+		extents, err := s.catalog.ExtentsOn(holder, after, upkeep.MaxRepairTasks)
 		if err != nil || len(extents) == 0 {
 			return
 		}
 		var tasks []*proto.RepairTask
 		for _, extent := range extents {
 			after = extent.GetId()
-			number := slices.Index(extent.GetHolders(), former)
-			isHere := slices.ContainsFunc(s.disks.Serving(), func(d *disk.Disk) bool { return d.Has(after, uint32(number)) })
-			if isHere && !slices.Contains(extent.GetHolders(), s.cluster.Self()) {
-				tasks = append(tasks, &proto.RepairTask{Extent: extent, ShardNumber: uint32(number)})
+			number := uint32(slices.Index(extent.GetHolders(), holder))
+			isWanted := !slices.Contains(extent.GetHolders(), s.cluster.Self())
+			if holder == s.cluster.Self() {
+				isWanted = slices.Contains(extent.GetDamagedShards(), number)
+			}
+			if isWanted && s.disks.Has(after, number) {
+				tasks = append(tasks, &proto.RepairTask{Extent: extent, ShardNumber: number})
 			}
 		}
 		_, _ = s.Repair(ctx, tasks)

@@ -127,15 +127,9 @@ func (s *Store) readRun(ctx context.Context, node string, run layout.ShardRun, b
 	return run.Verify(checksums, buf)
 }
 
-// readDisk bounds the concurrent reads of this node's disks, which may hang.
+// readDisk reads from this node's disks.
 func (s *Store) readDisk(ctx context.Context, run layout.ShardRun, buf []byte) ([]uint32, error) {
-	select {
-	case s.diskReads <- struct{}{}:
-		defer func() { <-s.diskReads }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-	checksums, data, err := s.disks.ReadCells(run.Request(), buf)
+	checksums, data, err := s.ownReads.ReadCells(ctx, run.Request(), buf)
 	if err == nil && len(data) != len(buf) {
 		err = fmt.Errorf("%d bytes instead of %d: %w", len(data), len(buf), ErrChecksum)
 	}

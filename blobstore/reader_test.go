@@ -266,15 +266,30 @@ func TestReadDegradedExtent(t *testing.T) {
 func TestReadOwnDiskHangs(t *testing.T) { nettest.Run(t, testReadOwnDiskHangs) }
 
 func testReadOwnDiskHangs(t *testing.T) {
-	c := startCluster(t, 3, func(cfg *Config) { cfg.MaxShardReads, cfg.HedgeDelay = 2, testHedge })
-	b := c.nodes[0].push(60_000, 1)
+	var hung atomic.Int64
+	answered := make(chan struct{})
+	defer close(answered)
+	isFirst := true
+	c := startCluster(t, 3, func(cfg *Config) {
+		cfg.MaxShardReads, cfg.HedgeDelay = 2, testHedge
+		if isFirst {
+			cfg.WatchReads = func(_ string, isLookup bool) {
+				if !isLookup {
+					hung.Add(1)
+					<-answered
+				}
+			}
+		}
+		isFirst = false
+	})
 	n := c.nodes[0]
-	// All the reads that the disk may have under way hang.
-	n.store.diskReads <- struct{}{}
-	n.store.diskReads <- struct{}{}
-	n.checkPull(b)
-	<-n.store.diskReads
-	<-n.store.diskReads
+	b := n.push(60_000, 1)
+	for range 4 {
+		n.checkPull(b)
+	}
+	if held := n.store.reading.Load(); hung.Load() != 2 || held != 0 {
+		t.Errorf("%d reads hang, and hold %d bytes of the budget", hung.Load(), held)
+	}
 }
 
 func TestReadInvalid(t *testing.T) {

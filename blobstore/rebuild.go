@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
@@ -21,7 +22,7 @@ import (
 func (s *Store) rebuildShard(ctx context.Context, extent *proto.Extent, number int) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	r := &rebuild{store: s, stalled: make(chan struct{}), disks: s.disks.Serving()}
+	r := &rebuild{store: s, stalled: make(chan struct{})}
 	r.watch = flow.NewWatchdog(nil, r.stall) // A disk shows no progress within a step.
 	done := make(chan error, 1)
 	s.goWork(func() { // ends with ctx, or when the disk answers
@@ -43,17 +44,13 @@ type rebuild struct {
 	once  sync.Once
 	// stalled is closed when the disk hangs.
 	stalled chan struct{}
-
-	mu sync.Mutex // guards disks
-	// disks may be to blame for a hang: all of them, until it is known which one takes the shard.
-	disks []*Disk
+	// disk takes the shard; nil until that is known.
+	disk atomic.Pointer[Disk]
 }
 
 // stall is called when a step has taken too long.
 func (r *rebuild) stall() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, d := range r.disks {
+	if d := r.disk.Load(); d != nil {
 		d.Rest()
 	}
 	r.once.Do(func() { close(r.stalled) })
@@ -74,9 +71,7 @@ func (r *rebuild) create(header *proto.ShardHeader) (w *ShardWriter, err error) 
 	if err != nil {
 		return nil, err
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.disks = []*Disk{w.Disk()}
+	r.disk.Store(w.Disk())
 	return w, nil
 }
 

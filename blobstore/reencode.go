@@ -23,12 +23,17 @@ func (a *appender) rescue(ctx context.Context, extent *proto.Extent, cause error
 	}
 	a.store.log.Info().Hex("extent", extent.GetId()).Uint64("bytes", extent.GetSize()).AnErr("cause", cause).
 		Msg("extent lost its redundancy while it was written; storing it again")
+	a.store.rescues.Add(1)
+	defer a.store.rescues.Add(-1)
 	return a.store.storeAgain(ctx, extent, func(source io.Reader) *appender {
 		again := a.store.newAppender(a.key, source, nil)
 		again.again, again.rescues, again.avoid, again.full = a.again, a.rescues-1, a.avoid, a.full
 		return again
 	})
 }
+
+// IsRescuing reports whether a push here has lost a holder, and needs all that are left until its extent is stored again.
+func (s *Store) IsRescuing() bool { return s.rescues.Load() > 0 }
 
 // reencode stores an extent again, in the layout and on the nodes that suit the cluster now. It returns the new
 // extents, which are durable with all their shards but not recorded. It fails like Append.

@@ -54,7 +54,7 @@ func (s *Store) Space() (free, capacity uint64) {
 	return min(free, capacity-min(capacity, held)), capacity
 }
 
-// Own returns this node's space: free, returning and overdrawn bytes, and its capacity.
+// Own returns this node's space: free, returning and overdrawn bytes, its capacity, and the faults of its disks.
 func (s *Store) Own() NodeInfo {
 	var own NodeInfo
 	own.FreeBytes, own.CapacityBytes = s.Space()
@@ -62,6 +62,8 @@ func (s *Store) Own() NodeInfo {
 		own.ReturningBytes = s.sweeps.Returning()
 	}
 	own.WritingBytes = s.disks.Writing()
+	own.DiskInDoubt = s.disks.InDoubt() || s.unreported.Load() > 0
+	own.OnlyFirstDisk = len(s.disks.All) > 1 && slices.Equal(s.disks.Serving(), s.disks.All[:1])
 	if own.FreeBytes == 0 {
 		own.OverdrawnBytes = s.disks.Overdrawn()
 	}

@@ -2,6 +2,7 @@ package blobstore
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -172,8 +173,8 @@ func (a *appender) headMemory(l layout.Layout) int {
 	return max(stripeMemory(l), small)
 }
 
-// appendExtent stores the next extent, or none if the source has ended. If the extent had to be stored again, it may
-// have become several.
+// appendExtent stores the next extent, or none if the source has ended or the extent has ended before its first stripe. If the
+// extent had to be stored again, it may have become several.
 func (a *appender) appendExtent(ctx context.Context) ([]*proto.Extent, error) {
 	if err := a.gather(); err != nil || a.ended {
 		return nil, err
@@ -204,7 +205,7 @@ func (a *appender) appendExtent(ctx context.Context) ([]*proto.Extent, error) {
 	if st, err = a.recut(ctx, st, w.layout); err != nil {
 		return nil, err
 	}
-	if err := a.stream(ctx, w, st); err != nil {
+	if err := a.stream(ctx, w, st); err != nil || w.layout.Size == 0 {
 		return nil, err
 	}
 	extent, err := w.finish(ctx)
@@ -244,16 +245,21 @@ func (a *appender) recut(ctx context.Context, st *stripe, l layout.Layout) (*str
 }
 
 // stream writes stripes to the extent until it is full, the source has ended or is too slow, or a holder has failed or is
-// set aside. It takes over the reference to the first stripe.
+// to be left. It takes over the reference to the first stripe.
 func (a *appender) stream(ctx context.Context, w *extentWriter, st *stripe) error {
 	for {
 		slow, err := a.fill(st, w.layout.StripeBytes())
 		if err == nil && st.filled > 0 {
-			a.hasher.write(st)
-			err = w.write(st)
+			err = w.write(st, a.hasher)
+		}
+		if errors.Is(err, errEndedEarly) {
+			unwritten := slices.Clone(st.buf.Data[:st.filled])
+			st.release()
+			a.ended = false
+			return a.intake.putBack(unwritten)
 		}
 		st.release()
-		if err != nil || a.ended || slow || w.isFull() || w.hasFailed() || w.isHeldUp(a.plan(false)) {
+		if err != nil || a.ended || slow || w.isFull() || w.hasFailed() {
 			return err
 		}
 		if err := a.gather(); err != nil || a.ended {

@@ -131,7 +131,7 @@ type IdentifyRequest struct {
 	Nonce uint64 `protobuf:"fixed64,1,opt,name=nonce,proto3" json:"nonce,omitempty"`
 	// Asks for IdentifyResponse.confirmed.
 	Confirm bool `protobuf:"varint,2,opt,name=confirm,proto3" json:"confirm,omitempty"`
-	// With confirm: the caller, and the last entry that it knows to be committed.
+	// The caller and, with confirm, the last entry that it knows to be committed.
 	NodeId        string       `protobuf:"bytes,3,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	Committed     *LogPosition `protobuf:"bytes,4,opt,name=committed,proto3" json:"committed,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -215,9 +215,11 @@ type IdentifyResponse struct {
 	// before.
 	Confirmed bool `protobuf:"varint,13,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
 	// True if that quorum's history lacks IdentifyRequest.committed.
-	LostWrites    bool `protobuf:"varint,14,opt,name=lost_writes,json=lostWrites,proto3" json:"lost_writes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LostWrites bool `protobuf:"varint,14,opt,name=lost_writes,json=lostWrites,proto3" json:"lost_writes,omitempty"`
+	// If IdentifyRequest.node_id was removed: the cluster address of the member that has its name now. Missing from 0.6.0 and before.
+	SuccessorAddress string `protobuf:"bytes,15,opt,name=successor_address,json=successorAddress,proto3" json:"successor_address,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *IdentifyResponse) Reset() {
@@ -318,6 +320,13 @@ func (x *IdentifyResponse) GetLostWrites() bool {
 		return x.LostWrites
 	}
 	return false
+}
+
+func (x *IdentifyResponse) GetSuccessorAddress() string {
+	if x != nil {
+		return x.SuccessorAddress
+	}
+	return ""
 }
 
 type JoinRequest struct {
@@ -585,7 +594,16 @@ type HeartbeatResponse struct {
 	// Missing from 0.5.0 and before.
 	Seal *SealReport `protobuf:"bytes,440,opt,name=seal,proto3" json:"seal,omitempty"`
 	// The settings for passwords and sessions, as text for people. Missing from 0.5.0 and before.
-	LoginRules    string `protobuf:"bytes,441,opt,name=login_rules,json=loginRules,proto3" json:"login_rules,omitempty"`
+	LoginRules string `protobuf:"bytes,441,opt,name=login_rules,json=loginRules,proto3" json:"login_rules,omitempty"`
+	// True while a disk fails, and the records don't say yet which shards are missing. This and the next three are missing from 0.6.0 and
+	// before.
+	DiskInDoubt bool `protobuf:"varint,450,opt,name=disk_in_doubt,json=diskInDoubt,proto3" json:"disk_in_doubt,omitempty"`
+	// True while all disks are out of service, except the one with the metadata.
+	OnlyFirstDisk bool `protobuf:"varint,451,opt,name=only_first_disk,json=onlyFirstDisk,proto3" json:"only_first_disk,omitempty"`
+	// True while the shards of a disk that has returned are being put on record again.
+	ClaimingShards bool `protobuf:"varint,452,opt,name=claiming_shards,json=claimingShards,proto3" json:"claiming_shards,omitempty"`
+	// True while a push at the node stores an extent again that has lost a holder.
+	Rescuing      bool `protobuf:"varint,453,opt,name=rescuing,proto3" json:"rescuing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -926,6 +944,34 @@ func (x *HeartbeatResponse) GetLoginRules() string {
 		return x.LoginRules
 	}
 	return ""
+}
+
+func (x *HeartbeatResponse) GetDiskInDoubt() bool {
+	if x != nil {
+		return x.DiskInDoubt
+	}
+	return false
+}
+
+func (x *HeartbeatResponse) GetOnlyFirstDisk() bool {
+	if x != nil {
+		return x.OnlyFirstDisk
+	}
+	return false
+}
+
+func (x *HeartbeatResponse) GetClaimingShards() bool {
+	if x != nil {
+		return x.ClaimingShards
+	}
+	return false
+}
+
+func (x *HeartbeatResponse) GetRescuing() bool {
+	if x != nil {
+		return x.Rescuing
+	}
+	return false
 }
 
 // Links says which members a node does not reach. All others have answered it a moment ago.
@@ -2353,7 +2399,7 @@ type DiskReport struct {
 	// Bytes free for new shards, without the reserve.
 	FreeBytes     uint64 `protobuf:"varint,2,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
 	CapacityBytes uint64 `protobuf:"varint,3,opt,name=capacity_bytes,json=capacityBytes,proto3" json:"capacity_bytes,omitempty"`
-	// Why the disk is out of service; empty if it is in service.
+	// Why the disk takes no shards, however much room it has; empty if it works.
 	Fault         string `protobuf:"bytes,4,opt,name=fault,proto3" json:"fault,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3229,7 +3275,7 @@ const file_node_proto_rawDesc = "" +
 	"\x05nonce\x18\x01 \x01(\x06R\x05nonce\x12\x18\n" +
 	"\aconfirm\x18\x02 \x01(\bR\aconfirm\x12\x17\n" +
 	"\anode_id\x18\x03 \x01(\tR\x06nodeId\x123\n" +
-	"\tcommitted\x18\x04 \x01(\v2\x15.atoll.v1.LogPositionR\tcommitted\"\xd0\x02\n" +
+	"\tcommitted\x18\x04 \x01(\v2\x15.atoll.v1.LogPositionR\tcommitted\"\xfd\x02\n" +
 	"\x10IdentifyResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1d\n" +
@@ -3246,7 +3292,8 @@ const file_node_proto_rawDesc = "" +
 	"\x05apply\x18\f \x01(\v2\x15.atoll.v1.ApplyReportR\x05apply\x12\x1c\n" +
 	"\tconfirmed\x18\r \x01(\bR\tconfirmed\x12\x1f\n" +
 	"\vlost_writes\x18\x0e \x01(\bR\n" +
-	"lostWrites\"\xa8\x01\n" +
+	"lostWrites\x12+\n" +
+	"\x11successor_address\x18\x0f \x01(\tR\x10successorAddress\"\xa8\x01\n" +
 	"\vJoinRequest\x12\"\n" +
 	"\x04node\x18\x01 \x01(\v2\x0e.atoll.v1.NodeR\x04node\x12\x1d\n" +
 	"\n" +
@@ -3261,7 +3308,7 @@ const file_node_proto_rawDesc = "" +
 	"\x10HeartbeatRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12%\n" +
 	"\x05links\x18\x02 \x01(\v2\x0f.atoll.v1.LinksR\x05links\x12\x18\n" +
-	"\apadding\x18\x03 \x01(\fR\apadding\"\xbc\r\n" +
+	"\apadding\x18\x03 \x01(\fR\apadding\"\xd1\x0e\n" +
 	"\x11HeartbeatResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -3312,7 +3359,11 @@ const file_node_proto_rawDesc = "" +
 	"\rstandby_level\x18\xae\x03 \x01(\rR\fstandbyLevel\x12)\n" +
 	"\x04seal\x18\xb8\x03 \x01(\v2\x14.atoll.v1.SealReportR\x04seal\x12 \n" +
 	"\vlogin_rules\x18\xb9\x03 \x01(\tR\n" +
-	"loginRules\"\xd7\x04\n" +
+	"loginRules\x12#\n" +
+	"\rdisk_in_doubt\x18\xc2\x03 \x01(\bR\vdiskInDoubt\x12'\n" +
+	"\x0fonly_first_disk\x18\xc3\x03 \x01(\bR\ronlyFirstDisk\x12(\n" +
+	"\x0fclaiming_shards\x18\xc4\x03 \x01(\bR\x0eclaimingShards\x12\x1b\n" +
+	"\brescuing\x18\xc5\x03 \x01(\bR\brescuing\"\xd7\x04\n" +
 	"\x05Links\x12:\n" +
 	"\tsilent_ms\x18\x01 \x03(\v2\x1d.atoll.v1.Links.SilentMsEntryR\bsilentMs\x123\n" +
 	"\x06faults\x18\x02 \x03(\v2\x1b.atoll.v1.Links.FaultsEntryR\x06faults\x12\x1c\n" +

@@ -1,8 +1,8 @@
 // Package disk stores shards in files on this node's disks.
 //
 // A ShardWriter (shardwriter.go) writes a shard durably, an OpenShard (shardreader.go) reads it, and Verify (verify.go) checks all of
-// it on the disk itself. A Disk (disk.go) is one folder. Disks (disks.go) are all folders of a node; each may fail alone, which
-// watch.go detects. Package layout defines the format of the files.
+// it on the disk itself. A Disk (disk.go) is one folder. Disks (disks.go) are all folders of a node; each may fail alone and return,
+// which watch.go detects. Package layout defines the format of the files.
 package disk
 
 import (
@@ -66,20 +66,20 @@ type Disk struct {
 	promised atomic.Int64
 	// writing is what they have written.
 	writing atomic.Int64
-	// fileSystem is asked for its space.
-	fileSystem outside.Resource
-	// device identifies the file system, and pool is the same for all that share their free space.
-	device uint64
-	pool   string
+	// fileSystem is asked for its space, and lookups for the names of shards. reads and writes are those of probes.
+	fileSystem, lookups, reads, writes outside.Resource
 	// opened is when the disk was opened, and failed the time from then to its last error, in nanoseconds; 0 for none. Both are
 	// monotonic.
 	opened time.Time
 	failed atomic.Int64
 	closed atomic.Bool
-	// claim identifies the disk. It does not change while the disk is in use.
-	claim diskClaim
-	// retirement is why the disk was taken out of service; nil if it was not.
-	retirement atomic.Pointer[error]
+	// node is this node's id.
+	node   string
+	volume atomic.Pointer[volume]
+	// failure is why the last probe has failed, and retirement why the disk is out of service. Both are nil for a sound disk.
+	failure, retirement atomic.Pointer[error]
+	// writtenOff is set once the shards of a disk out of service count as missing.
+	writtenOff atomic.Bool
 	// probeInterval and grace are Config.ProbeInterval and Config.Grace.
 	probeInterval, grace time.Duration
 }
@@ -100,16 +100,17 @@ type Calls struct {
 // Open opens the folder Config.Dir, creates it if necessary, and deletes unfinished shards. It does not look at the others, so its cost
 // does not depend on their number. Error: ErrDisk.
 func Open(cfg Config) (*Disk, error) {
-	d := newDisk(cfg)
-	if err := d.prepare(); err != nil {
+	d := newDisk(cfg, diskClaim{})
+	if err := d.prepare(diskClaim{}); err != nil {
 		return nil, err
 	}
 	return d, nil
 }
 
-// newDisk does not touch the folder.
-func newDisk(cfg Config) *Disk {
+// newDisk does not touch the folder. The claim has no id if no disk has been there yet.
+func newDisk(cfg Config, expected diskClaim) *Disk {
 	d := &Disk{
+		node:          expected.Node,
 		dir:           cfg.Dir,
 		logger:        cfg.Logger,
 		capacityBytes: cfg.CapacityBytes,
@@ -126,17 +127,21 @@ func newDisk(cfg Config) *Disk {
 		endRoom:     endRoomBytes,
 		writers:     make(chan struct{}, cfg.MaxShardWriters),
 		opened:      time.Now(),
-		fileSystem:  outside.Resource{Patience: time.Second},
+		fileSystem:  outside.Resource{Patience: lookupPatience},
+		lookups:     outside.Resource{Patience: lookupPatience},
+		reads:       outside.Resource{Patience: hangAfter},
+		writes:      outside.Resource{Patience: hangAfter},
 
 		probeInterval: cfg.ProbeInterval,
 		grace:         cfg.Grace,
 	}
+	d.volume.Store(&volume{claim: expected})
 	d.written = newWrittenPages(d.forgetPages)
 	return d
 }
 
 // prepare makes the folder ready for new shards.
-func (d *Disk) prepare() error {
+func (d *Disk) prepare(claim diskClaim) error {
 	if err := d.makeFolders(); err != nil {
 		return fmt.Errorf("open shard folder %s: %w: %w", d.dir, ErrDisk, err)
 	}
@@ -150,8 +155,8 @@ func (d *Disk) prepare() error {
 	if err != nil {
 		return fmt.Errorf("open shard folder %s: %w: %w", d.dir, ErrDisk, err)
 	}
-	d.device, _ = linux.FileID(info)
-	d.pool = cmp.Or(sharedPool(d.dir), fmt.Sprint(d.device))
+	device, _ := linux.FileID(info)
+	d.volume.Store(&volume{claim: claim, device: device, pool: cmp.Or(sharedPool(d.dir), fmt.Sprint(device))})
 	return nil
 }
 
@@ -213,11 +218,7 @@ func (d *Disk) Has(extentID []byte, shardNumber uint32) bool {
 	return d.has(id)
 }
 
-func (d *Disk) has(id layout.ShardID) bool {
-	d.beforeLookup()
-	_, err := os.Lstat(d.path(id))
-	return err == nil
-}
+func (d *Disk) has(id layout.ShardID) bool { return d.lookUp(id) == nil }
 
 // Remove deletes a shard. A power failure may bring it back, and the sweep will find it again. Errors: ErrShardUnknown, ErrDisk,
 // ErrInvalid.
@@ -383,9 +384,17 @@ func readFault(err error) error {
 // Rest makes the disk refuse new shards for diskRest.
 func (d *Disk) Rest() { d.failed.Store(max(1, int64(time.Since(d.opened)))) }
 
-func (d *Disk) resting() bool {
-	failed := time.Duration(d.failed.Load())
-	return failed > 0 && time.Since(d.opened)-failed < diskRest
+func (d *Disk) resting() bool { return d.restError() != nil }
+
+// restError returns why a disk in service takes no new shards, or nil.
+func (d *Disk) restError() error {
+	if err := loadError(&d.failure); err != nil {
+		return err
+	}
+	if failed := time.Duration(d.failed.Load()); failed > 0 && time.Since(d.opened)-failed < diskRest {
+		return fmt.Errorf("the disk failed less than %s ago: %w", diskRest, ErrDisk)
+	}
+	return nil
 }
 
 // path returns the path of a finished shard.

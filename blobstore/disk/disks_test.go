@@ -82,7 +82,7 @@ func TestDisksFillEvenly(t *testing.T) {
 		t.Errorf("%d bytes are free in three folders of one file system", free)
 	}
 	for i, d := range s.All {
-		d.pool = strconv.Itoa(i)
+		d.volume.Load().pool = strconv.Itoa(i)
 	}
 	counts := make([]int, 3)
 	var shards []*disktest.Shard
@@ -168,7 +168,7 @@ func TestDiskThatIsNotMounted(t *testing.T) {
 	}
 	second := openTestDisks(t, cfg)
 	status := second.Status()
-	if len(second.All) != 2 || len(status) != 3 || status[0].Dir != cfg.MoreDirs[0] || !strings.Contains(status[0].Fault, "mount it again") {
+	if len(second.Serving()) != 2 || len(status) != 3 || status[1].Dir != cfg.MoreDirs[0] || !strings.Contains(status[1].Fault, "mount it again") {
 		t.Errorf("without a disk: %+v", status)
 	}
 	if _, err := os.Stat(cfg.MoreDirs[0]); err == nil {
@@ -178,7 +178,7 @@ func TestDiskThatIsNotMounted(t *testing.T) {
 		t.Fatal(err)
 	}
 	third := openTestDisks(t, cfg)
-	if err := readable(shard, third); err != nil || len(third.All) != 3 {
+	if err := readable(shard, third); err != nil || len(third.Serving()) != 3 {
 		t.Errorf("with the disk again: %v, %+v", err, third.Status())
 	}
 }
@@ -225,6 +225,7 @@ func TestDiskRetires(t *testing.T) {
 			return writeJSON(filepath.Join(d.dir, claimFile), diskClaim{ID: "x", Node: "self"})
 		},
 		"hangs": func(d *Disk) error {
+			d.writes.Patience = 50 * time.Millisecond
 			d.Calls.Sync = func(*os.File) error { <-release; return nil }
 			return nil
 		},
@@ -255,7 +256,7 @@ func TestDiskRetires(t *testing.T) {
 	}
 	t.Run("full", func(t *testing.T) {
 		d := openTestDisk(t, testConfig(t.TempDir()))
-		if err := writeJSON(filepath.Join(d.dir, claimFile), d.claim); err != nil {
+		if err := writeJSON(filepath.Join(d.dir, claimFile), diskClaim{}); err != nil {
 			t.Fatal(err)
 		}
 		d.Calls.Write = func(*os.File, [][]byte) error { return syscall.ENOSPC }

@@ -197,6 +197,8 @@ type openShards struct {
 	kept *simplelru.LRU[layout.ShardID, *OpenShard] // calls leave for each shard that it removes
 	// generation counts the calls of forget. A file opened before such a call is not kept: the shard may have been replaced since.
 	generation uint64
+	// unused are closed by unlock.
+	unused []*OpenShard
 }
 
 func newOpenShards(limit int) *openShards {
@@ -223,9 +225,9 @@ func (o *openShards) lookup(id layout.ShardID) (*OpenShard, uint64) {
 // keep adds a shard that was just opened. It returns the one to use and release, which is another one if another read was faster.
 func (o *openShards) keep(shard *OpenShard, generation uint64) *OpenShard {
 	o.mu.Lock()
-	defer o.mu.Unlock()
+	defer o.unlock()
 	if earlier, ok := o.kept.Peek(shard.id); ok {
-		shard.close()
+		o.unused = append(o.unused, shard)
 		earlier.users++
 		return earlier
 	}
@@ -251,14 +253,14 @@ func (o *openShards) has(id layout.ShardID) bool {
 // release ends a use of the shard.
 func (o *openShards) release(shard *OpenShard) {
 	o.mu.Lock()
-	defer o.mu.Unlock()
+	defer o.unlock()
 	shard.leave()
 }
 
 // forget closes a shard's file after the reads in progress.
 func (o *openShards) forget(id layout.ShardID) {
 	o.mu.Lock()
-	defer o.mu.Unlock()
+	defer o.unlock()
 	o.generation++
 	o.kept.Remove(id)
 }
@@ -266,7 +268,7 @@ func (o *openShards) forget(id layout.ShardID) {
 // forgetAll closes the files of all shards after the reads in progress.
 func (o *openShards) forgetAll() {
 	o.mu.Lock()
-	defer o.mu.Unlock()
+	defer o.unlock()
 	o.generation++
 	o.kept.Purge()
 }
@@ -274,6 +276,16 @@ func (o *openShards) forgetAll() {
 // leave counts one user less. openShards.mu is held.
 func (s *OpenShard) leave() {
 	if s.users--; s.users == 0 {
-		s.close()
+		s.Disk.open.unused = append(s.Disk.open.unused, s)
+	}
+}
+
+// unlock closes the unused files after it has released the lock, since that can hang, and readers of other disks take the lock too.
+func (o *openShards) unlock() {
+	unused := o.unused
+	o.unused = nil
+	o.mu.Unlock()
+	for _, shard := range unused {
+		shard.close()
 	}
 }

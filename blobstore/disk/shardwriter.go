@@ -48,8 +48,8 @@ func (d *Disk) Create(header *proto.ShardHeader) (*ShardWriter, error) {
 	if d.closed.Load() {
 		return nil, fmt.Errorf("create shard %s: %w", h.ID, ErrClosed)
 	}
-	if d.resting() {
-		return nil, fmt.Errorf("create shard %s: the disk failed less than %s ago: %w", h.ID, diskRest, ErrDisk)
+	if err := d.restError(); err != nil {
+		return nil, fmt.Errorf("create shard %s: %w", h.ID, err)
 	}
 	select {
 	case d.writers <- struct{}{}:

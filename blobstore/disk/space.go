@@ -135,7 +135,7 @@ func (w *ShardWriter) redeem(bytes int64) {
 // Space returns the sum of Disk.Space over all disks in service. One that can't tell counts as full. Folders on one file system, or in one
 // pool of ZFS, share its space, unless the operator has set the capacity.
 func (s *Disks) Space() (free, capacity uint64) {
-	var counted []*Disk
+	var counted []*volume
 	for _, d := range s.Serving() {
 		f, c, err := d.Space()
 		if err != nil {
@@ -144,13 +144,14 @@ func (s *Disks) Space() (free, capacity uint64) {
 			}
 			continue
 		}
+		own := d.volume.Load()
 		switch {
-		case d.capacityBytes > 0 || !slices.ContainsFunc(counted, func(other *Disk) bool { return other.pool == d.pool }):
+		case d.capacityBytes > 0 || !slices.ContainsFunc(counted, func(other *volume) bool { return other.pool == own.pool }):
 			free, capacity = free+f, capacity+c
-		case strings.HasPrefix(d.pool, zfsPool) && !slices.ContainsFunc(counted, func(other *Disk) bool { return other.device == d.device }):
+		case strings.HasPrefix(own.pool, zfsPool) && !slices.ContainsFunc(counted, func(other *volume) bool { return other.device == own.device }):
 			capacity += c - min(c, f) // The capacity of a dataset lacks what the others hold.
 		}
-		counted = append(counted, d)
+		counted = append(counted, own)
 	}
 	return free, capacity
 }

@@ -81,7 +81,7 @@ func (d *Disk) Measure(ctx context.Context, soFar func(Speed)) (Speed, error) {
 	if err != nil || written.IsSlow() { // A read would wait behind the writes, and get the blame.
 		return written, err
 	}
-	read, err := d.timeProbe(ctx, Speed{Reading: true}, soFar, func() error { return d.readSpeedFile(content) })
+	read, err := d.timeProbe(ctx, Speed{Reading: true}, soFar, func() error { return d.readUncached(speedFile, content) })
 	if err != nil || read.IsSlow() || read.Probe < written.Probe {
 		return read, err
 	}
@@ -130,9 +130,10 @@ func (d *Disk) writeSpeedFile(content []byte) (err error) {
 	return d.Calls.Sync(file)
 }
 
-func (d *Disk) readSpeedFile(content []byte) error {
+// readUncached reads the beginning of a file in the folder from the disk itself.
+func (d *Disk) readUncached(name string, content []byte) error {
 	d.beforeRead()
-	file, err := openUncached(filepath.Join(d.dir, speedFile), false)
+	file, err := openUncached(filepath.Join(d.dir, name), false)
 	if err != nil {
 		return err
 	}

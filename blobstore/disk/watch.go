@@ -4,92 +4,59 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/loop"
 )
 
+// This file probes a disk, takes it out of service, and takes it back.
+
 const (
-	// claimFile identifies the disk and its node.
-	claimFile = "disk.json"
 	// probeFile is written by probes, with probeBytes.
 	probeFile  = "probe"
 	probeBytes = 4 << 10
-	// probeSteps is the number of steps in which a probe's time passes: see probeFor.
-	probeSteps = 4
 )
 
-// diskClaim identifies a disk.
-type diskClaim struct {
-	// ID is random and created with the folder.
-	ID string `json:"id"`
-	// Node is the id of the node whose shards these are.
-	Node string `json:"node"`
-}
-
-// newDiskID returns the id of a new disk.
-func newDiskID() string {
-	id := make([]byte, 16)
-	_, _ = rand.Read(id) // Never fails: see crypto/rand.
-	return hex.EncodeToString(id)
-}
-
-func readClaim(dir string) (claim diskClaim, err error) {
-	content, err := os.ReadFile(filepath.Join(dir, claimFile))
-	if err != nil {
-		return diskClaim{}, err
-	}
-	if err := json.Unmarshal(content, &claim); err != nil {
-		return diskClaim{}, fmt.Errorf("%s is damaged: %w", claimFile, err)
-	}
-	return claim, nil
-}
-
 // Retired returns why the disk is out of service, nil if it is in service.
-func (d *Disk) Retired() error {
-	if fault := d.retirement.Load(); fault != nil {
-		return *fault
-	}
-	return nil
+func (d *Disk) Retired() error { return loadError(&d.retirement) }
+
+// WriteOff lets the shards of a disk that is out of service count as missing, until it returns.
+func (d *Disk) WriteOff() { d.writtenOff.Store(true) }
+
+// isInDoubt reports whether the disk fails, while its shards don't count as missing yet.
+func (d *Disk) isInDoubt() bool {
+	return (d.failure.Load() != nil || d.Retired() != nil) && !d.writtenOff.Load()
 }
 
 // Watch probes the disk until ctx ends. While probes fail, the disk gets no new shards. After Config.Grace it is taken out of service, and
-// Watch returns true. Only a restart of the process brings it back, after somebody has had a look at it: the shards of a disk that
-// comes and goes would be rebuilt again and again.
+// Watch returns true. Disks.AwaitReturn brings it back.
 func (d *Disk) Watch(ctx context.Context) (lost bool) {
+	d.writtenOff.Store(false)
 	var failing time.Time
-	ticker := time.NewTicker(d.probeInterval)
-	defer ticker.Stop()
 	for {
 		began := time.Now()
-		err := d.probeFor(ctx, d.grace)
+		err := untilCancelled(ctx, d.probe)
 		switch {
 		case ctx.Err() != nil:
 			return false
 		case err == nil:
-			failing = time.Time{}
+			d.failure.Store(nil)
 		case errors.Is(err, ErrBusy):
 			d.logger.Warn().Err(err).Str("folder", d.dir).Msg("cannot probe the disk; it stays in service")
-		case failing.IsZero():
+		case d.failure.Swap(&err) == nil:
 			failing = began
 			d.logger.Warn().Err(err).Str("folder", d.dir).Msg("disk fails; it gets no new shards")
+		case time.Since(failing) >= d.grace:
+			d.retire(err)
+			return true
 		}
-		if !failing.IsZero() {
-			d.Rest()
-			if time.Since(failing) >= d.grace && !errors.Is(err, ErrBusy) {
-				d.retire(err)
-				return true
-			}
-		}
-		select {
-		case <-ctx.Done():
+		if loop.Sleep(ctx, d.probeInterval) != nil {
 			return false
-		case <-ticker.C:
 		}
 	}
 }
@@ -99,43 +66,80 @@ func (d *Disk) retire(fault error) {
 	d.retirement.Store(&fault)
 }
 
-// probeFor runs probe with a time limit, on a goroutine that never ends if the disk hangs. The time passes in steps: if the process is stopped
-// or the machine sleeps, only one step is lost, and the disk is not blamed.
-func (d *Disk) probeFor(ctx context.Context, limit time.Duration) error {
-	probed := make(chan error, 1)
-	go func() { probed <- d.probe() }()
-	ticker := time.NewTicker(limit / probeSteps)
-	defer ticker.Stop()
-	for range probeSteps {
-		select {
-		case err := <-probed:
-			return err
-		case <-ticker.C:
-		case <-ctx.Done():
-			return ctx.Err()
+// AwaitReturn probes a disk that is out of service, and takes it back once it has worked for a trial period. A new disk at its mount
+// point takes its place. It returns false if ctx ends before.
+func (s *Disks) AwaitReturn(ctx context.Context, d *Disk, trial time.Duration) bool {
+	failed := time.Now()
+	for loop.Sleep(ctx, d.probeInterval) == nil {
+		fault := untilCancelled(ctx, func() error { return s.reopen(d) })
+		switch left := trial - time.Since(failed); {
+		case ctx.Err() != nil:
+			return false
+		case fault != nil:
+			failed = time.Now()
+		case left > 0:
+			fault = fmt.Errorf("it has failed repeatedly, so it must work for another %s: %w", left.Round(time.Second), ErrDisk)
+		default:
+			d.putInService()
+			return true
 		}
+		d.retirement.Store(&fault)
 	}
-	return fmt.Errorf("%w: no answer within %s", ErrDisk, limit)
+	return false
 }
 
-// probe fails with ErrDisk if the disk is missing or does not store what is written. A full disk is healthy. ErrBusy says
+// reopen fails unless the folder has a disk that works.
+func (s *Disks) reopen(d *Disk) error {
+	if err := d.probe(); err != nil && d.hangs() {
+		return err
+	}
+	if err := callInTime(&d.writes, d.attach); err != nil {
+		return err
+	}
+	if err := d.probe(); err != nil {
+		return err
+	}
+	return s.saveKnown()
+}
+
+func (d *Disk) putInService() {
+	d.CloseFiles() // They may be those of an earlier mount.
+	d.failed.Store(0)
+	d.failure.Store(nil)
+	d.retirement.Store(nil)
+	d.logger.Info().Str("folder", d.dir).Msg("disk is in service again")
+}
+
+// probe fails with ErrDisk if the disk is missing, hangs or does not store what is written. A full disk is healthy. ErrBusy says
 // nothing about the disk.
 func (d *Disk) probe() error {
+	if err := callInTime(&d.reads, d.probeReads); err != nil {
+		return err
+	}
+	return callInTime(&d.writes, d.probeWrites)
+}
+
+// probeReads checks which disk is mounted, and reads from the disk itself.
+func (d *Disk) probeReads() error {
 	claim, err := readClaim(d.dir)
 	if err != nil {
 		return readFault(err)
 	}
-	if claim != d.claim {
-		return fmt.Errorf("%w: disk %s has taken the place of disk %s", ErrDisk, claim.ID, d.claim.ID)
+	if expected := d.volume.Load().claim; claim != expected || claim.Node != d.node {
+		return fmt.Errorf("%w: disk %s has taken the place of disk %s", ErrDisk, claim.ID, expected.ID)
 	}
-	err = d.writeProbe()
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		return nil
-	}
-	if err != nil {
+	if err := d.readUncached(claimFile, make([]byte, 1)); err != nil {
 		return readFault(err)
 	}
 	return nil
+}
+
+func (d *Disk) probeWrites() error {
+	err := d.writeProbe()
+	if err == nil || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		return nil
+	}
+	return readFault(err)
 }
 
 // writeProbe writes random bytes, syncs them, and reads them back from the disk.
@@ -153,13 +157,7 @@ func (d *Disk) writeProbe() (err error) {
 	if err := d.Calls.Sync(file); err != nil {
 		return err
 	}
-	d.beforeRead()
-	content, err := openUncached(file.Name(), false)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = content.Close() }() // only read
-	if err := readFull(content, read, 0); err != nil {
+	if err := d.readUncached(probeFile, read); err != nil {
 		return err
 	}
 	if !bytes.Equal(written, read) {

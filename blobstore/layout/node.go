@@ -12,6 +12,12 @@ type NodeInfo struct {
 	Healthy bool
 	// SetAside nodes work, but so badly that clients should wait for them only if no other node will do.
 	SetAside bool
+	// Stopping nodes are about to stop on purpose, and wait for the shards that are being written to them. It is not set for this node.
+	Stopping bool
+	// DiskInDoubt says that a disk fails, and that the records don't say yet which shards are missing therefore.
+	DiskInDoubt bool
+	// OnlyFirstDisk says that all disks are out of service, except the one with the metadata.
+	OnlyFirstDisk bool
 	// Down nodes have not answered for so long that their shards are rebuilt.
 	Down bool
 	// Draining nodes serve their shards but take no new ones.

@@ -76,7 +76,9 @@ func (c claim) floor(n NodeInfo) int64 {
 
 // fits reports whether a node has room for a claim, at the latest when the work that is under way has ended.
 func (c claim) fits(n NodeInfo) bool {
-	return !n.Down && takesShards(n) && freeAtRest(n)-c.bytes > c.floor(n)
+	// The disk with the metadata may be small. It stands in for the others only if all the node's shards would leave half of it free.
+	wouldFloodMetadata := n.OnlyFirstDisk && n.HeldBytes > n.CapacityBytes/2
+	return !n.Down && !wouldFloodMetadata && takesShards(n) && freeAtRest(n)-c.bytes > c.floor(n)
 }
 
 // claimOn returns the claim of a new shard on a node, which replaces whatever shard of the extent is there.

@@ -192,3 +192,21 @@ func TestSwappedMachineCostsNoSpace(t *testing.T) {
 		}
 	}
 }
+
+func TestRepairDoesNotFloodTheDiskWithTheMetadata(t *testing.T) {
+	extent := &proto.Extent{Size: 20, Layout: &proto.Layout{DataShards: 2, ParityShards: 1, CellBytes: 10}, Holders: []string{"0", "1", "2"}, DamagedShards: []uint32{0}}
+	l, err := Of(extent)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, test := range []struct {
+		onlyFirstDisk bool
+		held          uint64
+		takes         bool
+	}{{false, 5000, true}, {true, 500, true}, {true, 501, false}} {
+		n := NodeInfo{ID: "0", Healthy: true, CapacityBytes: 1000, FreeBytes: 900, HeldBytes: test.held, OnlyFirstDisk: test.onlyFirstDisk}
+		if CanTake(n, extent, l) != test.takes {
+			t.Errorf("%+v is wrong", test)
+		}
+	}
+}

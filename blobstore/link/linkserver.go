@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/trace"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/proto"
 	"github.com/atollregistry/atoll/proto/traces"
 )
@@ -31,6 +33,8 @@ const (
 	// from it, even in the middle of a message. The connection alone shows nothing: the kernel keeps it up for a
 	// process that was stopped.
 	BeatInterval, writerTimeout = 5 * time.Second, 20 * time.Second
+	// writesPoll is how often EndWrites looks whether it is done.
+	writesPoll = 20 * time.Millisecond
 	// pieceBytes is how much of a shard is received before it is written.
 	pieceBytes = 256 << 10
 )
@@ -48,6 +52,9 @@ type LinkServer struct {
 
 	server *Service
 	admit  Admit
+	// writes counts the shards that are being received. No more are accepted once stopping is set.
+	writes   atomic.Int64
+	stopping atomic.Bool
 
 	mu sync.Mutex // guards the fields below
 	// conns has all connections, and whether a call is running on each.
@@ -75,6 +82,13 @@ func (s *LinkServer) Serve(listener net.Listener) error {
 			continue
 		}
 		go s.serve(conn) // ends with the connection, or when the disk answers
+	}
+}
+
+// EndWrites accepts no more shards, and waits until the writers of those that have begun have ended them, or ctx ends.
+func (s *LinkServer) EndWrites(ctx context.Context) {
+	s.stopping.Store(true)
+	for s.writes.Load() > 0 && loop.Sleep(ctx, writesPoll) == nil {
 	}
 }
 
@@ -166,6 +180,11 @@ func (s *LinkServer) answer(l *link, call *proto.ShardCall) bool {
 	case call.GetWrite() != nil:
 		_, span := traces.Answer(ctx, s.Tracer, spanWrite, call.GetTraceparent())
 		defer span.End(nil)
+		s.writes.Add(1)
+		defer s.writes.Add(-1)
+		if s.stopping.Load() {
+			return reply(l, nil, fmt.Errorf("the node is stopping: %w", disk.ErrClosed))
+		}
 		return s.server.answerWrite(l, call.GetWrite())
 	}
 	return reply(l, nil, fmt.Errorf("neither a read nor a write: %w", layout.ErrInvalid))
@@ -184,35 +203,12 @@ func reply(l *link, answer *proto.ShardAnswer, err error, bulk ...[]byte) bool {
 
 // answerRead sends cells from a pooled buffer.
 func (s *Service) answerRead(ctx context.Context, l *link, request *proto.ReadShardRequest) bool {
-	if err := s.awaitTurn(ctx, l); err != nil {
-		return reply(l, nil, fmt.Errorf("wait for disk: %w", err))
-	}
-	checksums, cells, err := s.readShard(request)
-	<-s.reads
+	checksums, cells, err := s.readShard(ctx, request, func() (<-chan struct{}, func()) { return watchHangUp(l.conn) })
 	if cells == nil {
 		return reply(l, nil, err)
 	}
 	defer cells.Release()
 	return reply(l, &proto.ShardAnswer{CellChecksums: checksums}, err, cells.Data)
-}
-
-// awaitTurn waits for a place among the running reads. It fails when ctx ends or the client hangs up.
-func (s *Service) awaitTurn(ctx context.Context, l *link) error {
-	select {
-	case s.reads <- struct{}{}:
-		return nil
-	default:
-	}
-	gone, stop := watchHangUp(l.conn)
-	defer stop()
-	select {
-	case s.reads <- struct{}{}:
-		return nil
-	case <-gone:
-		return context.Canceled
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // watchHangUp closes gone when the client closes the connection; the client must not send anything meanwhile. stop ends

@@ -399,14 +399,27 @@ func TestServerSaysNoSpace(t *testing.T) {
 // TestServerBoundsReads: reads beyond the bound wait, and give up with their
 // caller.
 func TestServerBoundsReads(t *testing.T) {
-	s := startTestServer(t, testConfig(t.TempDir()))
-	s.server.reads = make(chan struct{}, 1)
+	cfg := testConfig(t.TempDir())
+	reading, answered := make(chan struct{}, 3), make(chan struct{})
+	cfg.WatchReads = func(_ string, isLookup bool) {
+		if !isLookup {
+			reading <- struct{}{}
+			<-answered
+		}
+	}
+	s := startTestServer(t, cfg)
+	s.server.reader = s.server.disks.NewReader(1)
 	links := s.connect(t)
 	shard := disktest.NewShard(1, 16, 40)
 	if _, err := disktest.Write(s.disk, shard); err != nil {
 		t.Fatal(err)
 	}
-	s.server.reads <- struct{}{}
+	go func() { // It takes the only place.
+		if _, cells, _ := s.server.readShard(t.Context(), &proto.ReadShardRequest{ExtentId: shard.Header.GetExtentId(), ShardNumber: 1, Cells: 1}, nil); cells != nil {
+			cells.Release()
+		}
+	}()
+	<-reading
 	ctx, cancel := context.WithTimeout(testContext(t), 50*time.Millisecond)
 	defer cancel()
 	if err := checkRemote(ctx, links, shard, 0, 1); !errors.Is(err, context.DeadlineExceeded) && status.Code(err) != codes.DeadlineExceeded {
@@ -424,7 +437,7 @@ func TestServerBoundsReads(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { ended <- checkRemote(testContext(t), links, shard, 0, 1) }()
 	disktest.WaitFor(t, "the read to wait", func() bool { return s.busy() == 1 })
-	<-s.server.reads
+	close(answered)
 	if err := <-ended; err != nil {
 		t.Errorf("after its turn came: %v", err)
 	}

@@ -21,8 +21,7 @@ type Service struct {
 	// repair carries out repair tasks from the leader, and scrub reports on this node's scrub.
 	repair repairCall
 	scrub  scrubCall
-	// reads is a semaphore for reads from the disks.
-	reads chan struct{}
+	reader *disk.Reader
 	// writerTimeout is the constant, less in tests.
 	writerTimeout time.Duration
 }
@@ -33,9 +32,9 @@ type (
 	scrubCall  func(now bool) *proto.ScrubResponse
 )
 
-// NewService returns a service with at most maxReads concurrent reads of shards.
+// NewService returns a service with at most maxReads concurrent reads of each disk.
 func NewService(node string, disks *disk.Disks, buffers *buffer.Pool, maxReads int, repair repairCall, scrub scrubCall) *Service {
-	return &Service{node: node, disks: disks, buffers: buffers, repair: repair, scrub: scrub, reads: make(chan struct{}, maxReads), writerTimeout: writerTimeout}
+	return &Service{node: node, disks: disks, buffers: buffers, repair: repair, scrub: scrub, reader: disks.NewReader(maxReads), writerTimeout: writerTimeout}
 }
 
 // Repair implements the Shards service.
@@ -56,13 +55,13 @@ func (s *Service) Scrub(ctx context.Context, request *proto.ScrubRequest) (*prot
 }
 
 // readShard reads cells into a buffer. The caller releases it if it is not nil, even after an error.
-func (s *Service) readShard(request *proto.ReadShardRequest) (checksums []uint32, cells *buffer.Buffer, err error) {
-	checksums, _, err = s.disks.ReadInto(request, func(size int) ([]byte, error) {
+func (s *Service) readShard(ctx context.Context, request *proto.ReadShardRequest, watch disk.WatchCaller) (checksums []uint32, cells *buffer.Buffer, err error) {
+	checksums, _, err = s.reader.ReadInto(ctx, request, func(size int) ([]byte, error) {
 		if size > layout.MaxReadBytes {
 			return nil, fmt.Errorf("%d bytes at once: %w", size, layout.ErrInvalid)
 		}
 		cells = s.buffers.Overdraw(size)
 		return cells.Data, nil
-	})
+	}, watch)
 	return checksums, cells, err
 }

@@ -39,7 +39,8 @@ func (s *Sweeps) mayBeLost(d *disk.Disk, id layout.ShardID) bool {
 // Note has the sweeps know of a file that has just been added, if it has no record.
 func (s *Sweeps) Note(ctx context.Context, id layout.ShardID) (err error) {
 	for _, sweep := range s.all {
-		if file, missing := sweep.disk.Identify(id); missing == nil {
+		file, missing := disk.Use(sweep.disk, func() (disk.FileIdentity, error) { return sweep.disk.Identify(id) })
+		if missing == nil {
 			err = errors.Join(err, sweep.note(ctx, id, file))
 		}
 	}
@@ -59,16 +60,22 @@ func (s *sweep) note(ctx context.Context, id layout.ShardID, file disk.FileIdent
 // UnrecordedOfSize returns the files without a record that the sweeps have found, whose extents have a size.
 func (s *Sweeps) UnrecordedOfSize(size uint64) (files []*proto.ShardFile) {
 	for _, sweep := range s.all {
-		for folder := 0; folder < disk.ShardFolders && sweep.disk.Retired() == nil; folder++ {
-			for _, id := range sweep.suspectsOfSize(folder, size) {
-				file, err := sweep.disk.Describe(id)
-				if err != nil {
-					continue
-				}
-				sweep.noteSize(id, file.GetExtentSize())
-				if file.GetExtentSize() == size {
-					files = append(files, file)
-				}
+		found, _ := disk.Use(sweep.disk, func() ([]*proto.ShardFile, error) { return sweep.unrecordedOfSize(size), nil }) // Other disks may do.
+		files = append(files, found...)
+	}
+	return files
+}
+
+func (s *sweep) unrecordedOfSize(size uint64) (files []*proto.ShardFile) {
+	for folder := 0; folder < disk.ShardFolders && s.disk.Retired() == nil; folder++ {
+		for _, id := range s.suspectsOfSize(folder, size) {
+			file, err := s.disk.Describe(id)
+			if err != nil {
+				continue
+			}
+			s.noteSize(id, file.GetExtentSize())
+			if file.GetExtentSize() == size {
+				files = append(files, file)
 			}
 		}
 	}

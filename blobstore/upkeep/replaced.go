@@ -158,7 +158,8 @@ func (s *Sweeps) findReplaced() (files []replacedFile, bytes int64) {
 			continue
 		}
 		for _, id := range told {
-			if file, err := sweep.disk.Identify(id); err == nil {
+			file, err := disk.Use(sweep.disk, func() (disk.FileIdentity, error) { return sweep.disk.Identify(id) })
+			if err == nil {
 				files = append(files, replacedFile{id, sweep, file})
 				bytes += file.Bytes
 			}
@@ -200,7 +201,8 @@ func (s *Sweeps) deleteReplaced(ctx context.Context, files []replacedFile) (doub
 		case verdict == unconfirmed:
 			doubtful = append(doubtful, f)
 		case verdict == confirmed || s.Level != nil && s.Level() < originLevel:
-			if err := f.sweep.removeEarly(f.id, f.file); !errors.Is(err, disk.ErrShardUnknown) {
+			err := f.sweep.disk.Use(func() error { return f.sweep.removeEarly(f.id, f.file) })
+			if !errors.Is(err, disk.ErrShardUnknown) {
 				faults = append(faults, err)
 			}
 		}

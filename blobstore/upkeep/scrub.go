@@ -325,16 +325,23 @@ func (c *Scrub) interrupted(ctx context.Context, started time.Time) error {
 	return c.editProgress(started, func(*scrubProgress) {})
 }
 
-// compareNow runs compare and logs the result.
+// compareNow is Compare that is repeated later if it fails.
 func (c *Scrub) compareNow(ctx context.Context) {
+	if c.Compare(ctx) != nil && ctx.Err() == nil {
+		time.AfterFunc(scrubPause, c.CompareSoon)
+	}
+}
+
+// Compare reports the shards that are on record here but do not exist, and logs the result. It may run beside Run.
+func (c *Scrub) Compare(ctx context.Context) error {
 	missing, err := c.compare(ctx)
 	switch {
 	case err != nil && ctx.Err() == nil:
 		c.log.Warn().Err(err).Msg("cannot compare this node's shards with the records, will try again")
-		time.AfterFunc(scrubPause, c.CompareSoon)
 	case missing > 0:
 		c.log.Warn().Uint64("shards", missing).Msg("shards are missing on this node, and will be rebuilt")
 	}
+	return err
 }
 
 // compareRest is how many times as long as it has worked a comparison rests. It runs at each start, beside the first clients.
@@ -356,7 +363,7 @@ func (c *Scrub) compare(ctx context.Context) (missing uint64, err error) {
 		for _, extent := range extents {
 			after = extent.GetId()
 			number := uint32(slices.Index(extent.GetHolders(), c.node))
-			if !c.disks.Has(after, number) && !slices.Contains(extent.GetDamagedShards(), number) {
+			if !slices.Contains(extent.GetDamagedShards(), number) && c.disks.Lacks(after, number) {
 				lost = append(lost, &proto.ShardRef{ExtentId: after, ShardNumber: number, NodeId: c.node})
 			}
 		}

@@ -12,10 +12,13 @@ import (
 	"github.com/atollregistry/atoll/blobstore/layout"
 )
 
-// readFolders reads the shards in one folder, on all disks.
+// readFolders reads the shards in one folder, on all disks. It fails while a disk may yet return, so that the pass does not leave it out.
 func (c *Scrub) readFolders(ctx context.Context, started time.Time, folder byte) error {
+	if c.disks.InDoubt() {
+		return fmt.Errorf("wait for a disk that fails: %w", disk.ErrDisk)
+	}
 	for _, d := range c.disks.Serving() {
-		if err := c.readFolder(ctx, d, started, folder); err != nil {
+		if err := d.Use(func() error { return c.readFolder(ctx, d, started, folder) }); err != nil {
 			return err
 		}
 	}

@@ -84,7 +84,7 @@ func newSweep(node string, d *disk.Disk, all *disk.Disks, catalog Catalog, inter
 	return &sweep{disk: d, all: all, node: node, catalog: catalog, interval: interval, grace: grace, logger: log, now: time.Now, wake: make(chan struct{}, 1)}
 }
 
-// run sweeps once every interval, or less often, until ctx ends or the disk is out of service. It logs failed rounds.
+// run sweeps once every interval, or less often, until ctx ends, unless the disk is out of service. It logs failed rounds.
 func (s *sweep) run(ctx context.Context) {
 	skips := 0
 	ticker := time.NewTicker(s.interval)
@@ -98,7 +98,7 @@ func (s *sweep) run(ctx context.Context) {
 		case <-ticker.C:
 		}
 		if s.disk.Retired() != nil {
-			return
+			continue
 		}
 		if skips > 0 && s.waiting.Load() == 0 {
 			skips--

@@ -149,7 +149,8 @@ func (s *Sweeps) handleDropped(ctx context.Context) {
 		for shards := range slices.Chunk(dropped, droppedAtOnce) {
 			s.releaseDuplicates(ctx, shards)
 			for _, sweep := range s.all {
-				if err := sweep.handleDropped(ctx, shards); ctx.Err() != nil {
+				err := sweep.disk.Use(func() error { return sweep.handleDropped(ctx, shards) })
+				if ctx.Err() != nil {
 					return
 				} else if err != nil {
 					s.log.Debug().Err(err).Msg("cannot delete dropped shards now; the sweep will")

@@ -1,0 +1,98 @@
+package disk
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/outside"
+)
+
+// No call to a file system can be interrupted. This file keeps a disk that hangs from holding up the work on other disks.
+
+const (
+	// hangAfter is how long a probe may take before the disk is known to hang. A drive may have to spin up.
+	hangAfter = 15 * time.Second
+	// lookupPatience is how long a disk gets to say whether it has a shard, or how much space, before the others are asked.
+	lookupPatience = time.Second
+	// hangPoll is how often those who wait for a disk look whether it is known to hang by now.
+	hangPoll = time.Second
+)
+
+// hangs reports whether the reads or the writes of a probe are overdue.
+func (d *Disk) hangs() bool { return d.reads.IsSilent() || d.writes.IsSilent() }
+
+// hangError is ErrBusy, since it says nothing about any shard.
+func (d *Disk) hangError() error {
+	return fmt.Errorf("the disk with %s %w: %w", d.dir, outside.ErrSilent, ErrBusy)
+}
+
+// Use runs work that belongs to a round over all disks. Once the disk is known to hang, it fails with ErrBusy, and leaves the work
+// behind. So the work must be safe to go on at any later time.
+func Use[T any](d *Disk, work func() (T, error)) (none T, _ error) {
+	if d.hangs() {
+		return none, d.hangError()
+	}
+	var result T
+	done := make(chan error, 1)
+	go func() { // ends with the disk's answer
+		var err error
+		result, err = work()
+		done <- err
+	}()
+	for !d.hangs() {
+		select {
+		case err := <-done:
+			return result, err
+		case <-time.After(hangPoll):
+		}
+	}
+	return none, d.hangError()
+}
+
+// Use is the function Use for work without a result.
+func (d *Disk) Use(work func() error) error {
+	_, err := Use(d, func() (struct{}, error) { return struct{}{}, work() })
+	return err
+}
+
+// lookUp returns nil if there is a file for the shard, and outside.ErrSilent if the disk does not say so in time.
+func (d *Disk) lookUp(id layout.ShardID) error {
+	return d.lookups.Do(func() error {
+		d.beforeLookup()
+		_, err := os.Lstat(d.path(id))
+		return err
+	})
+}
+
+// callInTime fails with ErrDisk if the call, or an earlier one, is overdue.
+func callInTime(resource *outside.Resource, call func() error) error {
+	err := resource.Do(call)
+	if errors.Is(err, outside.ErrSilent) {
+		return fmt.Errorf("it %w: %w", outside.ErrSilent, ErrDisk)
+	}
+	return err
+}
+
+// untilCancelled leaves a call behind when ctx ends.
+func untilCancelled(ctx context.Context, call func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- call() }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func loadError(stored *atomic.Pointer[error]) error {
+	if err := stored.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
