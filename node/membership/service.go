@@ -71,6 +71,7 @@ type Service struct {
 // Identify says who this node is, and which cluster it belongs to.
 func (m *Service) Identify(ctx context.Context, request *atoll.IdentifyRequest) (*atoll.IdentifyResponse, error) {
 	answer := m.describe(request.GetNonce())
+	answer.SuccessorAddress = successorAddress(m.Store.LocalNodes(), request.GetNodeId())
 	// Below that level, a node that has given up its log could vote.
 	answer.Confirmed = request.GetConfirm() && m.Store.Level() >= reclaimLevel && m.Store.CatchUp(ctx) == nil
 	if !answer.Confirmed {
@@ -81,6 +82,17 @@ func (m *Service) Identify(ctx context.Context, request *atoll.IdentifyRequest) 
 	}
 	answer.LostWrites = m.Replica.HasLost(request.NodeId, request.Committed)
 	return answer, nil
+}
+
+// successorAddress returns where the member is that has the name of a removed node; empty if there is none.
+func successorAddress(nodes []*atoll.Node, id string) string {
+	at := slices.IndexFunc(nodes, func(node *atoll.Node) bool { return node.Id == id && node.State == atoll.NodeState_NODE_STATE_REMOVED })
+	for _, node := range nodes {
+		if at >= 0 && node.Name == nodes[at].Name && node.State == atoll.NodeState_NODE_STATE_ACTIVE {
+			return node.ClusterAddress
+		}
+	}
+	return ""
 }
 
 // checkCaller returns an error unless the caller has the certificate of the node with that id.
@@ -341,7 +353,7 @@ func (m *Service) admit(ctx context.Context, request *atoll.JoinRequest) error {
 // Nodes that don't answer count as gone, and so do those replaced earlier whose shards are
 // not rebuilt yet.
 func (m *Service) checkReplaceable(ctx context.Context, name, id string) error {
-	losses, err := m.Store.Losses(ctx, id, func(other string) bool { return !m.Peers.Reachable(other) })
+	losses, err := m.Store.Losses(ctx, id, func(other string) bool { return !m.Peers.HasItsShards(other) })
 	if err != nil {
 		return fmt.Errorf("admit node %s: %w", name, err)
 	}

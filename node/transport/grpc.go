@@ -243,6 +243,11 @@ func (p *Pool) AskForQuorum(ctx context.Context, address, id string, committed *
 	return p.identify(ctx, Target{Address: address}, &atoll.IdentifyRequest{Confirm: true, NodeId: id, Committed: committed})
 }
 
+// AskAbout is Identify that also asks what has become of the node with an id.
+func (p *Pool) AskAbout(ctx context.Context, address, id string) (*atoll.IdentifyResponse, error) {
+	return p.identify(ctx, Target{Address: address}, &atoll.IdentifyRequest{NodeId: id})
+}
+
 func (p *Pool) identify(ctx context.Context, to Target, request *atoll.IdentifyRequest) (*atoll.IdentifyResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, IdentifyTimeout)
 	defer cancel()
