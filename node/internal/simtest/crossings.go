@@ -11,14 +11,6 @@ import (
 type crossing string
 
 const (
-	// A disk returns after it was taken out of service, and nobody restarts the node. The disk stays out.
-	diskReturnsAtNight crossing = "disk-returns-at-night"
-	// A node is stopped, as the status allows, while a disk of another one hangs. Reads from sound disks fail.
-	stopBesideHangingDisk crossing = "stop-beside-hanging-disk"
-	// One transfer lasts through the restarts of two other nodes. It fails.
-	transferAcrossRestarts crossing = "transfer-across-restarts"
-	// A node that may join starts once with an empty mount point. It can't return with its disk.
-	emptyMountPointMayJoin crossing = "empty-mount-point-may-join"
 	// After a recovery, new machines join without a removal by force. They are refused, so nothing is refilled.
 	joinAfterRecovery crossing = "join-after-recovery"
 	// An unfinished upload loses too many shards. Until it expires, the status says ok, and that the site survives nothing more.
@@ -30,8 +22,7 @@ const (
 )
 
 var crossings = []crossing{
-	diskReturnsAtNight, stopBesideHangingDisk,
-	transferAcrossRestarts, emptyMountPointMayJoin, joinAfterRecovery, lostUpload, outageWith404, vanishingDigest,
+	joinAfterRecovery, lostUpload, outageWith404, vanishingDigest,
 }
 
 func (w *world) crosses(c crossing) bool { return slices.Contains(w.crossed, c) }

@@ -33,7 +33,7 @@ type damage struct {
 	overwhelmed bool
 	// lost has the layers of which that has left no copy.
 	lost map[string]bool
-	// left says where the last such damage has left the other layers.
+	// left says where the other layers were last seen after such damage.
 	left map[string]string
 }
 
@@ -69,10 +69,11 @@ func (w *world) noteLosses(s *site, destroy func()) {
 	before := w.survey(s)
 	destroy()
 	after := w.survey(s)
-	s.left = after.layers
 	if s.lost == nil {
 		s.lost = map[string]bool{}
+		s.left = map[string]string{}
 	}
+	maps.Copy(s.left, after.layers)
 	// A layer that was stored in several extents has no size that tells it, so it counts as lost with any such extent.
 	partIsLost := slices.ContainsFunc(slices.Collect(maps.Keys(before.parts)), func(extent string) bool { return !after.parts[extent] })
 	for _, digest := range w.layerOfSize {

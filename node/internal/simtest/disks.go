@@ -99,8 +99,8 @@ func (s *step) startWithoutDisk() {
 	if m == nil || len(m.site.machines) < 3 {
 		return
 	}
-	token, err := call(s.world, bySocket(m), operator.CreateJoinTokenOp, operator.CreateJoinTokenInput{TTL: "2h", Uses: "1"})
-	if err == nil && !s.crosses(emptyMountPointMayJoin) { // Most nodes have a token that has ended.
+	token, err := call(s.world, bySocket(m), operator.CreateJoinTokenOp, operator.CreateJoinTokenInput{TTL: "2h", Uses: "2"})
+	if err == nil && s.chance(50) { // Many nodes have a token that has ended.
 		err = request(s, bySocket(m), operator.RevokeJoinTokenOp, operator.RevokeJoinTokenInput{ID: token.ID})()
 	}
 	if err != nil || !m.isFree() || m.site.isDamagedBeside(m) || !m.hasJoined() {

@@ -39,7 +39,6 @@ var tornAdvice = regexp.MustCompile(`'atoll image restore \S+@sha256:\w+`)
 var remedies = []remedy{
 	{regexp.MustCompile(`'atoll node remove (m\d+)'`), (*step).remove},
 	{regexp.MustCompile(`'atoll cluster refill`), (*step).refill},
-	{regexp.MustCompile(`of node (m\d+) is out of service.*restart the node`), (*step).restartForDisk},
 	{regexp.MustCompile(`'atoll node rescue' with the configuration of (m\d+)`), (*step).rescueNode},
 	{regexp.MustCompile(`'atoll node drain (m\d+) --cancel'`), (*step).cancelDrain},
 	{regexp.MustCompile(`'atoll cluster rebalance --resume'`), (*step).resumeRebalancing},
@@ -123,13 +122,6 @@ func (s *step) cancelLostUploads(at *site) {
 	for _, repository := range append([]string{canaryRepository}, repositories...) {
 		_ = request(s, bySocket(s.node(at)), uploads.CancelUploads, uploads.CancelInput{Repository: repository, Idle: "1m"})() // It is repeated.
 	}
-}
-
-func (s *step) restartForDisk(m *machine) error {
-	if s.isLeftAlone(m.site) && s.crosses(diskReturnsAtNight) {
-		return errAvoided
-	}
-	return s.restartNow(m)
 }
 
 func (s *step) restartNow(m *machine) error {

@@ -61,8 +61,6 @@ func (m *machine) watchDisks(cfg *blobstore.Config) {
 	}
 }
 
-func (m *machine) hasStall() bool { return m.stalls[0].Load() != nil || m.stalls[1].Load() != nil }
-
 // stallDisks has the last disks of one machine stall, or of all at its site. No step stops these machines meanwhile, since a process
 // that waits for a disk can't end.
 func (s *step) stallDisks(onAllMachines bool, disks int) {

@@ -3,7 +3,6 @@ package simtest
 import (
 	"errors"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
@@ -75,8 +74,7 @@ func (s *step) stopAnyNode() {
 func (s *step) tryWithout(m *machine, promise string) {
 	at := m.site
 	knowsItsFaults := func() bool {
-		isStalled := slices.ContainsFunc(at.machines, (*machine).hasStall) && !s.crosses(stopBesideHangingDisk)
-		return len(at.damaged) == 0 && !at.overwhelmed && !isStalled && !at.hasLockedOut()
+		return len(at.damaged) == 0 && !at.overwhelmed && !at.hasLockedOut()
 	}
 	isJudged := knowsItsFaults() && s.isNoticed() && s.hasCanary(at)
 	if !isJudged || !m.isFree() {
@@ -132,7 +130,7 @@ func (s *step) restartInTurn() {
 	}
 	kept := s.node(s.primary)
 	defer kept.setSpeed(lan)
-	what, isLong, transfer := s.drawTransfer(kept)
+	what, transfer := s.drawTransfer(kept)
 	s.tell("all but %s, beside %s", kept.name, what)
 	lastFault := s.lastFault
 	isRestarting, isTransferring := true, false
@@ -155,18 +153,15 @@ func (s *step) restartInTurn() {
 			s.violate(okMeansServed, "%s is not ready a minute after a planned restart", m.name)
 		}
 		s.say("%s has restarted, and is ready", m.name)
-		if isLong && !s.crosses(transferAcrossRestarts) {
-			break
-		}
 	}
 	isRestarting = false
 	s.await(slowRequestTimeout, func() bool { return !isTransferring })
 }
 
 // drawTransfer returns what clients do at a node during a rolling restart. For a long push it slows that node's links.
-func (s *step) drawTransfer(at *machine) (what string, isLong bool, transfer func() error) {
+func (s *step) drawTransfer(at *machine) (what string, transfer func() error) {
 	if s.chance(40) {
-		return "short pushes and pulls", false, func() error { return s.tryCanary(at) }
+		return "short pushes and pulls", func() error { return s.tryCanary(at) }
 	}
 	c := s.clientOf(at, canaryRepository, s.admin)
 	push := func(c registryClient) error {
@@ -174,10 +169,10 @@ func (s *step) drawTransfer(at *machine) (what string, isLong bool, transfer fun
 	}
 	// A pull that is redirected would be a request to a node that stops.
 	if s.redirect == "off" && push(c) == nil {
-		return "a long pull", true, func() error { return s.slowly(c).pull("large") }
+		return "a long pull", func() error { return s.slowly(c).pull("large") }
 	}
 	at.setSpeed(nettest.Speed{Delay: lan.Delay, BytesPerSecond: scaledBytesPerSecond})
-	return "a long push", true, func() error { return push(s.slowly(c)) }
+	return "a long push", func() error { return push(s.slowly(c)) }
 }
 
 func (s *step) isReady(m *machine) bool {
