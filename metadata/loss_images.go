@@ -143,7 +143,7 @@ func DescribeTried(tried []*proto.TriedSource) (lines []string) {
 // IsBroken reports whether a manifest, or one that it lists, is torn or needs a blob that BreaksImages in this node's state. That costs
 // next to nothing while no shard and no part is missing. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) IsBroken(repository string, manifest *proto.Manifest) (bool, error) {
-	return readLocal(s, func(v view) (bool, error) {
+	return s.holdsWithDisksBack(func(v view, lacksDisk map[string]bool) (bool, error) {
 		lacks, err := v.lacksShards(s.LocalNodes())
 		if err == nil && !lacks && s.Level() >= familyLevel {
 			lacks, err = v.HasPrefix(bucketListedDeleted, keyOf(repository, ""))
@@ -151,8 +151,18 @@ func (s *Store) IsBroken(repository string, manifest *proto.Manifest) (bool, err
 		if err != nil || !lacks {
 			return false, err
 		}
-		return s.isBroken(v, repository, manifest)
+		return s.isBroken(v, repository, manifest, lacksDisk)
 	})
+}
+
+// holdsWithDisksBack reports whether damage is found by the records, and also if the disks return that are out of reach.
+func (s *Store) holdsWithDisksBack(isDamaged func(v view, lacksDisk map[string]bool) (bool, error)) (bool, error) {
+	damaged, err := readLocal(s, func(v view) (bool, error) { return isDamaged(v, nil) })
+	if err != nil || !damaged || s.cfg.LackingDisks == nil {
+		return damaged, err
+	}
+	lacksDisk := s.cfg.LackingDisks()
+	return readLocal(s, func(v view) (bool, error) { return isDamaged(v, lacksDisk) })
 }
 
 func (v view) lacksShards(nodes []*proto.Node) (lacks bool, err error) {
@@ -165,17 +175,18 @@ func (v view) lacksShards(nodes []*proto.Node) (lacks bool, err error) {
 	return lacks, err
 }
 
-// BreaksImages reports whether a blob is lost, and lacks a shard that no node brings back by answering. Errors: ErrCorrupt, ErrClosed.
+// BreaksImages reports whether a blob is lost, and lacks a shard that no node or disk brings back by answering. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) BreaksImages(blob string) (bool, error) {
-	return readLocal(s, func(v view) (bool, error) { return v.breaksImages(blob) })
+	return s.holdsWithDisksBack(func(v view, lacksDisk map[string]bool) (bool, error) { return v.breaksImages(blob, lacksDisk) })
 }
 
-func (v view) breaksImages(blob string) (bool, error) {
+func (v view) breaksImages(blob string, lacksDisk map[string]bool) (bool, error) {
 	_, lost, err := v.lostExtents(blob)
 	for _, extent := range lost {
 		for number, holder := range extent.GetHolders() {
 			node, err := findRecord[*proto.Node](v, bucketNodes, keyOf(holder))
-			if err != nil || node == nil || node.GetState() == proto.NodeState_NODE_STATE_REMOVED || isDamaged(extent, number) {
+			isGone := node == nil || node.GetState() == proto.NodeState_NODE_STATE_REMOVED
+			if err != nil || isGone || isDamaged(extent, number) && !lacksDisk[holder] {
 				return err == nil, err
 			}
 		}
@@ -183,7 +194,7 @@ func (v view) breaksImages(blob string) (bool, error) {
 	return false, err
 }
 
-func (s *Store) isBroken(v view, repository string, top *proto.Manifest) (broken bool, err error) {
+func (s *Store) isBroken(v view, repository string, top *proto.Manifest, lacksDisk map[string]bool) (broken bool, err error) {
 	looks := 0
 	err = walk([]string{top.GetDigest()}, func(digest string) (_ []string, err error) {
 		manifest := top
@@ -195,7 +206,7 @@ func (s *Store) isBroken(v view, repository string, top *proto.Manifest) (broken
 			return nil, err
 		}
 		for _, blob := range append(blobsOf(manifest), digest) {
-			if broken, err = v.breaksImages(blob); err != nil || broken {
+			if broken, err = v.breaksImages(blob, lacksDisk); err != nil || broken {
 				return nil, cmp.Or(err, errStop)
 			}
 		}

@@ -54,6 +54,8 @@ type StoreConfig struct {
 	AvailableReads bool
 	// CutOff reports whether this node has had no quorum for a while. Such reads then wait only for cutOffWait. Nil for never.
 	CutOff func() bool
+	// LackingDisks returns the ids of the nodes whose missing shards may be on a disk that is out of reach. Nil for none.
+	LackingDisks func() map[string]bool
 	// CheckSpace fails while the disks have no space for the records of pushes, which then fail with its error. Nil for never.
 	CheckSpace func() error
 	// Verified reports whether the state has passed a whole check, for which deletions wait (store_unverified.go). Nil for always.

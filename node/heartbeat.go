@@ -35,6 +35,10 @@ func (p *parts) heartbeat() *atoll.HeartbeatResponse {
 	stats.StateFile = p.compactor.Report()
 	stats.Addresses = p.floating.Report()
 	stats.WritingBytes = own.WritingBytes
+	stats.DiskInDoubt = own.DiskInDoubt
+	stats.OnlyFirstDisk = own.OnlyFirstDisk
+	stats.ClaimingShards = p.blobs.IsClaimingShards()
+	stats.Rescuing = p.blobs.IsRescuing()
 	stats.StandbyLevel = p.upgrades.Standbys.Lowest()
 	stats.Pushing = p.blobs.IsPushedTo()
 	stats.ProcessorWaitUs = p.replica.ProcessorWait().Microseconds()

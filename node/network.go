@@ -26,7 +26,7 @@ func (p *parts) openHealth(dial transport.Dialer) {
 func (p *parts) isImpaired(id string) bool { return p.health != nil && p.health.IsImpaired(id) }
 
 func networkCapability(monitor *health.Monitor, blobs *blobstore.Store) capability {
-	serve := func(ctx context.Context) error { return monitor.Run(ctx, blobs.ServingDisks()) }
+	serve := func(ctx context.Context) error { return monitor.Run(ctx, blobs.AllDisks()) }
 	return capability{
 		serve:    serve,
 		manual:   "docs/troubleshooting.md#a-node-is-set-aside",

@@ -232,6 +232,7 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 		Logger: p.component("metadata"), BlobGrace: p.cfg.Collect.Grace, UntaggedAge: p.cfg.Collect.UntaggedAge(), ChangeAge: p.cfg.Collect.EventAge(), ExpireInterval: p.cfg.Collect.Interval,
 		HistoryAge: p.cfg.Retention.History, TrailAge: p.cfg.Retention.Trail, Notice: p.cfg.Retention.Notice,
 		AvailableReads: p.cfg.Reads == settings.ReadsAvailable, Now: p.now, Passed: p.passed, KeepsTime: true,
+		LackingDisks: func() map[string]bool { return p.peers.LackingDisks() },
 	})
 	return nil
 }

@@ -52,6 +52,7 @@ func (p *parts) stop(work context.Context, cancel context.CancelFunc, clients *c
 		p.partFrom(ctx, work, clients, quiet, since.Add(p.cfg.ShutdownTimeout/acceptShare))
 		p.floating.HandOver(work, floating.MoveTimeout) // These are the addresses that long transfers have kept here.
 	}
+	p.awaitWriters(ctx, work)
 	cancel()
 	operations.Close()
 	adminServer.Close()
@@ -107,6 +108,15 @@ func (p *parts) partFrom(ctx, work context.Context, clients *connection.Farewell
 		p.log.Warn().Dur("after", p.cfg.ShutdownTimeout).Msg("transfers interrupted: they took longer than the shutdown timeout")
 		p.registry.Close()
 	}
+}
+
+// awaitWriters waits until other nodes have ended the extents that they write here, which they do once a heartbeat tells them of the stop.
+// It ends at once if a part has failed.
+func (p *parts) awaitWriters(ctx, work context.Context) {
+	ctx, done := context.WithCancel(ctx)
+	defer done()
+	defer context.AfterFunc(work, done)()
+	p.links.EndWrites(ctx)
 }
 
 // stopRPC stops serving other nodes.

@@ -231,7 +231,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Disk {{ $labels.folder }} of node {{ $labels.name }} is out of service.
-          description: Mount it again or replace it, and restart the node. Keep it until the status is ok.
+          description: Mount it again or replace it. Keep it until the status is ok.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atolldiskfailed
 
       - alert: AtollShardsDamaged

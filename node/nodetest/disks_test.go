@@ -52,8 +52,7 @@ func fillDisks(t *testing.T, c *Cluster, seed uint64) {
 }
 
 // TestDiskDies: one of a node's disks dies under load. No request fails, its shards
-// are rebuilt while the node lives on, and a new disk in its place is taken into use
-// with the next start.
+// are rebuilt while the node lives on, and a new disk in its place is taken into use.
 func TestDiskDies(t *testing.T) { nettest.Run(t, testDiskDies) }
 
 func testDiskDies(t *testing.T) {
@@ -98,13 +97,11 @@ func testDiskDies(t *testing.T) {
 		t.Errorf("the load made %d requests only", requests)
 	}
 	c.checkContent()
-	n1.Stop()
 	if out, err := exec.Command("umount", "-l", folder).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	mountDisk(t, folder)
-	n1.Start()
-	n1.WaitReady()
+	n2.awaitStatus("health ok")
 	c.WaitWhole()
 	fillDisks(t, c, 100)
 	if onDisk, _ = filepath.Glob(filepath.Join(folder, "shards", "??", "*.?")); len(onDisk) < 3 {

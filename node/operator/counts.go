@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 	"github.com/atollregistry/atoll/node/internal/scrape"
 	"github.com/atollregistry/atoll/node/operator/internal/tally"
 	"github.com/atollregistry/atoll/node/peers"
-	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // Counts are the last counts of what takes long to count.
@@ -41,12 +39,7 @@ func (o *Operations) counts() *Counts {
 
 // CountBlobs counts the blobs by how many of their shards are on nodes that answer.
 func CountBlobs(ctx context.Context, store *metadata.Store, peers *peers.Watcher) (BlobCounts, error) {
-	hasFault := func(disk *atoll.DiskReport) bool { return disk.GetFault() != "" }
-	lacksDisk := map[string]bool{}
-	for id, report := range peers.Reports() {
-		lacksDisk[id] = slices.ContainsFunc(report.Stats.GetDisks(), hasFault)
-	}
-	counts, err := store.CountBlobsAndDisks(ctx, func(nodeID string) bool { return !peers.Reachable(nodeID) }, lacksDisk)
+	counts, err := store.CountBlobsAndDisks(ctx, func(nodeID string) bool { return !peers.Reachable(nodeID) }, peers.LackingDisks())
 	if err != nil {
 		return BlobCounts{}, fmt.Errorf("count blobs: %w", err)
 	}
@@ -103,7 +96,7 @@ type measuredMargin struct {
 
 // marginBasis has what can shrink the margin at once. Repair only widens it, and new extents are judged by the next push.
 type marginBasis struct {
-	// zones has the zones of the nodes that answer, by id.
+	// zones has the zones of the nodes that can be counted on for their shards, by id.
 	zones map[string]string
 	// degraded says that an extent lacks a shard.
 	degraded bool
@@ -118,7 +111,7 @@ func (o *Operations) marginBasis() (*marginBasis, error) {
 	degraded, err := o.Store.DegradedExtents(nil, 1)
 	basis := &marginBasis{zones: map[string]string{}, degraded: len(degraded) > 0}
 	for _, member := range o.Peers.Members() {
-		if o.Peers.Reachable(member.Id) {
+		if o.Peers.HasItsShards(member.Id) {
 			basis.zones[member.Id] = member.Zone
 		}
 	}

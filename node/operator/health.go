@@ -102,19 +102,15 @@ func (s *Status) judgePlacement(in situation) {
 
 // judgeDisks adds the disks that have failed or are full. Slow ones are only noted, since everything works with them.
 func (s *Status) judgeDisks() {
-	rebuilt := " and its shards are being rebuilt"
-	if !s.Works.Repair {
-		rebuilt = ""
-	}
 	remedy := "its shards are no longer needed: mount it again or replace it"
-	if s.Blobs.Degraded+s.Blobs.Lost > 0 || s.Blobs.AgeMS < 0 {
+	if s.Blobs.Degraded+s.Blobs.Lost > 0 || s.Blobs.AgeMS < 0 || slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.diskInDoubt }) {
 		remedy = "it may have last copies, so keep it until no blob lacks shards: mount it again if you can"
 	}
 	for _, n := range s.Nodes {
 		for _, disk := range n.Disks {
 			if disk.Fault != "" {
-				s.worsen(HealthDegraded, seeFailedDisk, "disk %s of node %s is out of service%s: %s; %s, and restart the node",
-					disk.Folder, n.ID, rebuilt, disk.Fault, remedy)
+				s.worsen(HealthDegraded, seeFailedDisk, "disk %s of node %s is out of service: %s; %s, and it is used again as soon as it works",
+					disk.Folder, n.ID, disk.Fault, remedy)
 			}
 		}
 		if n.isFull() && !n.lacksDisk() {

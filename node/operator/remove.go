@@ -181,7 +181,7 @@ func (o *Operations) awaitGroup(ctx context.Context, id string) error {
 // listLosses adds what would be lost, assuming that nodes which don't answer now are
 // gone as well.
 func (o *Operations) listLosses(ctx context.Context, id string, removal *Removal) error {
-	losses, err := o.Store.Losses(ctx, id, func(other string) bool { return !o.Peers.Reachable(other) })
+	losses, err := o.Store.Losses(ctx, id, func(other string) bool { return !o.Peers.HasItsShards(other) })
 	if err != nil {
 		return err
 	}

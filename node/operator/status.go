@@ -197,6 +197,8 @@ type NodeStatus struct {
 	Release string `json:"release,omitempty"`
 	// ignoresZones says that it is a data node whose release lays out new blobs without regard to zones.
 	ignoresZones bool
+	// diskInDoubt says that a disk fails whose shards still count as whole.
+	diskInDoubt bool
 	// Draining says that the node is being drained, whatever its state.
 	Draining bool `json:"draining,omitempty"`
 	// MaintenanceUntil is when its maintenance ends; nil if it is in none.

@@ -138,10 +138,14 @@ func (o *Operations) faultOf(member *atoll.Node, asked time.Time) string {
 		return "has stopped with writes that the cluster has lost"
 	case o.Peers.InMaintenance(member):
 		return "is in maintenance"
+	case member.Id != o.Self.Id && (!ok || time.Now().Add(-age).Before(asked)):
+		return "does not answer"
+	case !o.Peers.HasItsShards(member.Id):
+		return "has a disk that fails, so some of its shards may be out of reach"
 	case member.Id == o.Self.Id:
 		return ""
-	case !ok || time.Now().Add(-age).Before(asked):
-		return "does not answer"
+	case stats.Rescuing:
+		return "is storing part of a push again, for which it needs all other nodes"
 	case stats.Closing:
 		return "is stopping"
 	case stats.RolledBack:

@@ -38,7 +38,9 @@ func (p *Watcher) Nodes() []blobstore.NodeInfo {
 			setSpace(&info, blobstore.NodeInfo{
 				FreeBytes: known.stats.FreeBytes, CapacityBytes: known.stats.CapacityBytes,
 				ReturningBytes: known.stats.ReturningBytes, OverdrawnBytes: known.stats.OverdrawnBytes, WritingBytes: known.stats.WritingBytes,
+				DiskInDoubt: known.stats.DiskInDoubt, OnlyFirstDisk: known.stats.OnlyFirstDisk,
 			})
+			info.Stopping = known.stats.Closing
 			info.RoundTrip = known.roundTrip
 			info.SetAside = p.isSetAside(member.Id)
 		}
@@ -60,9 +62,30 @@ func (p *Watcher) ownInfo() blobstore.NodeInfo {
 func setSpace(info *blobstore.NodeInfo, measured blobstore.NodeInfo) {
 	info.FreeBytes = measured.FreeBytes
 	info.WritingBytes = measured.WritingBytes
+	info.DiskInDoubt = measured.DiskInDoubt
+	info.OnlyFirstDisk = measured.OnlyFirstDisk
 	info.ReturningBytes = measured.ReturningBytes
 	info.OverdrawnBytes = measured.OverdrawnBytes
 	info.CapacityBytes = cmp.Or(measured.CapacityBytes, info.CapacityBytes)
+}
+
+// HasItsShards reports whether a node can be counted on for the shards that the records have there: it answers, and no disk is in doubt.
+func (p *Watcher) HasItsShards(nodeID string) bool {
+	if nodeID == p.id {
+		return !p.ownInfo().DiskInDoubt
+	}
+	stats, _, _ := p.LastHeartbeat(nodeID)
+	return p.Reachable(nodeID) && !stats.GetDiskInDoubt()
+}
+
+// LackingDisks returns the ids of the nodes whose missing shards may merely be out of reach, on a disk that fails or has just returned.
+func (p *Watcher) LackingDisks() map[string]bool {
+	hasFault := func(disk *atoll.DiskReport) bool { return disk.GetFault() != "" }
+	lacking := map[string]bool{}
+	for id, report := range p.Reports() {
+		lacking[id] = report.Stats.GetClaimingShards() || slices.ContainsFunc(report.Stats.GetDisks(), hasFault)
+	}
+	return lacking
 }
 
 // OthersArePushedTo reports whether clients push at another node.

@@ -49,15 +49,15 @@ func reasonsIn(verdicts map[string]verdict, self string) (reasons diskReasons) {
 	return reasons
 }
 
-// run works until ctx ends, or the disk is out of service.
+// run works until ctx ends. It leaves the disk alone while that is out of service.
 func (w *diskWatch) run(ctx context.Context, given func() diskReasons) {
 	wasInUse := false
-	for loop.Poll(ctx, judgeInterval) == nil && w.disk.Retired() == nil {
+	for loop.Poll(ctx, judgeInterval) == nil {
 		inUse := w.disk.IsInUse()
 		reasons := given()
 		reasons.doubtful = reasons.doubtful || inUse && wasInUse
 		wasInUse = inUse
-		if !w.isDue(reasons) {
+		if w.disk.Retired() != nil || !w.isDue(reasons) {
 			continue
 		}
 		speed, err := w.disk.Measure(ctx, func(soFar disk.Speed) { w.record(w.lower(soFar), reasons) })
