@@ -150,7 +150,7 @@ func (n *Node) serve(ctx context.Context) error {
 	if !errors.Is(err, ErrRemoved) || n.rescuing {
 		return err
 	}
-	if done, failure := n.giveUpID(ctx, n.token); !done || failure != nil {
+	if done, failure := n.giveUpID(n.token, errors.Is(err, errReplacedHere)); !done || failure != nil {
 		return errors.Join(err, failure)
 	}
 	return n.serveOnce(ctx)

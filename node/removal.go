@@ -2,11 +2,15 @@ package node
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/node/membership"
 	"github.com/atollregistry/atoll/node/transport"
+	"github.com/atollregistry/atoll/proto"
 )
 
 // removalPoll is the pause between two checks whether this node was removed.
@@ -18,22 +22,39 @@ func (p *parts) isRemoved() bool {
 	return p.peers.Removed.Load() || transport.WasRemoved(p.store.LocalNodes(), p.self.Id)
 }
 
-// awaitRemoval returns true once this node was removed and is out of the Raft group, or false
+// errReplacedHere says that a member has this node's name and address, as after a start with an empty mount point. That member does not
+// run, since this process has its port, so the cluster waits for a node here.
+var errReplacedHere = errors.New("a start with another data folder has replaced it")
+
+func (p *parts) wasReplacedHere(ctx context.Context) bool {
+	return slices.ContainsFunc(p.members(), func(member *proto.Node) bool {
+		answer, _ := p.pool.AskAbout(ctx, member.ClusterAddress, p.self.Id) // Another may answer.
+		return answer.GetSuccessorAddress() == p.self.ClusterAddress
+	})
+}
+
+// awaitRemoval returns ErrRemoved once this node was removed and is out of the Raft group, or nil
 // when ctx ends. If a voter ended at once, a group that still counts on it would miss it, and a
 // leader has to hand over first.
-func (p *parts) awaitRemoval(ctx context.Context) bool {
+func (p *parts) awaitRemoval(ctx context.Context) error {
 	for !p.isRemoved() {
 		if loop.Poll(ctx, removalPoll) != nil {
-			return false
+			return nil
 		}
 	}
 	p.log.Warn().Msg("this node was removed from the cluster: stopping")
 	p.ready.closing.Store(true)
+	if p.wasReplacedHere(ctx) {
+		return fmt.Errorf("%w: %w", errReplacedHere, ErrRemoved)
+	}
 	leaving, cancel := context.WithTimeout(ctx, transport.LeaveTimeout)
 	defer cancel()
 	for membership.InGroup(p.replica, p.self.Id) && loop.Sleep(leaving, removalPoll) == nil {
 	}
-	return ctx.Err() == nil
+	if ctx.Err() != nil {
+		return nil
+	}
+	return ErrRemoved
 }
 
 // awaitSuperseded returns an error once a recovered cluster has replaced this node's, or nil when ctx ends.

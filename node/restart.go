@@ -128,11 +128,14 @@ func statePosition(folder *datafolder.Folder) (index, term uint64) {
 // awaitVoucher returns nil once another node of the cluster has a quorum, and that has the committed entry. Errors: ErrWritesLost,
 // errNobodyVouches.
 func (n *Node) awaitVoucher(ctx context.Context, folder *datafolder.Folder, committed *proto.LogPosition) error {
-	pool, addresses, err := n.contacts(folder)
+	own, err := n.cfg.LoadIdentity(folder)
 	if err != nil {
 		return err
 	}
+	pool := transport.NewPool(own, n.dial, func() string { return "" }, func(string) identity.Certified { return identity.Certified{} })
 	defer func() { _ = pool.Close() }() // nothing is under way on it
+	known, _ := folder.Membership()
+	addresses := slices.DeleteFunc(slices.Concat(known.Addresses, n.cfg.Join), func(address string) bool { return address == n.cfg.Cluster.Address })
 	for began := time.Now(); len(addresses) > 0 && time.Since(began) < vouchTimeout; {
 		lost := false
 		for _, address := range addresses {
@@ -155,32 +158,6 @@ func (n *Node) awaitVoucher(ctx context.Context, folder *datafolder.Folder, comm
 	return errNobodyVouches
 }
 
-// contacts lets a node that is not open call the others. The caller closes the pool.
-func (n *Node) contacts(folder *datafolder.Folder) (pool *transport.Pool, addresses []string, err error) {
-	own, err := n.cfg.LoadIdentity(folder)
-	if err != nil {
-		return nil, nil, err
-	}
-	pool = transport.NewPool(own, n.dial, func() string { return "" }, func(string) identity.Certified { return identity.Certified{} })
-	known, _ := folder.Membership()
-	addresses = slices.DeleteFunc(slices.Concat(known.Addresses, n.cfg.Join), func(address string) bool { return address == n.cfg.Cluster.Address })
-	return pool, addresses, nil
-}
-
-// wasReplacedHere reports whether a member has this node's name and address, as after a start with an empty mount point. That member
-// does not run, since this process has its port, so the cluster waits for a node here.
-func (n *Node) wasReplacedHere(ctx context.Context, folder *datafolder.Folder) bool {
-	pool, addresses, err := n.contacts(folder)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = pool.Close() }() // nothing is under way on it
-	return slices.ContainsFunc(addresses, func(address string) bool {
-		answer, _ := pool.AskAbout(ctx, address, folder.Identity.ID) // Another may answer.
-		return answer.GetSuccessorAddress() == n.cfg.Cluster.Address
-	})
-}
-
 // tokenName names the configured join token; empty for none.
 func (n *Node) tokenName() string {
 	token, err := n.joinToken()
@@ -192,14 +169,13 @@ func (n *Node) tokenName() string {
 
 // giveUpID reports whether the folder of a removed node has got a new id. That takes a token with which the node has not run as a
 // member, so a removed node never comes back unless an operator asks for it. Only a node that an empty folder has replaced needs no new one.
-func (n *Node) giveUpID(ctx context.Context, token string) (done bool, err error) {
+func (n *Node) giveUpID(token string, wasReplacedHere bool) (done bool, err error) {
 	folder, err := datafolder.Open(n.cfg.Home(), n.cfg.Name)
 	if err != nil {
 		return false, err
 	}
 	defer func() { err = errors.Join(err, folder.Close()) }()
-	mayJoin := token != "" || n.cfg.Cluster.FromFiles()
-	if mayJoin && n.wasReplacedHere(ctx, folder) {
+	if wasReplacedHere && (token != "" || n.cfg.Cluster.FromFiles()) {
 		n.log.Warn().Str("former", folder.Identity.ID).
 			Msg("this node was replaced by a start with another data folder: it joins under a new id, and keeps its shards")
 		return true, folder.GiveUpID()

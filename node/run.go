@@ -62,8 +62,8 @@ func (p *parts) run(ctx context.Context, listenOperator listenFunc) error {
 	group.Go(func() error { return p.membership.WatchTwins(work) })
 	group.Go(func() error { return p.logStalemates(work) })
 	group.Go(func() error {
-		if p.awaitRemoval(work) {
-			leave(ErrRemoved)
+		if err := p.awaitRemoval(work); err != nil {
+			leave(err)
 		}
 		return nil
 	})
@@ -75,8 +75,8 @@ func (p *parts) run(ctx context.Context, listenOperator listenFunc) error {
 	}
 	p.stop(work, cancel, clients, operations, adminServer)
 	err = group.Wait()
-	if errors.Is(context.Cause(ctx), ErrRemoved) {
-		return errors.Join(ErrRemoved, err)
+	if cause := context.Cause(ctx); errors.Is(cause, ErrRemoved) {
+		return errors.Join(cause, err)
 	}
 	return err
 }
@@ -116,6 +116,9 @@ func (p *parts) join(ctx, work context.Context) error {
 	if err := f.Run(ctx); err != nil {
 		if ctx.Err() != nil {
 			return nil // stopped before it was a member
+		}
+		if errors.Is(err, ErrRemoved) && p.wasReplacedHere(ctx) {
+			return fmt.Errorf("%w: %w", errReplacedHere, err)
 		}
 		return p.askIfMounted(err)
 	}
