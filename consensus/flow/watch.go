@@ -3,6 +3,7 @@
 package flow
 
 import (
+	"errors"
 	"io"
 	"sync"
 	"time"
@@ -10,6 +11,9 @@ import (
 
 // looksPerLimit is how often a Watchdog reads the progress within its limit.
 const looksPerLimit = 16
+
+// ErrStandstill describes background work for which NoteProgress has not been called in time.
+var ErrStandstill = errors.New("no byte has moved for a minute")
 
 // Watchdog notices a step that makes no progress, however long the step takes in all. It is armed before each step, and disarmed
 // after it. Safe for concurrent use.
@@ -48,11 +52,26 @@ func (w *Watchdog) Arm(limit time.Duration) {
 	w.timer.Reset(w.pause)
 }
 
+// NoteProgress gives background work, such as a backup, another minute. It does nothing if w is nil.
+func (w *Watchdog) NoteProgress() {
+	if w != nil {
+		w.Arm(time.Minute)
+	}
+}
+
+// IsStalled reports whether the step has stalled, and has not ended since.
+func (w *Watchdog) IsStalled() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.idleLooks == looksPerLimit
+}
+
 // Disarm ends the step.
 func (w *Watchdog) Disarm() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.pause = 0
+	w.idleLooks = 0
 	if w.timer != nil {
 		w.timer.Stop()
 	}

@@ -52,3 +52,26 @@ func TestOnlyReadsOfABodyCanStall(t *testing.T) {
 		}
 	})
 }
+
+func TestStandstillLastsUntilProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		watchdog := NewWatchdog(nil, func() {})
+		for _, step := range []struct {
+			do      func()
+			pause   time.Duration
+			stalled bool
+		}{
+			{watchdog.NoteProgress, 59 * time.Second, false},
+			{watchdog.NoteProgress, 61 * time.Second, true},
+			{watchdog.NoteProgress, 0, false},
+			{watchdog.NoteProgress, time.Hour, true},
+			{watchdog.Disarm, time.Hour, false},
+		} {
+			step.do()
+			time.Sleep(step.pause)
+			if watchdog.IsStalled() != step.stalled {
+				t.Errorf("after %s, stalled is %t", step.pause, !step.stalled)
+			}
+		}
+	})
+}
