@@ -47,6 +47,7 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 
 	"atoll.v1.Command.refill_source":      LossLevel,
 	"atoll.v1.CHANGE_ACTION_IMAGE_BROKEN": LossLevel,
+	"atoll.v1.ReviewLosses.unreadable":    unreadableLevel,
 
 	"atoll.v1.PutManifest.must_be_known":           RemovalsLevel,
 	"atoll.v1.Command.unchanged":                   RemovalsLevel,

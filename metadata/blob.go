@@ -46,12 +46,13 @@ func (c *commandTx) commitBlob(command *proto.CommitBlob) error {
 	if err != nil {
 		return err
 	}
-	if err := c.noteRefill(command.GetDigest()); err != nil {
+	refills, err := c.noteRefill(command.GetDigest())
+	if err != nil {
 		return err
 	}
 	content := blobContent{
 		digest: command.GetDigest(), size: command.GetSize(), uploadID: command.GetUploadId(),
-		recorded: recorded, fresh: command.GetExtents(),
+		recorded: recorded, fresh: command.GetExtents(), refills: refills,
 	}
 	if err := c.storeBlob(content); err != nil {
 		return err
@@ -138,6 +139,8 @@ type blobContent struct {
 	// recorded are the ids of the upload's extents; fresh are the extents that follow them.
 	recorded [][]byte
 	fresh    []*proto.Extent
+	// refills says that the extents on record are replaced, even if they count as sound.
+	refills bool
 }
 
 // storeBlob writes the blob's record without a reference; the caller adds one in the same command. If the
@@ -157,7 +160,7 @@ func (c *commandTx) storeBlob(content blobContent) error {
 		if err != nil {
 			return err
 		}
-		if !lost {
+		if !lost && !content.refills {
 			return c.discardDuplicate(content.digest, content.fresh, content.recorded)
 		}
 		if err := c.dropExtents(record.GetExtentIds()); err != nil {

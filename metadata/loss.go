@@ -3,18 +3,21 @@ package metadata
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"errors"
 	"slices"
 
 	"github.com/atollregistry/atoll/proto"
 )
 
-// Whether a blob is lost follows from the records of its extents (isLost). A Loss adds what has been done about it.
+// Whether a blob is lost follows from the records of its extents (isLost). A Loss adds what has been done about it, and
+// whether reads fail although the records count enough shards.
 
 // LossLevel is the level from which lost blobs have a record, and are refilled.
 const LossLevel = 6
 
 const (
+	// unreadableLevel is the level from which a blob is also refilled because reads of it fail.
+	unreadableLevel = 7
 	// maxReviewed bounds the blobs of one ReviewLosses.
 	maxReviewed = 100
 	// maxTried bounds the sources that a Loss lists.
@@ -37,6 +40,12 @@ func (c *commandTx) reviewLosses(command *proto.ReviewLosses) error {
 		return invalid("give at most %d digests of blobs", maxReviewed)
 	}
 	for _, digest := range digests {
+		if command.Unreadable != nil {
+			if err := c.markUnreadable(digest, command.GetUnreadable()); err != nil {
+				return err
+			}
+			continue
+		}
 		loss, err := c.currentLoss(digest)
 		if err != nil {
 			return err
@@ -53,9 +62,20 @@ func (c *commandTx) reviewLosses(command *proto.ReviewLosses) error {
 	return nil
 }
 
-// currentLoss returns a blob's Loss as it should be now; nil if the blob is not lost.
+// markUnreadable records the outcome of reading a blob, in a Loss that the next review completes or drops. A refill overrules that outcome.
+func (c *commandTx) markUnreadable(digest string, unreadable bool) error {
+	loss, err := findRecord[*proto.Loss](c.view, bucketLosses, keyOf(digest))
+	if err != nil || loss.GetRefilledFrom() != "" {
+		return err
+	}
+	loss = cmp.Or(loss, &proto.Loss{Digest: digest, SinceUnixMs: c.now})
+	loss.Unreadable = unreadable
+	return c.put(bucketLosses, keyOf(digest), loss)
+}
+
+// currentLoss returns a blob's Loss as it should be now; nil if the blob needs no refill.
 func (c *commandTx) currentLoss(digest string) (*proto.Loss, error) {
-	blob, lost, err := c.lostExtents(digest)
+	blob, lost, err := c.extentsToRefill(digest)
 	if err != nil || len(lost) == 0 {
 		return nil, err
 	}
@@ -70,6 +90,22 @@ func (c *commandTx) currentLoss(digest string) (*proto.Loss, error) {
 	slices.Sort(sizes)
 	loss.Sizes = slices.Compact(sizes)
 	return loss, err
+}
+
+// extentsToRefill is lostExtents, but returns all extents of a blob that only its Loss knows to be unreadable.
+func (v view) extentsToRefill(digest string) (blob *proto.BlobRecord, lost []*proto.Extent, err error) {
+	blob, lost, err = v.lostExtents(digest)
+	if err != nil || len(lost) > 0 {
+		return blob, lost, err
+	}
+	if level, err := v.Level(); err != nil || level < unreadableLevel {
+		return blob, nil, err
+	}
+	loss, err := findRecord[*proto.Loss](v, bucketLosses, keyOf(digest))
+	if loss.GetUnreadable() {
+		lost, err = v.bareExtents(blob.GetExtentIds())
+	}
+	return blob, lost, err
 }
 
 // lostExtents returns a blob's record, which is nil if there is none, and those of its extents that are lost.
@@ -113,25 +149,26 @@ func (c *commandTx) noteFailedRefill(command *proto.NoteFailedRefill) error {
 	return c.put(bucketLosses, keyOf(loss.GetDigest()), loss)
 }
 
-// noteRefill is the first step of a CommitBlob that refills. It refuses a blob that has been deleted meanwhile.
-func (c *commandTx) noteRefill(digest string) error {
+// noteRefill is the first step of a CommitBlob, and reports whether that refills a blob. It refuses one that has been deleted meanwhile.
+func (c *commandTx) noteRefill(digest string) (refills bool, err error) {
 	source := c.command.GetRefillSource()
 	if source == "" {
-		return nil
+		return false, nil
 	}
 	if len(source) > MaxTriedText {
-		return invalid("the name of a source has more than %d bytes", MaxTriedText)
+		return false, invalid("the name of a source has more than %d bytes", MaxTriedText)
 	}
 	known, err := c.Has(bucketBlobs, keyOf(digest))
 	if err != nil || !known {
-		return cmp.Or(err, refuse(proto.Refusal_REFUSAL_BLOB_UNKNOWN, "%s was deleted", digest))
+		return false, cmp.Or(err, refuse(proto.Refusal_REFUSAL_BLOB_UNKNOWN, "%s was deleted", digest))
 	}
 	loss, err := c.currentLoss(digest)
 	if err != nil || loss == nil {
-		return err
+		return false, err
 	}
 	loss.RefilledFrom = source
-	return c.put(bucketLosses, keyOf(digest), loss)
+	loss.Unreadable = false
+	return true, c.put(bucketLosses, keyOf(digest), loss)
 }
 
 // ReviewLosses brings the Loss of each blob up to date. Errors: ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
@@ -142,6 +179,11 @@ func (s *Store) ReviewLosses(ctx context.Context, digests []string) error {
 		}
 	}
 	return nil
+}
+
+// NoteUnreadable records whether reads of a blob fail. While they do, it is refilled like a lost one. Errors: those of ReviewLosses.
+func (s *Store) NoteUnreadable(ctx context.Context, digest string, unreadable bool) error {
+	return s.submit(ctx, &proto.ReviewLosses{Digests: []string{digest}, Unreadable: &unreadable})
 }
 
 // NoteFailedRefill records what was tried for a lost blob. With announce, its images get their events, once. Errors: ErrLevel,
@@ -190,43 +232,71 @@ func (s *Store) IsWanted(digest string) bool {
 	return err == nil && len(loss.GetTried()) > 0 && s.IsLost(digest)
 }
 
-// IsLost reports whether this node's state has a blob that is lost.
+// IsLost reports whether this node's state has a blob that is lost or unreadable.
 func (s *Store) IsLost(digest string) bool {
 	lost, err := s.LostExtents(digest)
 	return err == nil && len(lost) > 0
 }
 
-// LostExtents returns those of a blob's extents that are lost, according to this node's state. Errors: ErrCorrupt, ErrClosed.
+// LostExtents returns those of a blob's extents that need a refill, according to this node's state. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) LostExtents(digest string) ([]*proto.Extent, error) {
 	return readLocal(s, func(v view) ([]*proto.Extent, error) {
-		_, lost, err := v.lostExtents(digest)
+		_, lost, err := v.extentsToRefill(digest)
 		return lost, err
 	})
 }
 
-// FindLostBlobs returns the digests of the lost blobs in this node's state. It reads only extents that lack a shard, so it is quick while
-// all is well. Errors: ErrCorrupt, ErrClosed, and that of ctx.
+// FindLostBlobs returns the digests of the lost and unreadable blobs in this node's state. It reads only extents that lack a shard, so it
+// is quick while all is well. Errors: ErrCorrupt, ErrClosed, and that of ctx.
 func (s *Store) FindLostBlobs(ctx context.Context) (map[string]bool, error) {
-	lost := map[string]bool{}
+	lost, _, err := s.FindLostWithout(ctx, func(string) bool { return false })
+	return lost, err
+}
+
+// FindLostWithout is FindLostBlobs as if the absent nodes were down as well. It also returns the ids of the lost uploads.
+func (s *Store) FindLostWithout(ctx context.Context, isAbsent func(nodeID string) bool) (blobs, uploads map[string]bool, err error) {
+	blobs, uploads = map[string]bool{}, map[string]bool{}
+	losses, err := s.AllLocalLosses()
+	for _, loss := range losses {
+		if loss.GetUnreadable() {
+			blobs[loss.GetDigest()] = true
+		}
+	}
+	missing := map[string]bool{"": true}
+	for _, node := range s.LocalNodes() {
+		missing[node.GetId()] = !countsShards(node) || isAbsent(node.GetId())
+	}
 	examine := func(v view, id string, _ []byte) error {
 		var record proto.ExtentRecord
-		if err := v.MustRecord(bucketExtents, []byte(id), &record); err != nil || record.GetBlobDigest() == "" {
-			return err
-		}
-		isLost, err := v.isLost([]*proto.Extent{record.GetExtent()})
-		if isLost {
-			lost[record.GetBlobDigest()] = true
+		err := v.MustRecord(bucketExtents, []byte(id), &record)
+		switch extent := record.GetExtent(); {
+		case missingShards(extent, missing) <= int(extent.GetLayout().GetParityShards()):
+		case record.GetBlobDigest() != "":
+			blobs[record.GetBlobDigest()] = true
+		case record.GetUploadId() != "":
+			uploads[record.GetUploadId()] = true
 		}
 		return err
 	}
-	err := s.eachRecord(ctx, bucketDegraded, nil, examine)
+	err = errors.Join(err, s.eachRecord(ctx, bucketDegraded, nil, examine))
 	for _, node := range s.LocalNodes() {
-		if err == nil && !countsShards(node) {
+		if err == nil && missing[node.GetId()] {
 			err = s.eachRecord(ctx, bucketShardsByNode, keyOf(node.GetId(), ""), examine)
 		}
 	}
-	if err != nil {
-		return nil, fmt.Errorf("find lost blobs: %w", err)
+	return blobs, uploads, err
+}
+
+// CancelLostUploads cancels the uploads that have too few shards to become a blob. Errors: ErrUnavailable, ErrOutcomeUnknown.
+func (s *Store) CancelLostUploads(ctx context.Context) error {
+	_, lost, err := s.FindLostWithout(ctx, func(string) bool { return false })
+	if err != nil || len(lost) == 0 {
+		return err
 	}
-	return lost, nil
+	uploads, err := s.LocalUploads(ctx, everything.String())
+	if err != nil {
+		return err
+	}
+	_, err = s.CancelUploads(ctx, slices.DeleteFunc(uploads, func(upload *proto.Upload) bool { return !lost[upload.GetId()] }))
+	return err
 }

@@ -41,7 +41,7 @@ func (s *Store) Margin(ctx context.Context, zones map[string]string) (*Margin, e
 		}
 		for _, extent := range extents {
 			after = extent.GetId()
-			if extent.GetLayout() != nil && !s.isOfLostUpload(extent) {
+			if extent.GetLayout() != nil {
 				margin.add(extent, zones)
 			}
 		}
@@ -52,21 +52,6 @@ func (s *Store) Margin(ctx context.Context, zones map[string]string) (*Margin, e
 			_ = pacer.Rest(ctx) // The loop notices the end of ctx.
 		}
 	}
-}
-
-// isOfLostUpload reports whether an extent belongs to an upload that can't become a blob any more, and waits for its expiry.
-func (s *Store) isOfLostUpload(extent *proto.Extent) bool {
-	if len(extent.GetDamagedShards()) == 0 {
-		return false
-	}
-	isLost, _ := readLocal(s, func(v view) (bool, error) { // A damaged state ends the node.
-		record, err := findRecord[*proto.ExtentRecord](v, bucketExtents, extent.GetId())
-		if err != nil || record.GetUploadId() == "" {
-			return false, err
-		}
-		return v.isLost([]*proto.Extent{extent})
-	})
-	return isLost
 }
 
 func (m *Margin) add(extent *proto.Extent, zones map[string]string) {

@@ -3,6 +3,8 @@ package metadata
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 
 	pb "google.golang.org/protobuf/proto"
 
@@ -206,14 +208,10 @@ func (v view) waits(record *proto.FollowedRecord, coming map[recordName]bool, bl
 	return waits, nil
 }
 
-// hasSoundBlob is false for a lost blob too, which the primary's copy heals.
+// hasSoundBlob is false for a lost or unreadable blob too, which the primary's copy heals.
 func (v view) hasSoundBlob(digest string) (bool, error) {
-	blob, err := findRecord[*proto.BlobRecord](v, bucketBlobs, keyOf(digest))
-	if err != nil || blob == nil {
-		return false, err
-	}
-	lost, err := v.areLost(blob.GetExtentIds())
-	return !lost, err
+	blob, lost, err := v.extentsToRefill(digest)
+	return blob != nil && len(lost) == 0, err
 }
 
 // LocalHasSoundBlob reports whether this node knows that the cluster can read a blob.
@@ -222,23 +220,14 @@ func (s *Store) LocalHasSoundBlob(digest string) bool {
 	return err == nil && sound
 }
 
-// LocalLostLayer returns the digest of a repository's blob that has lost too many shards, or an empty string.
+// LocalLostLayer returns the digest of a repository's blob that is lost or unreadable, or an empty string.
 func (s *Store) LocalLostLayer() (digest string, _ error) {
-	err := s.machine.view(func(v view) error {
-		return v.Scan(bucketDegraded, span{}, func(id, _ []byte) error {
-			if lost, err := v.areLost([][]byte{id}); err != nil || !lost {
-				return err
-			}
-			var extent proto.ExtentRecord
-			if err := v.MustRecord(bucketExtents, id, &extent); err != nil {
-				return err
-			}
-			if linked, err := v.HasPrefix(bucketRepositoriesByBlob, keyOf(extent.GetBlobDigest(), "")); err != nil || !linked {
-				return err
-			}
-			digest = extent.GetBlobDigest()
-			return errStop
-		})
-	})
-	return digest, err
+	lost, err := s.FindLostBlobs(context.Background())
+	for _, digest := range slices.Sorted(maps.Keys(lost)) {
+		linked, err := readLocal(s, func(v view) (bool, error) { return v.HasPrefix(bucketRepositoriesByBlob, keyOf(digest, "")) })
+		if err != nil || linked {
+			return digest, err
+		}
+	}
+	return "", err
 }

@@ -23,7 +23,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Loss is a blob with an extent that has too few shards, according to the records.
+// Loss is a blob with an extent that has too few shards according to the records, or that stays unreadable.
 type Loss struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Digest      string                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`
@@ -35,7 +35,9 @@ type Loss struct {
 	// True once its images have had their events.
 	Announced bool `protobuf:"varint,5,opt,name=announced,proto3" json:"announced,omitempty"`
 	// The source from which it was stored again. The record stays until the timeline has been told.
-	RefilledFrom  string `protobuf:"bytes,6,opt,name=refilled_from,json=refilledFrom,proto3" json:"refilled_from,omitempty"`
+	RefilledFrom string `protobuf:"bytes,6,opt,name=refilled_from,json=refilledFrom,proto3" json:"refilled_from,omitempty"`
+	// True if reads of it fail, whatever the records say. From level 7 on.
+	Unreadable    bool `protobuf:"varint,7,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -112,6 +114,13 @@ func (x *Loss) GetRefilledFrom() string {
 	return ""
 }
 
+func (x *Loss) GetUnreadable() bool {
+	if x != nil {
+		return x.Unreadable
+	}
+	return false
+}
+
 type TriedSource struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The kind of source, such as "backups".
@@ -177,8 +186,10 @@ func (x *TriedSource) GetFailure() string {
 
 // ReviewLosses gives each of these blobs a Loss if it is lost, and drops that otherwise.
 type ReviewLosses struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Digests       []string               `protobuf:"bytes,1,rep,name=digests,proto3" json:"digests,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Digests []string               `protobuf:"bytes,1,rep,name=digests,proto3" json:"digests,omitempty"`
+	// If set, the command only records that reads of these blobs fail, or work again. From level 7 on.
+	Unreadable    *bool `protobuf:"varint,2,opt,name=unreadable,proto3,oneof" json:"unreadable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -218,6 +229,13 @@ func (x *ReviewLosses) GetDigests() []string {
 		return x.Digests
 	}
 	return nil
+}
+
+func (x *ReviewLosses) GetUnreadable() bool {
+	if x != nil && x.Unreadable != nil {
+		return *x.Unreadable
+	}
+	return false
 }
 
 // NoteFailedRefill updates a blob's Loss, if it still has one.
@@ -393,20 +411,27 @@ var File_loss_proto protoreflect.FileDescriptor
 const file_loss_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"loss.proto\x12\batoll.v1\"\xc8\x01\n" +
+	"loss.proto\x12\batoll.v1\"\xe8\x01\n" +
 	"\x04Loss\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12\"\n" +
 	"\rsince_unix_ms\x18\x02 \x01(\x03R\vsinceUnixMs\x12\x14\n" +
 	"\x05sizes\x18\x03 \x03(\x04R\x05sizes\x12+\n" +
 	"\x05tried\x18\x04 \x03(\v2\x15.atoll.v1.TriedSourceR\x05tried\x12\x1c\n" +
 	"\tannounced\x18\x05 \x01(\bR\tannounced\x12#\n" +
-	"\rrefilled_from\x18\x06 \x01(\tR\frefilledFrom\"S\n" +
+	"\rrefilled_from\x18\x06 \x01(\tR\frefilledFrom\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18\a \x01(\bR\n" +
+	"unreadable\"S\n" +
 	"\vTriedSource\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n" +
-	"\afailure\x18\x03 \x01(\tR\afailure\"(\n" +
+	"\afailure\x18\x03 \x01(\tR\afailure\"\\\n" +
 	"\fReviewLosses\x12\x18\n" +
-	"\adigests\x18\x01 \x03(\tR\adigests\"s\n" +
+	"\adigests\x18\x01 \x03(\tR\adigests\x12#\n" +
+	"\n" +
+	"unreadable\x18\x02 \x01(\bH\x00R\n" +
+	"unreadable\x88\x01\x01B\r\n" +
+	"\v_unreadable\"s\n" +
 	"\x10NoteFailedRefill\x12\x16\n" +
 	"\x06digest\x18\x01 \x01(\tR\x06digest\x12+\n" +
 	"\x05tried\x18\x02 \x03(\v2\x15.atoll.v1.TriedSourceR\x05tried\x12\x1a\n" +
@@ -458,6 +483,7 @@ func file_loss_proto_init() {
 	if File_loss_proto != nil {
 		return
 	}
+	file_loss_proto_msgTypes[2].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
