@@ -327,7 +327,7 @@ func (m *Service) admit(ctx context.Context, request *atoll.JoinRequest) error {
 	if err := m.freeAddress(ctx, nodes, joining); err != nil {
 		return err
 	}
-	if replaces != "" {
+	if replaces != "" && !m.isAwaySinceRecovery(nodes, replaces) {
 		if err := m.checkReplaceable(ctx, joining.Name, replaces); err != nil {
 			return err
 		}
@@ -346,6 +346,20 @@ func (m *Service) admit(ctx context.Context, request *atoll.JoinRequest) error {
 	}
 	m.Log.Info().Str("name", joining.Name).Str("id", joining.Id).Str("address", joining.ClusterAddress).Msg("node admitted")
 	return nil
+}
+
+// isAwaySinceRecovery reports whether a node has not been back since the cluster was recovered without it. Its operator has then
+// declared it lost, and what only it had can't be refilled before other nodes have joined.
+func (m *Service) isAwaySinceRecovery(nodes []*atoll.Node, id string) bool {
+	recoveries := m.Store.Recoveries()
+	if len(recoveries) == 0 {
+		return false
+	}
+	recovered := recoveries[len(recoveries)-1].RecoveredUnixMs
+	isOlder := slices.ContainsFunc(nodes, func(node *atoll.Node) bool { return node.Id == id && node.JoinedUnixMs < recovered })
+	votes := slices.ContainsFunc(m.Replica.Status().Members, func(member consensus.Member) bool { return member.ID == id && member.Voter })
+	_, _, hasAnswered := m.Peers.LastHeartbeat(id)
+	return isOlder && !votes && !hasAnswered
 }
 
 // checkReplaceable refuses to replace a node that holds data which no other node has.
