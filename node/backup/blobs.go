@@ -141,7 +141,7 @@ func (s *Schedule) CopyBlob(ctx context.Context, blob *atoll.Blob, to io.Writer)
 	if s.cfg.To == "" {
 		return errors.ErrUnsupported
 	}
-	p, err := s.openPlace()
+	p, err := s.openPlace(nil)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/dial"
+	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/node/internal/place"
 	"github.com/atollregistry/atoll/node/settings"
 )
@@ -24,6 +25,8 @@ type Location struct {
 	S3      settings.S3Config
 	// At, if set, reads a bucket with versioning as it was at that time.
 	At time.Time
+	// Watchdog, unless it is nil, learns of all progress.
+	Watchdog *flow.Watchdog
 	// network is the node's, for its scheduled backups.
 	network dial.Network
 }
@@ -49,7 +52,7 @@ func (l Location) IsFolder() bool {
 }
 
 func (l Location) open() (*place.Place, error) {
-	return place.Open(place.Config{Location: l.Path, KeyFile: l.KeyFile, S3: place.S3Config(l.S3), At: l.At, Network: l.network})
+	return place.Open(place.Config{Location: l.Path, KeyFile: l.KeyFile, S3: place.S3Config(l.S3), At: l.At, Network: l.network, Watchdog: l.Watchdog})
 }
 
 // openAbove opens the place that a location is a file in.

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/atollregistry/atoll/consensus/brief"
+	"github.com/atollregistry/atoll/consensus/flow"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -39,6 +40,9 @@ func (s *Schedule) Report() *atoll.BackupReport {
 	s.mu.Lock()
 	seen := s.seen
 	s.mu.Unlock()
+	if s.watchdog.IsStalled() {
+		seen.fault = flow.ErrStandstill.Error() + ": check whether its disk or server hangs"
+	}
 	return &atoll.BackupReport{
 		Folder: strings.ToValidUTF8(s.cfg.To, ""), LastUnixMs: max(seen.Last.UnixMilli(), 0), NextUnixMs: max(seen.next.UnixMilli(), 0),
 		Bytes: seen.bytes, Kept: seen.kept, Running: seen.running, Fault: seen.fault, BesideData: seen.beside,

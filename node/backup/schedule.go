@@ -15,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/consensus/durable"
+	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/internal/await"
@@ -54,6 +55,8 @@ type ScheduleConfig struct {
 // on anything, nor know whether they share the place, and a backup that was missed or cut off is made as soon as possible.
 type Schedule struct {
 	cfg ScheduleConfig
+	// watchdog runs during a step. It ends nothing, since a call to a mount that hangs can't be ended.
+	watchdog *flow.Watchdog
 
 	// failed is the error of this node's last backup, until the folder has a newer one. The next attempt waits until retryAt.
 	failed  error
@@ -90,6 +93,7 @@ type memory struct {
 // NewSchedule returns a schedule for Run. Without a folder it does and reports nothing.
 func NewSchedule(cfg ScheduleConfig) *Schedule {
 	s := &Schedule{cfg: cfg, asked: make(chan struct{}, 1)}
+	s.watchdog = flow.NewWatchdog(nil, func() { cfg.Log.Error().Err(flow.ErrStandstill).Str("folder", cfg.To).Msg("backup stands still") })
 	s.seen.memory, _ = s.recall()
 	return s
 }
@@ -132,12 +136,14 @@ func (s *Schedule) step(ctx context.Context) time.Duration {
 }
 
 // openPlace opens the place anew, so that a key or credentials that were replaced count at once.
-func (s *Schedule) openPlace() (*place.Place, error) {
-	return Location{Path: s.cfg.To, KeyFile: s.cfg.KeyFile, S3: s.cfg.S3, network: s.cfg.Network}.open()
+func (s *Schedule) openPlace(watchdog *flow.Watchdog) (*place.Place, error) {
+	return Location{Path: s.cfg.To, KeyFile: s.cfg.KeyFile, S3: s.cfg.S3, Watchdog: watchdog, network: s.cfg.Network}.open()
 }
 
 func (s *Schedule) backUpIfDue(ctx context.Context) error {
-	p, err := s.openPlace()
+	s.watchdog.NoteProgress()
+	defer s.watchdog.Disarm()
+	p, err := s.openPlace(s.watchdog)
 	var found sight
 	if err == nil {
 		defer p.Close()

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/consensus/brief"
+	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/gateway/audit"
 	"github.com/atollregistry/atoll/gateway/web/wording"
 )
@@ -49,6 +50,15 @@ func PrintWarnings(w io.Writer, warnings []string) {
 	for _, warning := range warnings {
 		fmt.Fprintln(w, "warning:", OneLine(warning))
 	}
+}
+
+// WarnOfStandstill returns a running watchdog, which warns whenever work on a place has made no progress for a minute.
+func WarnOfStandstill(w io.Writer, place string) *flow.Watchdog {
+	watchdog := flow.NewWatchdog(nil, func() {
+		PrintWarnings(w, []string{fmt.Sprintf("%v: check whether %s or the cluster hangs; still waiting", flow.ErrStandstill, place)})
+	})
+	watchdog.NoteProgress()
+	return watchdog
 }
 
 // WithJSON gives a command the flag --json, for Print.

@@ -64,6 +64,8 @@ Nodes make such backups by themselves, and remove old ones, with the setting bac
 }
 
 func backup(cmd *cobra.Command, data string, to backups.Location, blobs, reread, takeOver bool) error {
+	to.Watchdog = cli.WarnOfStandstill(cmd.ErrOrStderr(), to.Path)
+	defer to.Watchdog.Disarm()
 	summary, err := cli.AskNode(data, func(folder string) (*node.BackupSummary, error) {
 		if takeOver {
 			return to.TakeOver(cmd.Context(), folder, reread)

@@ -5,11 +5,14 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/time/rate"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/backups"
@@ -47,10 +50,18 @@ func awaitBackups(cmd *cobra.Command, asked []backups.NodeBackups) ([]backups.No
 	fellSilent := func(n backups.NodeBackups) bool {
 		return n.Error != "" && slices.ContainsFunc(asked, func(was backups.NodeBackups) bool { return was.Node == n.Node && was.Error == "" })
 	}
+	warning := rate.Sometimes{Interval: time.Minute}
 	for patience := 15; ; {
 		nodes, err := cli.Run(cmd, backups.ListBackups, api.None{})
 		if err != nil {
 			return nil, err
+		}
+		for _, n := range *nodes {
+			if strings.HasPrefix(n.Fault, flow.ErrStandstill.Error()) {
+				warning.Do(func() {
+					fmt.Fprintf(cmd.ErrOrStderr(), "warning: still waiting for %s on %s: %s\n", n.Place, n.Node, n.Fault)
+				})
+			}
 		}
 		if !slices.ContainsFunc(*nodes, func(n backups.NodeBackups) bool { return n.Pending }) {
 			if patience--; patience == 0 || !slices.ContainsFunc(*nodes, fellSilent) {

@@ -21,7 +21,14 @@ func copyWithProgress(cmd *cobra.Command, source transfer.Source, target transfe
 	w := cmd.ErrOrStderr()
 	terminal := tty.Is(w)
 	began, logged, width := time.Now(), time.Now(), 0
+	watchdog := cli.WarnOfStandstill(w, "the file, the other registry")
+	defer watchdog.Disarm()
+	var last transfer.Counts
 	options.Progress = func(n transfer.Counts) {
+		if n != last {
+			last = n
+			watchdog.NoteProgress()
+		}
 		line := fmt.Sprintf("%d of %d repositories, %s, %s, %s", n.RepositoriesDone, n.Repositories,
 			cli.Count(n.Tags+n.TagsUnchanged, "tag"), cli.Count(n.Faults, "fault"), input.FormatBytes(uint64(n.Bytes)))
 		if !options.DryRun {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/dial"
+	"github.com/atollregistry/atoll/consensus/flow"
 )
 
 // Config says where a place is, and how to get in.
@@ -26,6 +27,8 @@ type Config struct {
 	At time.Time
 	// Network makes the connections to a bucket.
 	Network dial.Network
+	// Watchdog, unless it is nil, learns of each byte that moves, and each file that is visited.
+	Watchdog *flow.Watchdog
 }
 
 // Errors of a place. A file that is missing is fs.ErrNotExist.
@@ -94,7 +97,8 @@ type Place struct {
 	Folder string
 	store  store
 	// key is nil for a plain place.
-	key *key
+	key      *key
+	watchdog *flow.Watchdog
 }
 
 // IsS3 reports whether a location is in a bucket.
@@ -102,7 +106,7 @@ func IsS3(location string) bool { return strings.HasPrefix(strings.ToLower(locat
 
 // Open reads the files that cfg names. It does not touch the place itself.
 func Open(cfg Config) (p *Place, err error) {
-	p = &Place{}
+	p = &Place{watchdog: cfg.Watchdog}
 	if cfg.KeyFile != "" {
 		if p.key, err = readKey(cfg.KeyFile); err != nil {
 			return nil, err
@@ -110,7 +114,7 @@ func Open(cfg Config) (p *Place, err error) {
 	}
 	switch scheme, _, isURL := strings.Cut(cfg.Location, "://"); {
 	case IsS3(cfg.Location):
-		if p.store, err = openBucket(cfg.Location, cfg.S3, cfg.At, cfg.Network); err != nil {
+		if p.store, err = openBucket(cfg.Location, cfg.S3, cfg.At, cfg.Network, cfg.Watchdog); err != nil {
 			return nil, err
 		}
 	case isURL && !strings.Contains(scheme, "/"), strings.HasPrefix(strings.ToLower(cfg.Location), "s3:"):
@@ -132,14 +136,19 @@ func (p *Place) IsPlainFolder() bool { return p.Folder != "" && p.key == nil }
 // Read opens a file. Reading an encrypted one fails where it was changed or cut short.
 func (p *Place) Read(ctx context.Context, name string) (content io.ReadCloser, size int64, err error) {
 	content, size, err = p.store.open(ctx, name)
-	if err != nil || p.key == nil {
-		return content, size, err
+	if err != nil {
+		return nil, 0, err
+	}
+	content = &watchedReader{ReadCloser: content, watchdog: p.watchdog}
+	if p.key == nil {
+		return content, size, nil
 	}
 	return p.key.decrypt(name, content, size)
 }
 
 // Stat describes a file.
 func (p *Place) Stat(ctx context.Context, name string) (File, error) {
+	p.watchdog.NoteProgress()
 	file, err := p.store.stat(ctx, name)
 	if p.key != nil {
 		file.Size = p.key.plainSize(file.Size)
@@ -162,7 +171,7 @@ func (p *Place) CheckAvailable(ctx context.Context, file File) error {
 // Write replaces a file by content of this size, or leaves it as it is. An error of content is returned as it is, and any other
 // wraps ErrWrite.
 func (p *Place) Write(ctx context.Context, name string, size int64, content io.Reader) (err error) {
-	source := &watchedReader{Reader: content}
+	source := &watchedReader{ReadCloser: io.NopCloser(content), watchdog: p.watchdog}
 	if content = source; p.key != nil {
 		content, size, err = p.key.encrypt(name, source, size)
 	}
@@ -182,14 +191,16 @@ func failedWrite(err error) error {
 	return fmt.Errorf("%w: %w", ErrWrite, err)
 }
 
-// watchedReader remembers why reading has failed.
+// watchedReader notes progress, and remembers why reading has failed.
 type watchedReader struct {
-	io.Reader
-	err error
+	io.ReadCloser
+	watchdog *flow.Watchdog
+	err      error
 }
 
 func (w *watchedReader) Read(p []byte) (int, error) {
-	n, err := w.Reader.Read(p)
+	n, err := w.ReadCloser.Read(p)
+	w.watchdog.NoteProgress()
 	if err != nil && err != io.EOF { // Only this very error is an end.
 		w.err = err
 	}
@@ -261,6 +272,7 @@ func (p *Place) EachBlob(ctx context.Context, visit func(name string) error) err
 		form = encryptedBlobName
 	}
 	return p.store.walk(ctx, blobFolder, func(name string) error {
+		p.watchdog.NoteProgress()
 		if parts := form.FindStringSubmatch(name); parts != nil && parts[1] == parts[2] || strings.Contains(name, "/"+newPrefix) {
 			return visit(name)
 		}

@@ -5,6 +5,8 @@ import (
 	"io"
 	"net/http"
 	"sync"
+
+	"github.com/atollregistry/atoll/consensus/flow"
 )
 
 // net/http may go on reading a request's body after the server has answered or hung up. But the S3 library rewinds the body for its next
@@ -13,14 +15,17 @@ import (
 var errRequestOver = errors.New("the request is over")
 
 // bodyGuard is an http.RoundTripper that leaves a request's body alone once the request has failed, or its answer is closed.
-type bodyGuard struct{ next http.RoundTripper }
+type bodyGuard struct {
+	next     http.RoundTripper
+	watchdog *flow.Watchdog
+}
 
 // RoundTrip implements http.RoundTripper.
 func (g bodyGuard) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Body == nil || r.Body == http.NoBody {
 		return g.next.RoundTrip(r)
 	}
-	body, guarded := &guardedBody{ReadCloser: r.Body, left: r.ContentLength}, *r
+	body, guarded := &guardedBody{ReadCloser: r.Body, left: r.ContentLength, watchdog: g.watchdog}, *r
 	guarded.Body = body
 	response, err := g.next.RoundTrip(&guarded)
 	if err != nil {
@@ -33,9 +38,10 @@ func (g bodyGuard) RoundTrip(r *http.Request) (*http.Response, error) {
 
 type guardedBody struct {
 	io.ReadCloser
-	mu   sync.Mutex
-	left int64
-	over bool
+	watchdog *flow.Watchdog
+	mu       sync.Mutex
+	left     int64
+	over     bool
 }
 
 func (b *guardedBody) Read(p []byte) (int, error) {
@@ -49,6 +55,7 @@ func (b *guardedBody) Read(p []byte) (int, error) {
 	}
 	n, err := b.ReadCloser.Read(p)
 	b.left -= int64(n)
+	b.watchdog.NoteProgress() // On a slow link, one part takes minutes.
 	return n, err
 }
 

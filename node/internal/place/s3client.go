@@ -78,7 +78,7 @@ func parseS3(location string, cfg S3Config) (bucket, prefix string, endpoint *ur
 	return bucket, prefix, endpoint, err
 }
 
-func openBucket(location string, cfg S3Config, at time.Time, network dial.Network) (*bucket, error) {
+func openBucket(location string, cfg S3Config, at time.Time, network dial.Network, watchdog *flow.Watchdog) (*bucket, error) {
 	name, prefix, endpoint, err := parseS3(location, cfg)
 	if err != nil {
 		return nil, err
@@ -93,7 +93,7 @@ func openBucket(location string, cfg S3Config, at time.Time, network dial.Networ
 	}
 	// The library's second try is for a bucket in another region. Its pauses end after seconds, so the others are made here.
 	client, err := minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: login, Secure: endpoint.Scheme == "https", Transport: bodyGuard{transport}, Region: cfg.Region, MaxRetries: 2,
+		Creds: login, Secure: endpoint.Scheme == "https", Transport: bodyGuard{transport, watchdog}, Region: cfg.Region, MaxRetries: 2,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("S3 endpoint %s: %w", endpoint, err)
