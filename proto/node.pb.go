@@ -2946,7 +2946,9 @@ type Task struct {
 	// How many faults it has found; not all may be kept.
 	Faults uint64 `protobuf:"varint,11,opt,name=faults,proto3" json:"faults,omitempty"`
 	// Tags that retention has deleted.
-	Tags          uint64 `protobuf:"varint,12,opt,name=tags,proto3" json:"tags,omitempty"`
+	Tags uint64 `protobuf:"varint,12,opt,name=tags,proto3" json:"tags,omitempty"`
+	// What it is doing or waiting for, for people; empty once it has ended.
+	Doing         string `protobuf:"bytes,13,opt,name=doing,proto3" json:"doing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3063,6 +3065,13 @@ func (x *Task) GetTags() uint64 {
 		return x.Tags
 	}
 	return 0
+}
+
+func (x *Task) GetDoing() string {
+	if x != nil {
+		return x.Doing
+	}
+	return ""
 }
 
 // TaskFault is something that a task could not do, or found to be wrong.
@@ -3537,7 +3546,7 @@ const file_node_proto_rawDesc = "" +
 	"\x04more\x18\x02 \x01(\bR\x04more\" \n" +
 	"\x0eEndTaskRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x11\n" +
-	"\x0fEndTaskResponse\"\xb0\x02\n" +
+	"\x0fEndTaskResponse\"\xc6\x02\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x0e\n" +
@@ -3551,7 +3560,8 @@ const file_node_proto_rawDesc = "" +
 	"\x05bytes\x18\n" +
 	" \x01(\x04R\x05bytes\x12\x16\n" +
 	"\x06faults\x18\v \x01(\x04R\x06faults\x12\x12\n" +
-	"\x04tags\x18\f \x01(\x04R\x04tags\"\x9f\x01\n" +
+	"\x04tags\x18\f \x01(\x04R\x04tags\x12\x14\n" +
+	"\x05doing\x18\r \x01(\tR\x05doing\"\x9f\x01\n" +
 	"\tTaskFault\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\x12\"\n" +

@@ -126,14 +126,13 @@ func testLostUploadIsNotCommitted(t *testing.T) {
 	})
 	loseShards(t, extents(), c.Members[:2]...)
 	c.scrubAll()
-	c.Eventually(settleTimeout, "the loss is on record", func() error {
-		if damaged := extents()[0].GetDamagedShards(); len(damaged) < 2 {
-			return fmt.Errorf("damaged are %v", damaged)
+	c.Eventually(settleTimeout, "the upload is ended", func() error {
+		if left := extents(); len(left) > 0 {
+			return fmt.Errorf("damaged are %v", left[0].GetDamagedShards())
 		}
 		return nil
 	})
 	m.waitSurvives("any one node")
-	m.answers(t, http.StatusServiceUnavailable, "PUT", location+"?digest="+Digest(content), nil)
 	m.answers(t, http.StatusNotFound, "GET", location, nil)
 	m.answers(t, http.StatusNotFound, "PUT", location+"?digest="+Digest(content), nil)
 	if _, err := c.PushBlob("a", content, m); err != nil {

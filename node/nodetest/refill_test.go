@@ -203,8 +203,9 @@ func testRemovalWaitsForTheRepair(t *testing.T) {
 		t.Fatalf("the removal is %+v (%v)", removal, err)
 	}
 	wantWords(t, removal.Refusal, "'atoll node drain n3 --cancel'")
-	task, _ := n1.refill(n3.Config.Home())
-	wantWords(t, task.Error, "n3 does not count as down yet")
+	if task, faults := n1.refill(""); task.Faults != 1 {
+		t.Errorf("while n3 is not down yet, the refill is %+v, with %s", task, faults)
+	}
 
 	removal, err = node.Remove(ctx, n1.Config.Home(), "n3", true)
 	if err != nil || !removal.Removed {

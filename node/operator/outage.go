@@ -119,8 +119,8 @@ func (s *Status) judgeQuorum(in situation, v votes) {
 // judgeUnreadable adds the blobs that can't be read, and how to get them back.
 func (s *Status) judgeUnreadable() {
 	if gone := s.Blobs.gone(); gone > 0 {
-		s.worsen(HealthLosing, seeLostBlobs, "%d blobs are lost, since too many of their shards are gone or damaged: push their images again, "+
-			"or show a node an old disk with 'atoll cluster refill --from'; "+
+		s.worsen(HealthLosing, seeLostBlobs, "%d blobs are lost, since too many of their shards are gone or damaged: "+
+			"if 'atoll cluster refill' finds no copy, push their images again, or show a node an old disk with 'atoll cluster refill --from'; "+
 			"to give their images up, run 'atoll delete --forever', and run 'atoll cluster gc --skip-grace'", gone)
 	}
 	if s.Blobs.OutOfReach > 0 {

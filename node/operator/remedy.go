@@ -26,7 +26,7 @@ func (s *Status) remedy(in situation) string {
 	case in.placement != nil:
 		return s.placementRemedy(in)
 	case s.Blobs.gone() > 0:
-		return "run 'atoll cluster refill' for a list of the broken images, and push them again"
+		return "run 'atoll cluster refill', which tries other copies, and says what to do for each broken image"
 	case slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.unready || n.runs }):
 		return s.linkRemedy()
 	}

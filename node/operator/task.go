@@ -52,6 +52,7 @@ type Task struct {
 	By      string     `json:"by" doc:"Who has started it."`
 	State   string     `json:"state" enum:"running,done,failed,cancelled"`
 	Error   string     `json:"error,omitempty" doc:"Why it has failed."`
+	Doing   string     `json:"doing,omitempty" doc:"What it is doing or waiting for, in words."`
 	Started time.Time  `json:"started"`
 	Ended   *time.Time `json:"ended,omitempty"`
 	// Blobs, Manifests and Bytes are what it has gone through so far, and Faults how many it has found.
@@ -65,8 +66,8 @@ type Task struct {
 func taskOf(record *atoll.Task) Task {
 	t := Task{
 		ID: record.GetId(), Kind: record.GetKind(), Node: task.NodeOf(record.GetId()), By: record.GetBy(), State: TaskRunning, Error: record.GetError(),
-		Started: time.UnixMilli(record.GetStartedUnixMs()).UTC(),
-		Blobs:   record.GetBlobs(), Manifests: record.GetManifests(), Bytes: record.GetBytes(), Tags: record.GetTags(), Faults: record.GetFaults(),
+		Started: time.UnixMilli(record.GetStartedUnixMs()).UTC(), Doing: record.GetDoing(),
+		Blobs: record.GetBlobs(), Manifests: record.GetManifests(), Bytes: record.GetBytes(), Tags: record.GetTags(), Faults: record.GetFaults(),
 	}
 	if record.GetEndedUnixMs() == 0 {
 		return t

@@ -189,6 +189,7 @@ func (t *Task) run(ctx context.Context) {
 	t.of.mu.Lock()
 	defer t.of.mu.Unlock()
 	t.record.EndedUnixMs = time.Now().UnixMilli()
+	t.record.Doing = ""
 	if err != nil && !t.record.Cancelled {
 		t.record.Error = err.Error()
 	}
@@ -218,6 +219,13 @@ func (t *Task) ProgressTags(tags uint64) {
 	t.of.mu.Lock()
 	defer t.of.mu.Unlock()
 	t.record.Tags = tags
+}
+
+// Describe says what the task is doing or waiting for.
+func (t *Task) Describe(doing string) {
+	t.of.mu.Lock()
+	defer t.of.mu.Unlock()
+	t.record.Doing = doing
 }
 
 // Found adds a fault, which must not be changed afterwards.

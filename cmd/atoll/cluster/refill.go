@@ -6,8 +6,10 @@ import (
 	"io"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/time/rate"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
@@ -21,9 +23,9 @@ func NewRefillCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "refill",
 		Short: "Store lost layers again from other copies, or from an old disk",
-		Long: `Try all sources for the layers that have too few shards, and list those that stay lost with
-their images. The command fails if there are any. The leader tries the same by itself, at
-least every 10 minutes.
+		Long: `Read the beginning of every layer, and try all sources for those that are lost or can't be
+read. The command lists those that stay so with their images, and fails if there are any.
+The leader tries the sources by itself, at least every 10 minutes.
 
 With --from, the node first searches a folder for what the cluster lacks: the data folder
 of a former node, one of its disks, or a copy. It only reads shards and cached layers there.
@@ -52,8 +54,12 @@ func refill(cmd *cobra.Command, from string) error {
 		return err
 	}
 	shown := ShownTask{Found: []node.VerifyFault{}}
+	progress := rate.Sometimes{Interval: 5 * time.Second}
 	err = watchTask(cmd.Context(), cli.Data(cmd), started.ID, func(task *operator.Task, found []node.VerifyFault) error {
 		shown = ShownTask{*task, append(shown.Found, found...)}
+		if task.Doing != "" {
+			progress.Do(func() { fmt.Fprintln(cmd.ErrOrStderr(), cli.OneLine(task.Doing)) })
+		}
 		return nil
 	})
 	if err != nil {
@@ -76,7 +82,7 @@ func printRefill(w io.Writer, t ShownTask) error {
 	case t.State == operator.TaskFailed:
 		return fmt.Errorf("refill: %s", t.Error)
 	case t.Faults > 0:
-		return fmt.Errorf("still lost: %s; push the images again, or show the node an old disk with --from", cli.Count(t.Faults, "blob"))
+		return fmt.Errorf("still lost: %s; the list says what to do for each", cli.Count(t.Faults, "blob"))
 	}
 	fmt.Fprintln(w, "no blob is known to be lost")
 	return nil

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/atollregistry/atoll/node/verify"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -48,16 +49,11 @@ func (open ranges) hasLostParts(blob *proto.Blob, lost []*proto.Extent) bool {
 
 // matches reports whether all bytes can be read, and have the blob's digest.
 func (open ranges) matches(blob *proto.Blob) bool {
-	content, err := open(0, blob.GetSize())
-	if err != nil {
-		return false
-	}
-	defer content.Close()
-	checked, err := newCheckedReader(blob, content)
+	digester, err := verify.NewDigester(blob.GetDigest())
 	if err == nil {
-		_, err = io.Copy(io.Discard, checked)
+		err = open.copy(digester, 0, blob.GetSize())
 	}
-	return err == nil
+	return err == nil && digester.Check() == nil
 }
 
 func hasIDOf(extent *proto.Extent) func(*proto.Extent) bool {

@@ -94,6 +94,8 @@ type retry struct {
 	sinceUnixMS int64
 	pause       time.Duration
 	due         time.Time
+	// couldStore says that the cluster took blobs at first. Once that changes, as when nodes join, the pauses begin anew.
+	couldStore bool
 }
 
 // KeepTrying tries all sources for each Loss, with growing pauses, until ctx ends. It is a duty of the leader.
@@ -110,12 +112,13 @@ func (r *Refiller) KeepTrying(ctx context.Context) {
 // tryDue makes one attempt on each loss that is due, and returns the retries of all.
 func (r *Refiller) tryDue(ctx context.Context, losses []*proto.Loss, before map[string]*retry) map[string]*retry {
 	after := map[string]*retry{}
+	canStore := r.Blobs.CheckPush() == nil
 	var running errgroup.Group
 	running.SetLimit(workers)
 	for _, loss := range losses {
 		next := before[loss.GetDigest()]
-		if next == nil || next.sinceUnixMS != loss.GetSinceUnixMs() {
-			next = &retry{sinceUnixMS: loss.GetSinceUnixMs()}
+		if next == nil || next.sinceUnixMS != loss.GetSinceUnixMs() || next.couldStore != canStore {
+			next = &retry{sinceUnixMS: loss.GetSinceUnixMs(), couldStore: canStore}
 		}
 		after[loss.GetDigest()] = next
 		if loss.GetRefilledFrom() != "" || time.Now().Before(next.due) || ctx.Err() != nil {
@@ -123,7 +126,7 @@ func (r *Refiller) tryDue(ctx context.Context, losses []*proto.Loss, before map[
 		}
 		running.Go(func() error {
 			began := time.Now()
-			err := r.record(ctx, loss, r.attempt(ctx, loss.GetDigest(), r.sources))
+			err := r.record(ctx, loss.GetDigest(), r.attempt(ctx, loss.GetDigest(), r.sources))
 			next.pause = retries.Next(next.pause)
 			next.due = time.Now().Add(max(next.pause, min(retries.Max, restFactor*time.Since(began))))
 			return err
@@ -136,10 +139,14 @@ func (r *Refiller) tryDue(ctx context.Context, losses []*proto.Loss, before map[
 }
 
 // record notes a failed attempt, unless the Loss says the same already.
-func (r *Refiller) record(ctx context.Context, loss *proto.Loss, result outcome) error {
+func (r *Refiller) record(ctx context.Context, digest string, result outcome) error {
+	loss, err := r.Store.LocalLoss(digest)
+	if err != nil || loss == nil {
+		return err
+	}
 	hasWaited := !result.awaitsOthers || time.Since(time.UnixMilli(loss.GetSinceUnixMs())).Abs() >= othersTime
 	breaks, _ := r.Store.BreaksImages(loss.GetDigest()) // A damaged state ends the node.
-	announce := !loss.GetAnnounced() && hasWaited && breaks
+	announce := !loss.GetAnnounced() && hasWaited && breaks && !slices.ContainsFunc(result.tried, wasNotStored)
 	isSame := slices.EqualFunc(loss.GetTried(), result.tried, func(a, b *proto.TriedSource) bool { return pb.Equal(a, b) })
 	if len(result.tried) == 0 || isSame && !announce || ctx.Err() != nil {
 		return nil

@@ -3,9 +3,9 @@ package refill
 import (
 	"io"
 	"net/http"
-	"os"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/gateway/api"
 )
 
@@ -22,49 +22,28 @@ func (r *Refiller) Receive(w http.ResponseWriter, request *http.Request, source,
 	if !r.Store.IsLost(digest) {
 		return nil
 	}
-	if !r.beginReceiving(digest) {
+	if _, isArriving := r.receiving.LoadOrStore(digest, nil); isArriving {
 		return errBusy
 	}
-	defer r.endReceiving(digest)
+	defer r.receiving.Delete(digest)
+	if !r.receivers.TryAcquire(1) {
+		return errBusy
+	}
+	defer r.receivers.Release(1)
 	blob, err := r.Store.StoredBlob(request.Context(), digest)
 	if err != nil {
 		return err
 	}
 	connection := http.NewResponseController(w)
 	until := time.Now().Add(stallTimeout + time.Duration(blob.GetSize()/slowestRate)*time.Second)
-	err = r.writer.store(request.Context(), source, blob, PatientBody{request.Body, connection, until})
+	err = r.writer.store(request.Context(), source, blob, PatientBody(request.Body, connection, until))
 	_ = connection.SetWriteDeadline(time.Now().Add(stallTimeout)) // Every connection of a node has deadlines.
 	return err
 }
 
-func (r *Refiller) beginReceiving(digest string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.receiving[digest] || len(r.receiving) == maxReceived {
-		return false
-	}
-	r.receiving[digest] = true
-	return true
-}
-
-func (r *Refiller) endReceiving(digest string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	delete(r.receiving, digest)
-}
-
-// PatientBody lets a request go on while its bytes move.
-type PatientBody struct {
-	io.ReadCloser
-	Connection *http.ResponseController
-	// Until ends the request even if its bytes move; zero for never.
-	Until time.Time
-}
-
-func (b PatientBody) Read(p []byte) (int, error) {
-	if !b.Until.IsZero() && time.Now().After(b.Until) {
-		return 0, os.ErrDeadlineExceeded
-	}
-	_ = b.Connection.SetReadDeadline(time.Now().Add(stallTimeout)) // Every connection of a node has deadlines.
-	return b.ReadCloser.Read(p)
+// PatientBody lets a request go on while its bytes move, but only until a time, unless that is zero.
+func PatientBody(body io.ReadCloser, connection *http.ResponseController, until time.Time) io.ReadCloser {
+	_ = connection.SetReadDeadline(until) // Every connection of a node has deadlines.
+	watchdog := flow.NewWatchdog(nil, func() { _ = connection.SetReadDeadline(time.Now()) })
+	return watchdog.WatchReads(body, stallTimeout)
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/rs/zerolog"
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc/status"
 
 	"github.com/atollregistry/atoll/blobstore"
@@ -45,6 +46,7 @@ type Source struct {
 
 // Config is what a Refiller needs of its node.
 type Config struct {
+	Name  string
 	Store *metadata.Store
 	Blobs *blobstore.Store
 	Peers *peers.Watcher
@@ -60,15 +62,18 @@ type Refiller struct {
 	writer  *writer
 	sources []Source
 
+	// receivers bounds the blobs that others are sending, and receiving has their digests.
+	receivers *semaphore.Weighted
+	receiving sync.Map
+
 	mu sync.Mutex
-	// copying counts the running calls of Copy by source, and receiving has the digests that others are sending.
-	copying   map[string]int
-	receiving map[string]bool
+	// copying counts the running calls of Copy by source.
+	copying map[string]int
 }
 
 // New returns a Refiller with the sources inside the cluster.
 func New(cfg Config) *Refiller {
-	r := &Refiller{Config: cfg, writer: newWriter(cfg), copying: map[string]int{}, receiving: map[string]bool{}}
+	r := &Refiller{Config: cfg, writer: newWriter(cfg), copying: map[string]int{}, receivers: semaphore.NewWeighted(maxReceived)}
 	r.Add(Source{Name: Caches, Copy: r.copyFromCache, OnEachNode: true}, Source{Name: ShardFiles, Copy: r.copyFromShardFiles})
 	return r
 }
@@ -94,7 +99,11 @@ func (r *Refiller) attempt(ctx context.Context, digest string, sources []Source)
 		if source.IsAsked != nil {
 			if source.IsAsked() {
 				result.awaitsOthers = true
-				note(source, "", "asked, but nothing has arrived")
+				failure := "asked, but nothing has arrived"
+				if err := r.Blobs.CheckPush(); err != nil {
+					failure = fmt.Sprintf("it may have a copy, but %s: %v", notStored, err)
+				}
+				note(source, "", failure)
 			}
 			continue
 		}

@@ -1,6 +1,7 @@
 package refill
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,9 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/consensus/brief"
+	"github.com/atollregistry/atoll/consensus/flow"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/proto"
 )
 
 // maxExamined bounds the losses that the status looks at, and maxNamed the images that it names.
@@ -15,6 +19,23 @@ const (
 	maxExamined = 50
 	maxNamed    = 5
 )
+
+// notStored is part of the failure of a source that is not to blame.
+const notStored = "that can't be stored"
+
+func wasNotStored(source *proto.TriedSource) bool {
+	return strings.Contains(source.GetFailure(), notStored)
+}
+
+// describeObstacle names the first source that may well have a blob, but stands still or can't be stored from; empty if there is none.
+func describeObstacle(loss *proto.Loss) string {
+	for _, line := range metadata.DescribeTried(loss.GetTried()) {
+		if strings.Contains(line, notStored) || strings.Contains(line, flow.ErrStandstill.Error()) {
+			return "the refill waits at " + line
+		}
+	}
+	return ""
+}
 
 // Problems names the broken images, from this node's state.
 func (r *Refiller) Problems(context.Context) (problems, notes []string, err error) {
@@ -30,6 +51,7 @@ func (r *Refiller) Problems(context.Context) (problems, notes []string, err erro
 func (r *Refiller) lostLayers() ([]string, error) {
 	losses, err := r.Store.LocalLosses("", maxExamined)
 	var names, tried []string
+	var obstacle string
 	for i := 0; i < len(losses) && err == nil; i++ {
 		if !r.Store.IsLost(losses[i].GetDigest()) {
 			continue
@@ -37,6 +59,7 @@ func (r *Refiller) lostLayers() ([]string, error) {
 		var more []string
 		more, err = r.Store.ImageNamesWith(losses[i].GetDigest())
 		names = append(names, more...)
+		obstacle = cmp.Or(obstacle, describeObstacle(losses[i]))
 		for _, source := range losses[i].GetTried() {
 			if !slices.Contains(tried, source.GetSource()) {
 				tried = append(tried, source.GetSource())
@@ -52,6 +75,6 @@ func (r *Refiller) lostLayers() ([]string, error) {
 		search = "the leader has tried " + strings.Join(tried, ", ")
 	}
 	problem := fmt.Sprintf("images can't be pulled, since they lack a layer: %s; %s: 'atoll cluster refill' lists all and says why, "+
-		"and 'atoll cluster refill --from' takes shards from an old disk", brief.Join(slices.Compact(names), maxNamed, ", "), search)
+		"and 'atoll cluster refill --from' takes shards from an old disk", brief.Join(slices.Compact(names), maxNamed, ", "), cmp.Or(obstacle, search))
 	return []string{problem}, err
 }

@@ -1,13 +1,15 @@
 package refill
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
@@ -49,14 +51,9 @@ func (r *Refiller) checkTask(ctx context.Context, dir string) error {
 // tryAll tries all sources for all lost blobs, as an operator's task. dir is an old folder to search first, or empty. The task counts
 // the blobs that were stored again, and its faults are those that stay lost.
 func (r *Refiller) tryAll(ctx context.Context, dir string, t *task.Task) error {
-	lost, err := r.recordAll(ctx)
+	lost, err := r.recordAll(ctx, t)
 	if err != nil {
 		return err
-	}
-	if dir != "" && len(lost) == 0 {
-		if err := r.checkNobodyIsAwaited(); err != nil {
-			return err
-		}
 	}
 	sources := r.sources
 	skipped := ""
@@ -72,8 +69,16 @@ func (r *Refiller) tryAll(ctx context.Context, dir string, t *task.Task) error {
 		sources = append([]Source{{Name: OldFolder, Copy: folder.copy}}, sources...)
 	}
 	var blobs, bytes uint64
-	for _, digest := range lost {
+	for i, digest := range lost {
+		stopTelling := loop.Start(ctx, func(ctx context.Context) {
+			for range loop.Ticks(ctx, time.Second) {
+				loss, _ := r.Store.LocalLoss(digest) // A damaged state ends the node.
+				t.Describe(fmt.Sprintf("blob %d of %d: %s", i+1, len(lost), cmp.Or(describeObstacle(loss), "trying its sources")))
+			}
+		})
 		result := r.attempt(ctx, digest, sources)
+		stopTelling()
+		_ = r.record(ctx, digest, result) // The leader's next attempt does that too.
 		if skipped != "" && len(result.tried) > 0 {
 			result.tried = append(result.tried, &proto.TriedSource{Source: OldFolder, Failure: skipped})
 		}
@@ -82,11 +87,11 @@ func (r *Refiller) tryAll(ctx context.Context, dir string, t *task.Task) error {
 		case metadata.IsAbsent(err):
 		case err != nil:
 			return err
-		case len(result.tried) == 0:
+		case len(result.tried) == 0 && r.probe(ctx, digest) == nil:
 			blobs, bytes = blobs+1, bytes+blob.GetSize()
 			t.Progress(blobs, 0, bytes)
 		default:
-			fault, err := verify.BlobFault(ctx, r.Store, digest, "too few of its shards are left, and no source has it")
+			fault, err := verify.BlobFault(ctx, r.Store, digest, r.explain(digest, result))
 			if err != nil {
 				return err
 			}
@@ -97,26 +102,29 @@ func (r *Refiller) tryAll(ctx context.Context, dir string, t *task.Task) error {
 	return ctx.Err()
 }
 
-// checkNobodyIsAwaited keeps an operator from concluding that the disk of a dead node has nothing that the cluster needs.
-func (r *Refiller) checkNobodyIsAwaited() error {
-	for _, node := range r.Peers.Members() {
-		if !node.Witness && !r.Peers.Reachable(node.Id) && node.Liveness != proto.Liveness_LIVENESS_DOWN {
-			return fmt.Errorf("node %s does not count as down yet, so its shards are not lacking: run this again once it does, or once it is removed", node.Name)
-		}
+// explain says why a blob still can't be read after an attempt, and what to do.
+func (r *Refiller) explain(digest string, result outcome) string {
+	breaks, _ := r.Store.BreaksImages(digest) // A damaged state ends the node.
+	switch {
+	case slices.ContainsFunc(result.tried, wasNotStored):
+		return "it can't be stored again yet: start or add nodes, or make room, and the refill begins by itself"
+	case breaks:
+		return "too few of its shards are left, and no source has it: push the images again, or show the node an old disk with --from"
 	}
-	return nil
+	return "too few of its shards can be read, and no copy is known: bring back the nodes and disks that 'atoll status' misses"
 }
 
-// recordAll returns the lost blobs, once each has its Loss.
-func (r *Refiller) recordAll(ctx context.Context) ([]string, error) {
+// recordAll probes all blobs, and returns those that are lost or unreadable, once each has its Loss.
+func (r *Refiller) recordAll(ctx context.Context, t *task.Task) ([]string, error) {
 	if err := r.Store.CatchUp(ctx); err != nil {
 		return nil, err
 	}
-	found, err := r.Store.FindLostBlobs(ctx)
+	always := func(string) bool { return true }
+	blobs, _, err := r.Store.FindLostWithout(ctx, always) // That is all blobs with shards.
 	if err != nil {
 		return nil, err
 	}
-	lost := slices.Sorted(maps.Keys(found))
+	lost := r.judgeAll(ctx, blobs, always, t.Describe)
 	if err := r.Store.ReviewLosses(ctx, lost); err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/push"
 	"github.com/atollregistry/atoll/node/verify"
@@ -39,13 +40,19 @@ func (w *writer) store(ctx context.Context, source string, blob *proto.Blob, con
 	if err != nil {
 		return err
 	}
+	checked.watchdog = flow.NewWatchdog(nil, func() {
+		stalled := &proto.TriedSource{Source: source, Node: w.Name, Failure: flow.ErrStandstill.Error()}
+		_ = w.Store.NoteFailedRefill(ctx, blob.GetDigest(), []*proto.TriedSource{stalled}, false) // The attempt's end is noted too.
+	})
+	checked.watchdog.NoteProgress()
+	defer checked.watchdog.Disarm()
 	buffered := bufio.NewReader(checked)
 	if _, err := buffered.Peek(1); err != nil { // Most sources fail at once, before any node has to open a file.
 		return err
 	}
 	receiver := push.NewReceiver(w.Store.AsRefill(source), unaskedBlobs{w.Blobs}, w.turns, &w.buffers, w.Log)
 	if err := receiver.StoreBlob(ctx, uploadRepository, blob.GetDigest(), buffered); err != nil {
-		return cmp.Or(checked.failure, err)
+		return cmp.Or(checked.failure, fmt.Errorf("it has a copy, but %s: %w", notStored, err))
 	}
 	w.Log.Info().Str("blob", blob.GetDigest()).Str("source", source).Msg("a lost blob was stored again")
 	return w.Store.CatchUp(ctx)
@@ -66,6 +73,8 @@ type checkedReader struct {
 	left     uint64
 	digester *verify.Digester
 	failure  error
+	// watchdog may be nil.
+	watchdog *flow.Watchdog
 }
 
 func newCheckedReader(blob *proto.Blob, content io.Reader) (*checkedReader, error) {
@@ -78,6 +87,7 @@ func (c *checkedReader) Read(p []byte) (int, error) {
 		return 0, cmp.Or(c.failure, io.EOF)
 	}
 	n, err := c.content.Read(p[:min(uint64(len(p)), c.left)])
+	c.watchdog.NoteProgress()
 	c.digester.Write(p[:n])
 	c.left -= uint64(n)
 	switch {

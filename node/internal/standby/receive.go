@@ -200,7 +200,7 @@ func (s *Site) receiveBlob(w http.ResponseWriter, r *http.Request, token string)
 		return errNotPrimary
 	}
 	connection := http.NewResponseController(w)
-	body := refill.PatientBody{ReadCloser: r.Body, Connection: connection}
+	body := refill.PatientBody(r.Body, connection, time.Time{})
 	err := ownReceiver{s}.push(metadata.WithAccount(r.Context(), "standby:"+nameOfToken(token)), repository, digest, body)
 	_ = connection.SetWriteDeadline(time.Now().Add(stallTimeout)) // Every connection of a node has deadlines.
 	return err
