@@ -89,7 +89,6 @@ func (s *step) settleSites() error {
 	for _, at := range s.sites() {
 		s.followAdvice(at)
 		s.noteRemovals(at)
-		s.cancelLostUploads(at)
 		if at.restore != nil { // It may have been cut off before the site knew of it.
 			errs = append(errs, s.resumeRestore(s.node(at)))
 		}

@@ -11,19 +11,13 @@ import (
 type crossing string
 
 const (
-	// After a recovery, new machines join without a removal by force. They are refused, so nothing is refilled.
-	joinAfterRecovery crossing = "join-after-recovery"
-	// An unfinished upload loses too many shards. Until it expires, the status says ok, and that the site survives nothing more.
-	lostUpload crossing = "lost-upload"
 	// An upstream answers 404 during an outage. Its images stay withdrawn.
 	outageWith404 crossing = "outage-with-404"
 	// An upstream deletes a digest when its tag moves forward. The status advises a ban.
 	vanishingDigest crossing = "vanishing-digest"
 )
 
-var crossings = []crossing{
-	joinAfterRecovery, lostUpload, outageWith404, vanishingDigest,
-}
+var crossings = []crossing{outageWith404, vanishingDigest}
 
 func (w *world) crosses(c crossing) bool { return slices.Contains(w.crossed, c) }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/backups"
 	"github.com/atollregistry/atoll/node"
-	"github.com/atollregistry/atoll/node/operator"
 )
 
 // loseQuorum has most machines of the primary die with their disks. The operator recovers the others, and starts new ones.
@@ -77,15 +76,6 @@ func (s *step) recoverNodes(machines []*machine) (err error) {
 
 // replaceDead starts new machines under the names of the dead ones.
 func (s *step) replaceDead(leader *machine, dead []*machine) {
-	for _, m := range those(dead, func(*machine) bool { return !s.crosses(joinAfterRecovery) }) {
-		s.insist(okMeansServed, settleTime, func() error {
-			removal, err := call(s.world, bySocket(leader), operator.RemoveNodeOp, operator.RemoveNodeInput{Node: m.name, Force: true})
-			if err == nil && !removal.Removed {
-				err = errors.New(removal.Refusal)
-			}
-			return err
-		})
-	}
 	for _, m := range dead {
 		s.insist(okMeansServed, patience, func() error {
 			token, err := s.joinToken(leader)

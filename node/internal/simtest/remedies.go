@@ -14,7 +14,6 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/mirrors"
-	"github.com/atollregistry/atoll/gateway/api/uploads"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 )
@@ -114,14 +113,6 @@ func (s *step) refill(m *machine) error {
 	return nil
 }
 
-// cancelLostUploads does what no status names.
-func (s *step) cancelLostUploads(at *site) {
-	if !at.overwhelmed || s.crosses(lostUpload) {
-		return
-	}
-	for _, repository := range append([]string{canaryRepository}, repositories...) {
-		_ = request(s, bySocket(s.node(at)), uploads.CancelUploads, uploads.CancelInput{Repository: repository, Idle: "1m"})() // It is repeated.
-	}
 }
 
 func (s *step) restartNow(m *machine) error {
