@@ -286,17 +286,3 @@ func (s *Store) FindLostWithout(ctx context.Context, isAbsent func(nodeID string
 	}
 	return blobs, uploads, err
 }
-
-// CancelLostUploads cancels the uploads that have too few shards to become a blob. Errors: ErrUnavailable, ErrOutcomeUnknown.
-func (s *Store) CancelLostUploads(ctx context.Context) error {
-	_, lost, err := s.FindLostWithout(ctx, func(string) bool { return false })
-	if err != nil || len(lost) == 0 {
-		return err
-	}
-	uploads, err := s.LocalUploads(ctx, everything.String())
-	if err != nil {
-		return err
-	}
-	_, err = s.CancelUploads(ctx, slices.DeleteFunc(uploads, func(upload *proto.Upload) bool { return !lost[upload.GetId()] }))
-	return err
-}

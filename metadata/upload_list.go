@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/atollregistry/atoll/proto"
 )
@@ -80,4 +81,18 @@ func (s *Store) CancelAbandonedUploads(ctx context.Context, scope string) (bytes
 		bytes += upload.GetSize()
 	}
 	return bytes, err
+}
+
+// CancelLostUploads cancels the uploads that have too few shards to become a blob. Errors: ErrUnavailable, ErrOutcomeUnknown.
+func (s *Store) CancelLostUploads(ctx context.Context) error {
+	_, lost, err := s.FindLostWithout(ctx, func(string) bool { return false })
+	if err != nil || len(lost) == 0 {
+		return err
+	}
+	uploads, err := s.LocalUploads(ctx, everything.String())
+	if err != nil {
+		return err
+	}
+	_, err = s.CancelUploads(ctx, slices.DeleteFunc(uploads, func(upload *proto.Upload) bool { return !lost[upload.GetId()] }))
+	return err
 }
