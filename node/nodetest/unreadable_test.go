@@ -44,6 +44,13 @@ func startWithBackup(t *testing.T) (c *Cluster, layer []byte) {
 	return c, layer
 }
 
+// emptyShards damages all shards of a member. A deleted file could still be read, if the member has it open.
+func (m *Member) emptyShards() {
+	for _, path := range m.ShardFiles() {
+		m.cluster.must(os.Truncate(path, 0))
+	}
+}
+
 func (m *Member) awaitLayer(limit time.Duration, layer []byte) {
 	m.cluster.t.Helper()
 	m.cluster.Eventually(limit, "the layer is served again", func() error {
@@ -80,11 +87,9 @@ func TestUnreadableLayerIsRefilled(t *testing.T) { nettest.Run(t, testUnreadable
 func testUnreadableLayerIsRefilled(t *testing.T) {
 	c, layer := startWithBackup(t)
 	n1, n2, n3 := c.Members[0], c.Members[1], c.Members[2]
-	c.pushLayer("v2", 2)
-	unsaved := Bytes(2, len(layer))
+	unsaved := c.pushLayer("v2", 2)
 	n3.Stop()
-	loseShards(t, n1.extentsOf(t, Digest(layer)), n2)
-	loseShards(t, n1.extentsOf(t, Digest(unsaved)), n2)
+	n2.emptyShards()
 	n1.awaitLayer(90*time.Second, layer)
 
 	task, faults := n1.refill("")
@@ -107,7 +112,7 @@ func testShortRestartStartsNoRefill(t *testing.T) {
 	n1, n3 := c.Members[0], c.Members[2]
 	before := n1.extentsOf(t, Digest(layer))
 	n3.Stop()
-	loseShards(t, before, c.Members[1])
+	c.Members[1].emptyShards()
 	if _, _, err := n1.expect(http.StatusOK, "GET", "/v2/app/blobs/"+Digest(layer), nil); err == nil {
 		t.Fatal("the layer can be read")
 	}
@@ -127,9 +132,8 @@ func TestRefillTaskReadsAllLayers(t *testing.T) { nettest.Run(t, testRefillTaskR
 func testRefillTaskReadsAllLayers(t *testing.T) {
 	c, layer := startWithBackup(t)
 	n1 := c.Members[0]
-	for _, m := range c.Members[1:] {
-		c.must(os.Truncate(m.ShardFiles()[0], 0))
-	}
+	c.Members[1].emptyShards()
+	c.Members[2].emptyShards()
 	if task, faults := n1.refill(""); task.Blobs != 1 || task.Faults != 0 {
 		t.Errorf("the task is %+v, with %s", task, faults)
 	}
