@@ -55,7 +55,7 @@ func (s *Store) watch(ctx context.Context, d *Disk) {
 // records that were under way.
 func (s *Store) writeOff(ctx context.Context, d *Disk, due time.Time) (done bool) {
 	for latest := time.Now().Add(sharedFaultWait); time.Now().Before(latest); {
-		if s.othersAllHaveDisksInDoubt() {
+		if s.AllHaveDisksInDoubt() {
 			due = time.Now().Add(s.cfg.DiskGrace) // The disks don't all return in the same second.
 		}
 		if !time.Now().Before(due) {
@@ -81,9 +81,10 @@ func (s *Store) reportMissing(ctx context.Context) bool {
 	return !s.disks.InDoubt() && s.scrub.Compare(ctx) == nil && !s.disks.InDoubt()
 }
 
-func (s *Store) othersAllHaveDisksInDoubt() bool {
-	others := slices.DeleteFunc(s.cluster.Nodes(), func(n NodeInfo) bool { return n.ID == s.cluster.Self() || n.Down })
-	return len(others) > 0 && !slices.ContainsFunc(others, func(n NodeInfo) bool { return !n.DiskInDoubt })
+// AllHaveDisksInDoubt reports whether several nodes are up, and a disk fails on each of them, as when their storage array stalls.
+func (s *Store) AllHaveDisksInDoubt() bool {
+	up := slices.DeleteFunc(s.cluster.Nodes(), func(n NodeInfo) bool { return n.Down })
+	return len(up) > 1 && !slices.ContainsFunc(up, func(n NodeInfo) bool { return !n.DiskInDoubt })
 }
 
 // IsClaimingShards reports whether a disk has returned, and some of its shards may still be on record as missing.

@@ -31,7 +31,9 @@ func (r *Refiller) KeepReading(ctx context.Context) {
 		if canStore {
 			_ = r.Store.CancelLostUploads(ctx) // The next round tries again.
 		}
-		isSuspect := func(id string) bool { return canStore && r.isAbsent(id) }
+		lacksDisk := r.Peers.LackingDisks()
+		mayRefill := canStore && !r.Blobs.AllHaveDisksInDoubt()
+		isSuspect := func(id string) bool { return mayRefill && (!r.Peers.Reachable(id) || lacksDisk[id]) }
 		suspects, _, _ := r.Store.FindLostWithout(ctx, isSuspect) // A damaged state ends the node.
 		isLasting := func(digest string) bool { return failures[digest]+1 >= maxFailures }
 		next := map[string]int{}
@@ -41,12 +43,6 @@ func (r *Refiller) KeepReading(ctx context.Context) {
 		failures = next
 		pause = max(readPause, time.Since(began))
 	}
-}
-
-// isAbsent reports whether a node does not answer, or lacks a disk.
-func (r *Refiller) isAbsent(id string) bool {
-	hasFault := func(disk *proto.DiskReport) bool { return disk.GetFault() != "" }
-	return !r.Peers.Reachable(id) || slices.ContainsFunc(r.Peers.Reports()[id].Stats.GetDisks(), hasFault)
 }
 
 // judgeAll returns those of the blobs that can't be read, sorted. isLasting says whether a failure is to be recorded.

@@ -113,8 +113,6 @@ func (s *step) refill(m *machine) error {
 	return nil
 }
 
-}
-
 func (s *step) restartNow(m *machine) error {
 	if !m.isFree() {
 		return errAvoided
