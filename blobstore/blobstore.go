@@ -165,10 +165,9 @@ func (s *Store) Register(registrar grpc.ServiceRegistrar) {
 }
 
 // Run sweeps shards that no record names, regularly reads all others, reports damaged ones, and watches the disks,
-// until ctx ends.
+// until ctx ends. It then leaves behind what hangs in a disk.
 func (s *Store) Run(ctx context.Context) error {
 	var others sync.WaitGroup
-	defer others.Wait()
 	others.Go(func() { s.reports.Run(ctx) })
 	others.Go(func() { s.scrub.Run(ctx) })
 	others.Go(func() { s.sweeps.Run(ctx) })
@@ -184,7 +183,24 @@ func (s *Store) Run(ctx context.Context) error {
 	for _, d := range s.disks.All {
 		others.Go(func() { s.watch(ctx, d) })
 	}
+	<-ctx.Done()
+	awaitBriefly(&others)
 	return nil
+}
+
+// awaitBriefly reports whether cancelled work ends within closeWait.
+func awaitBriefly(work *sync.WaitGroup) bool {
+	done := make(chan struct{})
+	go func() { // ends with the work, which a hanging disk may keep forever
+		work.Wait()
+		close(done)
+	}()
+	select {
+	case <-done:
+		return true
+	case <-time.After(closeWait):
+		return false
+	}
 }
 
 // Disks returns the status of every shard folder, in the order of the configuration.
@@ -211,17 +227,8 @@ func (s *Store) Close() error {
 	if s.cache != nil {
 		s.goWork(s.cache.Close)
 	}
-	done := make(chan struct{})
-	go func() { // ends with the work, which a hanging disk may keep forever
-		s.work.Wait()
-		close(done)
-	}()
-	timer := time.NewTimer(closeWait)
-	defer timer.Stop()
 	var err error
-	select {
-	case <-done:
-	case <-timer.C:
+	if !awaitBriefly(&s.work) {
 		err = errors.New("close blob store: some transfers have not ended, because a disk or client hangs")
 	}
 	s.links.Close()

@@ -67,7 +67,7 @@ func (s *Store) writeOff(ctx context.Context, d *Disk, due time.Time) (done bool
 	}
 	s.unreported.Add(1)
 	d.WriteOff()
-	for !s.reportMissing(ctx) && loop.Sleep(ctx, s.cfg.DiskProbeInterval) == nil {
+	for s.scrub.Compare(ctx) != nil && loop.Sleep(ctx, s.cfg.DiskProbeInterval) == nil {
 	}
 	s.unreported.Add(-1)
 	for range loop.Ticks(ctx, lostDiskInterval) {
@@ -76,16 +76,14 @@ func (s *Store) writeOff(ctx context.Context, d *Disk, due time.Time) (done bool
 	return true
 }
 
-// reportMissing returns false unless all missing shards are reported. None is while another disk, which may have it, is in doubt.
-func (s *Store) reportMissing(ctx context.Context) bool {
-	return !s.disks.InDoubt() && s.scrub.Compare(ctx) == nil && !s.disks.InDoubt()
-}
-
 // AllHaveDisksInDoubt reports whether several nodes are up, and a disk fails on each of them, as when their storage array stalls.
 func (s *Store) AllHaveDisksInDoubt() bool {
 	up := slices.DeleteFunc(s.cluster.Nodes(), func(n NodeInfo) bool { return n.Down })
 	return len(up) > 1 && !slices.ContainsFunc(up, func(n NodeInfo) bool { return !n.DiskInDoubt })
 }
+
+// HidesShards reports whether the records count shards on this node that can't be read there now.
+func (s *Store) HidesShards() bool { return s.disks.HideShards() || s.unreported.Load() > 0 }
 
 // IsClaimingShards reports whether a disk has returned, and some of its shards may still be on record as missing.
 func (s *Store) IsClaimingShards() bool { return s.unclaimed.Load() > 0 }

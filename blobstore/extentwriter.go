@@ -277,7 +277,7 @@ func (w *extentWriter) newCells(st *stripe, data [][]byte) []*cell {
 }
 
 // isFull reports whether another stripe would exceed the size of an extent, or the space that a holder has promised. An extent that
-// is stored again has its space reserved, and stays in one piece.
+// is stored again has its space reserved.
 func (w *extentWriter) isFull() bool {
 	if w.patient {
 		return false
@@ -299,6 +299,7 @@ var errEndedEarly = errors.New("the extent has ended early")
 // review ends the extent after its last whole stripe once it should leave a holder. That does not wait for the client's next bytes,
 // since a node that stops can't.
 func (w *extentWriter) review(next extentPlan) {
+	next.avoid = nil // Those nodes may be back by then.
 	for {
 		select {
 		case <-w.over:
@@ -312,8 +313,8 @@ func (w *extentWriter) review(next extentPlan) {
 	}
 }
 
-// shouldLeaveHolder reports whether a holder is stopping or was set aside, and a new extent would do without it. Repair always gives way
-// to a stop, since it tries again.
+// shouldLeaveHolder reports whether a holder is stopping or was set aside, and a new extent would do without it. Repair leaves a node that
+// stops in any case: it can wait for its return, or try again.
 func (w *extentWriter) shouldLeaveHolder(next extentPlan) bool {
 	for _, n := range w.store.cluster.Nodes() {
 		if !n.Stopping && !n.SetAside || !slices.ContainsFunc(w.holders, func(h *holder) bool { return h.node == n.ID }) {

@@ -1,7 +1,6 @@
 package blobstore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +15,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/upkeep"
+	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -67,16 +67,16 @@ func (s *Store) confirm(ctx context.Context, shard *proto.ShardRef) error {
 	if shard.GetNodeId() != s.cluster.Self() {
 		return fmt.Errorf("this is not node %s: %w", shard.GetNodeId(), ErrInvalid)
 	}
-	var silence error
 	for _, d := range s.disks.Serving() {
-		switch err := d.Use(func() error { return s.confirmOnDisk(ctx, d, id) }); {
-		case errors.Is(err, ErrBusy):
-			silence = err
-		case !errors.Is(err, ErrShardUnknown):
+		err := d.Use(func() error { return s.confirmOnDisk(ctx, d, id) })
+		if !errors.Is(err, ErrShardUnknown) && !errors.Is(err, outside.ErrSilent) {
 			return err
 		}
 	}
-	return cmp.Or(silence, ErrShardUnknown)
+	if _, err := s.disks.Lacks(shard.GetExtentId(), shard.GetShardNumber()); err != nil {
+		return err
+	}
+	return ErrShardUnknown
 }
 
 func (s *Store) confirmOnDisk(ctx context.Context, d *Disk, id layout.ShardID) error {

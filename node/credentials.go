@@ -14,7 +14,7 @@ func (n *Node) openCredentials(ctx context.Context, folder *datafolder.Folder) (
 		return identity.OpenFiles(n.cfg.Cluster.Files(), n.cfg.Name)
 	}
 	o := &identity.KeyringOpener{
-		Folder: folder, Token: n.joinToken, Bootstrap: n.cfg.Bootstrap, Join: n.cfg.Join, Self: n.cfg.Cluster.Address,
+		Folder: folder, Token: n.joinToken, Authority: n.formerAuthority, Bootstrap: n.cfg.Bootstrap, Join: n.cfg.Join, Self: n.cfg.Cluster.Address,
 		Dial: n.dial, Accepted: n.isAccepted, Lifetime: n.lifetime, Log: n.log,
 	}
 	n.enrolling.Store(true)

@@ -38,6 +38,7 @@ func (p *parts) heartbeat() *atoll.HeartbeatResponse {
 	stats.DiskInDoubt = own.DiskInDoubt
 	stats.OnlyFirstDisk = own.OnlyFirstDisk
 	stats.ClaimingShards = p.blobs.IsClaimingShards()
+	stats.HidesShards = p.blobs.HidesShards()
 	stats.Rescuing = p.blobs.IsRescuing()
 	stats.StandbyLevel = p.upgrades.Standbys.Lowest()
 	stats.Pushing = p.blobs.IsPushedTo()

@@ -64,6 +64,8 @@ type Node struct {
 	// joinToken reads the join token only once, since its file may be a pipe. token names it.
 	joinToken func() (*identity.Token, error)
 	token     string
+	// formerAuthority is the cluster's CA, from the state of an id that this process has given up; nil for none.
+	formerAuthority *identity.Authority
 	// notes are for the status, from before the node was opened.
 	notes []string
 	// rescuing is set while the node runs inside 'atoll node rescue'.

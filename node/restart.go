@@ -168,14 +168,16 @@ func (n *Node) tokenName() string {
 }
 
 // giveUpID reports whether the folder of a removed node has got a new id. That takes a token with which the node has not run as a
-// member, so a removed node never comes back unless an operator asks for it. Only a node that an empty folder has replaced needs no new one.
+// member, so a removed node never comes back unless an operator asks for it. Only a node that an empty folder has replaced needs none.
 func (n *Node) giveUpID(token string, wasReplacedHere bool) (done bool, err error) {
 	folder, err := datafolder.Open(n.cfg.Home(), n.cfg.Name)
 	if err != nil {
 		return false, err
 	}
 	defer func() { err = errors.Join(err, folder.Close()) }()
-	if wasReplacedHere && (token != "" || n.cfg.Cluster.FromFiles()) {
+	if wasReplacedHere {
+		// The other folder may have used the token up. Every member can sign certificates, so this gives nobody a new right.
+		n.formerAuthority, _ = identity.ParseAuthority(n.Metadata().LocalAuthority()) // Certificates from files need none.
 		n.log.Warn().Str("former", folder.Identity.ID).
 			Msg("this node was replaced by a start with another data folder: it joins under a new id, and keeps its shards")
 		return true, folder.GiveUpID()

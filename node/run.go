@@ -141,7 +141,12 @@ func (p *parts) join(ctx, work context.Context) error {
 	})
 	group.Go(func() error { return f.Confirm(work, p.machine.Sync) })
 	group.Go(func() error { return f.Reclaim(work, p.membership.ExpectedElsewhere) })
-	group.Go(func() error { return p.sealer.Follow(work) })
+	group.Go(func() error {
+		if err := p.sealer.Follow(work); !p.isRemoved() { // No rotation waits for a removed node, which ends by itself.
+			return err
+		}
+		return nil
+	})
 	group.Go(func() error { return p.keepMembership(work) })
 	group.Go(func() error { return p.blobs.Run(work) })
 	if !p.cfg.Witness { // If a witness is elected, consensus hands leadership over.

@@ -595,7 +595,7 @@ type HeartbeatResponse struct {
 	Seal *SealReport `protobuf:"bytes,440,opt,name=seal,proto3" json:"seal,omitempty"`
 	// The settings for passwords and sessions, as text for people. Missing from 0.5.0 and before.
 	LoginRules string `protobuf:"bytes,441,opt,name=login_rules,json=loginRules,proto3" json:"login_rules,omitempty"`
-	// True while a disk fails, and the records don't say yet which shards are missing. This and the next three are missing from 0.6.0 and
+	// True while a disk fails, and the records don't say yet which shards are missing. This and the next four are missing from 0.6.0 and
 	// before.
 	DiskInDoubt bool `protobuf:"varint,450,opt,name=disk_in_doubt,json=diskInDoubt,proto3" json:"disk_in_doubt,omitempty"`
 	// True while all disks are out of service, except the one with the metadata.
@@ -603,7 +603,9 @@ type HeartbeatResponse struct {
 	// True while the shards of a disk that has returned are being put on record again.
 	ClaimingShards bool `protobuf:"varint,452,opt,name=claiming_shards,json=claimingShards,proto3" json:"claiming_shards,omitempty"`
 	// True while a push at the node stores an extent again that has lost a holder.
-	Rescuing      bool `protobuf:"varint,453,opt,name=rescuing,proto3" json:"rescuing,omitempty"`
+	Rescuing bool `protobuf:"varint,453,opt,name=rescuing,proto3" json:"rescuing,omitempty"`
+	// True while the records count shards on the node that can't be read there.
+	HidesShards   bool `protobuf:"varint,454,opt,name=hides_shards,json=hidesShards,proto3" json:"hides_shards,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -970,6 +972,13 @@ func (x *HeartbeatResponse) GetClaimingShards() bool {
 func (x *HeartbeatResponse) GetRescuing() bool {
 	if x != nil {
 		return x.Rescuing
+	}
+	return false
+}
+
+func (x *HeartbeatResponse) GetHidesShards() bool {
+	if x != nil {
+		return x.HidesShards
 	}
 	return false
 }
@@ -3317,7 +3326,7 @@ const file_node_proto_rawDesc = "" +
 	"\x10HeartbeatRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12%\n" +
 	"\x05links\x18\x02 \x01(\v2\x0f.atoll.v1.LinksR\x05links\x12\x18\n" +
-	"\apadding\x18\x03 \x01(\fR\apadding\"\xd1\x0e\n" +
+	"\apadding\x18\x03 \x01(\fR\apadding\"\xf5\x0e\n" +
 	"\x11HeartbeatResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -3372,7 +3381,8 @@ const file_node_proto_rawDesc = "" +
 	"\rdisk_in_doubt\x18\xc2\x03 \x01(\bR\vdiskInDoubt\x12'\n" +
 	"\x0fonly_first_disk\x18\xc3\x03 \x01(\bR\ronlyFirstDisk\x12(\n" +
 	"\x0fclaiming_shards\x18\xc4\x03 \x01(\bR\x0eclaimingShards\x12\x1b\n" +
-	"\brescuing\x18\xc5\x03 \x01(\bR\brescuing\"\xd7\x04\n" +
+	"\brescuing\x18\xc5\x03 \x01(\bR\brescuing\x12\"\n" +
+	"\fhides_shards\x18\xc6\x03 \x01(\bR\vhidesShards\"\xd7\x04\n" +
 	"\x05Links\x12:\n" +
 	"\tsilent_ms\x18\x01 \x03(\v2\x1d.atoll.v1.Links.SilentMsEntryR\bsilentMs\x123\n" +
 	"\x06faults\x18\x02 \x03(\v2\x1b.atoll.v1.Links.FaultsEntryR\x06faults\x12\x1c\n" +

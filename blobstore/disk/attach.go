@@ -64,14 +64,15 @@ func readClaim(dir string) (claim diskClaim, err error) {
 // attach makes the disk that is mounted now ready for shards. One that belongs to another node stays as it is, unless Adopt takes it over.
 //
 // If the disk that was there before is missing, it is probably not mounted. Shards written to the mount point would fill another disk,
-// and be hidden once the disk is mounted. So the folder is refused, unless another disk is mounted there.
+// and be hidden once the disk is mounted. So the folder is refused, unless another disk is mounted there, or an operator has created it.
 func (d *Disk) attach() error {
 	known := d.volume.Load().claim.ID
 	claim, err := readClaim(d.dir)
 	isNew := errors.Is(err, fs.ErrNotExist)
 	switch {
-	case isNew && known != "" && !isMountPoint(filepath.Dir(d.dir)):
-		return fmt.Errorf("open shard folder %s: disk %s is missing: mount it again; if it was replaced, mount the new one there, or give it another folder: %w", d.dir, known, ErrDisk)
+	case isNew && known != "" && !isMountPoint(filepath.Dir(d.dir)) && !exists(d.dir):
+		return fmt.Errorf("open shard folder %s: disk %s is missing: mount it again; if it was replaced, mount the new one, and create this folder "+
+			"on it for the node's user: %w", d.dir, known, ErrDisk)
 	case isNew:
 		return d.claimAs(newDiskID())
 	case err != nil:
@@ -118,6 +119,11 @@ func (s *Disks) Adopt(node string, isFormerMember func(id string) bool) (formers
 	}
 	slices.Sort(formers)
 	return slices.Compact(formers), err
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
 }
 
 // isMountPoint reports whether a folder is on another file system than its parent.

@@ -70,14 +70,17 @@ type Disk struct {
 	fileSystem, lookups, reads, writes outside.Resource
 	// opened is when the disk was opened, and failed the time from then to its last error, in nanoseconds; 0 for none. Both are
 	// monotonic.
-	opened time.Time
-	failed atomic.Int64
-	closed atomic.Bool
+	opened    time.Time
+	failed    atomic.Int64
+	restCause atomic.Pointer[error]
+	closed    atomic.Bool
 	// node is this node's id.
 	node   string
 	volume atomic.Pointer[volume]
 	// failure is why the last probe has failed, and retirement why the disk is out of service. Both are nil for a sound disk.
 	failure, retirement atomic.Pointer[error]
+	// unreadable says that the last probe has failed in its read.
+	unreadable atomic.Bool
 	// writtenOff is set once the shards of a disk out of service count as missing.
 	writtenOff atomic.Bool
 	// probeInterval and grace are Config.ProbeInterval and Config.Grace.
@@ -130,7 +133,7 @@ func newDisk(cfg Config, expected diskClaim) *Disk {
 		fileSystem:  outside.Resource{Patience: lookupPatience},
 		lookups:     outside.Resource{Patience: lookupPatience},
 		reads:       outside.Resource{Patience: hangAfter},
-		writes:      outside.Resource{Patience: hangAfter},
+		writes:      outside.Resource{Patience: writesHangAfter},
 
 		probeInterval: cfg.ProbeInterval,
 		grace:         cfg.Grace,
@@ -365,7 +368,7 @@ func (d *Disk) fault(err error) error {
 	}
 	err = readFault(err)
 	if errors.Is(err, ErrDisk) {
-		d.Rest()
+		d.rest(err)
 	}
 	return err
 }
@@ -382,17 +385,25 @@ func readFault(err error) error {
 }
 
 // Rest makes the disk refuse new shards for diskRest.
-func (d *Disk) Rest() { d.failed.Store(max(1, int64(time.Since(d.opened)))) }
+func (d *Disk) Rest() { d.rest(ErrDisk) }
+
+func (d *Disk) rest(cause error) {
+	d.restCause.Store(&cause)
+	d.failed.Store(max(1, int64(time.Since(d.opened))))
+}
 
 func (d *Disk) resting() bool { return d.restError() != nil }
 
-// restError returns why a disk in service takes no new shards, or nil.
+// restError returns why the disk takes no new shards, or nil.
 func (d *Disk) restError() error {
+	if err := d.Retired(); err != nil {
+		return err
+	}
 	if err := loadError(&d.failure); err != nil {
 		return err
 	}
 	if failed := time.Duration(d.failed.Load()); failed > 0 && time.Since(d.opened)-failed < diskRest {
-		return fmt.Errorf("the disk failed less than %s ago: %w", diskRest, ErrDisk)
+		return fmt.Errorf("the disk failed less than %s ago: %w", diskRest, loadError(&d.restCause))
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package disk
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -84,7 +83,7 @@ func (s *Disks) Serving() []*Disk {
 func (s *Disks) Status() (status []DiskStatus) {
 	for _, d := range s.All {
 		one := DiskStatus{Dir: d.dir}
-		err := cmp.Or(d.Retired(), d.restError())
+		err := d.restError()
 		if err == nil {
 			one.FreeBytes, one.CapacityBytes, err = d.Space()
 		}
@@ -98,6 +97,17 @@ func (s *Disks) Status() (status []DiskStatus) {
 
 // InDoubt reports whether a disk fails whose shards don't count as missing yet.
 func (s *Disks) InDoubt() bool { return slices.ContainsFunc(s.All, (*Disk).isInDoubt) }
+
+// HideShards reports whether a disk can't be read now whose shards don't count as missing yet.
+func (s *Disks) HideShards() bool {
+	return slices.ContainsFunc(s.All, func(d *Disk) bool {
+		if d.writtenOff.Load() {
+			return false
+		}
+		_, _, _, err := d.measureInTime() // That notices a disk that is gone long before a probe does.
+		return err != nil || d.unreadable.Load()
+	})
+}
 
 // Create begins a new shard on the disk that has an old file of it, or otherwise by rendezvous hashing, weighted by free space, so that disks
 // fill evenly. If that disk fails or is full, it tries the next one. Errors are those of Disk.Create.
@@ -163,7 +173,7 @@ func (s *Disks) Renew(id layout.ShardID) error {
 // written again.
 func (s *Disks) dropOthers(id layout.ShardID, written *Disk) {
 	for _, d := range s.Serving() {
-		if d == written || !d.has(id) {
+		if !d.hasTwinOf(written, id) {
 			continue
 		}
 		if err := d.Use(func() error { return d.remove(id) }); err != nil && !errors.Is(err, ErrShardUnknown) {
@@ -191,11 +201,24 @@ func (s *Disks) HasBefore(d *Disk, id layout.ShardID) bool {
 		if other == d {
 			return false
 		}
-		if other.has(id) {
+		if other.hasTwinOf(d, id) {
 			return true
 		}
 	}
 	return false
+}
+
+// hasTwinOf reports whether the disk has another file of a shard than other has. One disk that is mounted at two folders does not.
+func (d *Disk) hasTwinOf(other *Disk, id layout.ShardID) bool {
+	if d == other || !d.has(id) {
+		return false
+	}
+	isTwin, _ := Use(d, func() (bool, error) { // In doubt it is none, so nothing is deleted.
+		own, err := d.Identify(id)
+		theirs, _ := other.Identify(id) // A missing file has no inode.
+		return err == nil && own.inode != theirs.inode, nil
+	})
+	return isTwin
 }
 
 // OthersHave reports whether a disk in service other than d has the shard.
@@ -208,16 +231,21 @@ func (s *Disks) Has(extentID []byte, shardNumber uint32) bool {
 	return slices.ContainsFunc(s.Serving(), func(d *Disk) bool { return d.Has(extentID, shardNumber) })
 }
 
-// Lacks reports whether a shard is certainly missing: no disk in service has it, and none that might have it is in doubt or silent.
-func (s *Disks) Lacks(extentID []byte, shardNumber uint32) bool {
+// Lacks reports whether no disk in service has a shard. It fails with ErrBusy if one that might have it hangs or is in doubt.
+func (s *Disks) Lacks(extentID []byte, shardNumber uint32) (bool, error) {
 	id, err := layout.NewShardID(extentID, shardNumber)
-	if err != nil || s.InDoubt() {
-		return false
+	if err != nil {
+		return false, err
 	}
-	return !slices.ContainsFunc(s.Serving(), func(d *Disk) bool {
-		err := d.lookUp(id)
-		return err == nil || errors.Is(err, outside.ErrSilent)
-	})
+	for _, d := range s.Serving() {
+		if found, err := Use(d, func() (bool, error) { return d.stat(id) == nil, nil }); found || err != nil {
+			return false, err
+		}
+	}
+	if s.InDoubt() {
+		return false, errInDoubt
+	}
+	return true, nil
 }
 
 // SyncName makes the name of a shard durable on the disks that have it. If a process ends between the last two steps of Commit, it leaves

@@ -15,13 +15,16 @@ import (
 // No call to a file system can be interrupted. This file keeps a disk that hangs from holding up the work on other disks.
 
 const (
-	// hangAfter is how long a probe may take before the disk is known to hang. A drive may have to spin up.
-	hangAfter = 15 * time.Second
+	// hangAfter is how long a probe's read may take before the disk is known to hang. A drive may have to spin up. Its write gets
+	// as long as the fsync of a shard does.
+	hangAfter, writesHangAfter = 15 * time.Second, 20 * time.Second
 	// lookupPatience is how long a disk gets to say whether it has a shard, or how much space, before the others are asked.
 	lookupPatience = time.Second
 	// hangPoll is how often those who wait for a disk look whether it is known to hang by now.
 	hangPoll = time.Second
 )
+
+var errInDoubt = fmt.Errorf("it may be on a disk that fails: %w", ErrBusy)
 
 // hangs reports whether the reads or the writes of a probe are overdue.
 func (d *Disk) hangs() bool { return d.reads.IsSilent() || d.writes.IsSilent() }
@@ -62,11 +65,13 @@ func (d *Disk) Use(work func() error) error {
 
 // lookUp returns nil if there is a file for the shard, and outside.ErrSilent if the disk does not say so in time.
 func (d *Disk) lookUp(id layout.ShardID) error {
-	return d.lookups.Do(func() error {
-		d.beforeLookup()
-		_, err := os.Lstat(d.path(id))
-		return err
-	})
+	return d.lookups.Do(func() error { return d.stat(id) })
+}
+
+func (d *Disk) stat(id layout.ShardID) error {
+	d.beforeLookup()
+	_, err := os.Lstat(d.path(id))
+	return err
 }
 
 // callInTime fails with ErrDisk if the call, or an earlier one, is overdue.

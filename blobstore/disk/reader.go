@@ -28,6 +28,9 @@ func (s *Disks) acquire(id layout.ShardID, anyPrice bool, acquireOn func(*Disk, 
 		disks = append(disks, slices.DeleteFunc(slices.Clone(s.All), func(d *Disk) bool { return slices.Contains(disks, d) })...)
 	}
 	refused := error(ErrShardUnknown)
+	if s.InDoubt() {
+		refused = errInDoubt
+	}
 	for d := range candidates(disks, id) {
 		if d.reads.IsSilent() {
 			refused = d.hangError()

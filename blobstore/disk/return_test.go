@@ -88,8 +88,53 @@ func TestHangingDiskHoldsOnlyItsOwnPlaces(t *testing.T) {
 				t.Errorf("a read from the disk that hangs has ended after %s, want %s: %v", time.Since(began), limit, err)
 			}
 		}
-		if disks.Lacks(stuck.Header.GetExtentId(), 1) || !errors.Is(disks.All[1].Use(func() error { return nil }), ErrBusy) {
-			t.Error("the disk that hangs is used, or its shard counts as missing")
+		if lacks, err := disks.Lacks(stuck.Header.GetExtentId(), 1); lacks || !errors.Is(err, ErrBusy) {
+			t.Errorf("the shard on the disk that hangs is lacking: %t, %v", lacks, err)
 		}
 	})
+}
+
+func TestSlowDiskStaysInService(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := threeDirs(t)
+		var lookups atomic.Int64
+		cfg.WatchReads = func(folder string, isLookup bool) {
+			if isLookup && folder == cfg.MoreDirs[0] {
+				lookups.Add(1)
+				time.Sleep(2 * lookupPatience)
+			}
+		}
+		disks := openTestDisks(t, cfg)
+		d := disks.All[1]
+		d.Calls.Sync = func(*os.File) error {
+			time.Sleep(writesHangAfter + 15*time.Second)
+			return nil
+		}
+		before := lookups.Load()
+		if lacks, err := disks.Lacks(disktest.NewShard(1, 16, 40).Header.GetExtentId(), 1); !lacks || err != nil || lookups.Load() == before {
+			t.Errorf("after a slow lookup, a shard that is nowhere is lacking: %t, %v", lacks, err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 10*cfg.Grace)
+		defer cancel()
+		if d.Watch(ctx) {
+			t.Errorf("the disk is out of service: %v", d.Retired())
+		}
+		time.Sleep(time.Minute) // of virtual time, for the last probe
+	})
+}
+
+func TestDiskAtTwoFoldersKeepsItsShards(t *testing.T) {
+	cfg := threeDirs(t)
+	openTestDisks(t, cfg)
+	must(t, os.RemoveAll(cfg.MoreDirs[1]))
+	must(t, os.Symlink(cfg.MoreDirs[0], cfg.MoreDirs[1]))
+	disks := openTestDisks(t, cfg)
+	shard := disktest.NewShard(1, 16, 40)
+	_, err := disktest.Write(disks.All[1], shard)
+	must(t, err)
+	must(t, store(shard, disks))
+	disks.DropDamagedTwins(shard.ID(), func(int) error { return nil })
+	if err := readable(shard, disks); err != nil || len(disksWith(shard, disks)) != 2 || disks.HasBefore(disks.All[2], shard.ID()) {
+		t.Errorf("the shard is on %v, or counts as its own twin: %v", disksWith(shard, disks), err)
+	}
 }

@@ -56,11 +56,8 @@ func (d *Disk) RequireSpace(bytes int) error {
 
 // CacheRoom returns the bytes free besides the reserve, for files that give way to shards. It fails while the disk accepts no shards.
 func (d *Disk) CacheRoom() (uint64, error) {
-	if fault := d.Retired(); fault != nil {
-		return 0, fault
-	}
-	if d.resting() {
-		return 0, ErrDisk
+	if err := d.restError(); err != nil {
+		return 0, err
 	}
 	free, _, _, err := d.room()
 	return free, err
@@ -138,10 +135,7 @@ func (s *Disks) Space() (free, capacity uint64) {
 	var counted []*volume
 	for _, d := range s.Serving() {
 		f, c, err := d.Space()
-		if err != nil {
-			if !errors.Is(err, outside.ErrSilent) { // Watch tells of that once.
-				s.logger.Error().Err(err).Str("folder", d.dir).Msg("cannot read free disk space")
-			}
+		if err != nil { // Watch tells of that once.
 			continue
 		}
 		own := d.volume.Load()

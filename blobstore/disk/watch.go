@@ -45,7 +45,6 @@ func (d *Disk) Watch(ctx context.Context) (lost bool) {
 		case ctx.Err() != nil:
 			return false
 		case err == nil:
-			d.failure.Store(nil)
 		case errors.Is(err, ErrBusy):
 			d.logger.Warn().Err(err).Str("folder", d.dir).Msg("cannot probe the disk; it stays in service")
 		case d.failure.Swap(&err) == nil:
@@ -113,7 +112,9 @@ func (d *Disk) putInService() {
 // probe fails with ErrDisk if the disk is missing, hangs or does not store what is written. A full disk is healthy. ErrBusy says
 // nothing about the disk.
 func (d *Disk) probe() error {
-	if err := callInTime(&d.reads, d.probeReads); err != nil {
+	err := callInTime(&d.reads, d.probeReads)
+	d.unreadable.Store(errors.Is(err, ErrDisk))
+	if err != nil {
 		return err
 	}
 	return callInTime(&d.writes, d.probeWrites)
@@ -134,9 +135,13 @@ func (d *Disk) probeReads() error {
 	return nil
 }
 
+// probeWrites ends a failure even if it is overdue by then, so that a disk which is merely slow stays in service.
 func (d *Disk) probeWrites() error {
 	err := d.writeProbe()
 	if err == nil || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		if d.failure.Swap(nil) != nil {
+			d.failed.Store(0)
+		}
 		return nil
 	}
 	return readFault(err)

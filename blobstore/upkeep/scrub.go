@@ -363,7 +363,14 @@ func (c *Scrub) compare(ctx context.Context) (missing uint64, err error) {
 		for _, extent := range extents {
 			after = extent.GetId()
 			number := uint32(slices.Index(extent.GetHolders(), c.node))
-			if !slices.Contains(extent.GetDamagedShards(), number) && c.disks.Lacks(after, number) {
+			if slices.Contains(extent.GetDamagedShards(), number) {
+				continue
+			}
+			lacks, err := c.disks.Lacks(after, number)
+			if err != nil {
+				return missing, fmt.Errorf("look for a shard: %w", err)
+			}
+			if lacks {
 				lost = append(lost, &proto.ShardRef{ExtentId: after, ShardNumber: number, NodeId: c.node})
 			}
 		}

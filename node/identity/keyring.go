@@ -207,16 +207,8 @@ func foundCluster(folder *datafolder.Folder, lifetime time.Duration) (savedIdent
 	if err != nil {
 		return savedIdentity{}, err
 	}
-	key, err := newKey()
+	c, err := certifyFolder(folder, made, lifetime)
 	if err != nil {
-		return savedIdentity{}, err
-	}
-	issued, err := made.Issue(Certified{Name: folder.Identity.Name, ID: folder.Identity.ID}, lifetime, key.Public())
-	if err != nil {
-		return savedIdentity{}, err
-	}
-	c := savedIdentity{Format: credentialsFormat, sealKey: folder.SealKeys.Newest()}
-	if err := c.install(issued, key); err != nil {
 		return savedIdentity{}, err
 	}
 	authorityKey, err := keyPEM(made.key)
@@ -225,6 +217,21 @@ func foundCluster(folder *datafolder.Folder, lifetime time.Duration) (savedIdent
 	}
 	c.AuthorityKey = string(authorityKey)
 	return c, c.write(folder)
+}
+
+// certifyFolder returns new credentials for the node of a folder, which are not saved yet.
+func certifyFolder(folder *datafolder.Folder, authority *Authority, lifetime time.Duration) (savedIdentity, error) {
+	key, err := newKey()
+	if err != nil {
+		return savedIdentity{}, err
+	}
+	issued, err := authority.Issue(Certified{Name: folder.Identity.Name, ID: folder.Identity.ID}, lifetime, key.Public())
+	if err != nil {
+		return savedIdentity{}, err
+	}
+	c := savedIdentity{Format: credentialsFormat, sealKey: folder.SealKeys.Newest()}
+	err = c.install(issued, key)
+	return c, err
 }
 
 // Keyring holds a running node's credentials, and keeps the file and the TLS consistent.

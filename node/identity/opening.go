@@ -21,6 +21,8 @@ type KeyringOpener struct {
 	Folder *datafolder.Folder
 	// Token returns the configured join token; nil if there is none.
 	Token func() (*Token, error)
+	// Authority is the cluster's CA, if the node has it from its former id. It then needs no token.
+	Authority *Authority
 	// Bootstrap allows the node to found a cluster.
 	Bootstrap bool
 	// Join are the members' cluster addresses, maybe including the node's own, Self.
@@ -61,6 +63,13 @@ var ErrNoCredentials = errors.New("this node has no certificate yet, and no way 
 
 // first gets a certificate for a node that has none.
 func (o *KeyringOpener) first(ctx context.Context, saved savedIdentity) (savedIdentity, error) {
+	if o.Authority != nil {
+		own, err := certifyFolder(o.Folder, o.Authority, o.Lifetime)
+		if err != nil {
+			return saved, err
+		}
+		return own, own.write(o.Folder)
+	}
 	token, err := o.Token()
 	if err != nil {
 		return saved, err

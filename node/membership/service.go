@@ -31,6 +31,9 @@ import (
 // may take its name.
 const replaceAfter = 30 * time.Second
 
+// recoveryLasts is how long after a recovery a silent node without a vote is taken for one that was lost then.
+const recoveryLasts = 30 * 24 * time.Hour
+
 // joinTimeout bounds a join on the leader: two commands, two changes of the Raft
 // configuration, and, if another node is replaced, a scan of all its shards, some
 // microseconds each.
@@ -359,7 +362,7 @@ func (m *Service) isAwaySinceRecovery(nodes []*atoll.Node, id string) bool {
 	isOlder := slices.ContainsFunc(nodes, func(node *atoll.Node) bool { return node.Id == id && node.JoinedUnixMs < recovered })
 	votes := slices.ContainsFunc(m.Replica.Status().Members, func(member consensus.Member) bool { return member.ID == id && member.Voter })
 	_, _, hasAnswered := m.Peers.LastHeartbeat(id)
-	return isOlder && !votes && !hasAnswered
+	return isOlder && !votes && !hasAnswered && time.Since(time.UnixMilli(recovered)) < recoveryLasts
 }
 
 // checkReplaceable refuses to replace a node that holds data which no other node has.

@@ -131,7 +131,9 @@ func fillImages(t *testing.T, c *Cluster) {
 	_, restoreErr := store.RestoreTag(ctx, metadata.TagRestore{Repository: "many", Tag: "t1"})
 	// The layers of a deleted image wait for collection.
 	deleteErr := store.DeleteManifest(ctx, "b", push(t, c, "b", "deleted", 3, m), nil)
-	if err := errors.Join(err, restoreErr, deleteErr); err != nil {
+	part := push(t, c, "torn", "part", 4, m)
+	c.putManifest(t, "torn", "all", index, fmt.Sprintf(`{"schemaVersion":2,"manifests":[{"mediaType":%q,"digest":%q,"size":7}]}`, manifestType, part))
+	if err := errors.Join(err, restoreErr, deleteErr, store.DeleteManifest(ctx, "torn", part, nil)); err != nil {
 		t.Fatal(err)
 	}
 }

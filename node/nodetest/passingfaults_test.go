@@ -89,14 +89,14 @@ func testHangingDiskFailsAloneAndReturns(t *testing.T) {
 	defer end()
 	c.checkContent()
 	status := n2.awaitStatus("of node n1 is out of service")
-	c.Eventually(30*time.Second, "no promise counts on the disk", func() (err error) {
+	c.Eventually(3*time.Second, "no promise counts on the disk", func() (err error) {
 		if status, err = n2.Status(); err == nil && status.Survives != nil && status.Survives.Nodes > 0 {
 			return errors.New(status.SurvivesText)
 		}
 		return err
 	})
-	if check := n2.checkStop(t); check.Ready || status.Blobs.Degraded > 0 || array.hung.Load() == 0 {
-		t.Errorf("after %d calls have hung, %d blobs are degraded, and the stop check says %+v", array.hung.Load(), status.Blobs.Degraded, check)
+	if check := n2.checkStop(t); check.Ready || array.hung.Load() == 0 {
+		t.Errorf("after %d calls have hung, the stop check says %+v", array.hung.Load(), check)
 	}
 	c.Eventually(3*time.Minute, "the shards are rebuilt on the sound disk", func() error {
 		if check := n2.checkStop(t); !check.Ready {
@@ -156,11 +156,13 @@ func testShardsOutOfReachHideNoTag(t *testing.T) {
 	defer end()
 	c.Eventually(3*time.Minute, "blobs are out of reach", func() error {
 		status, err := n3.Status()
-		if err == nil && status.Blobs.OutOfReach < 2 {
-			return fmt.Errorf("%+v", status.Blobs)
+		degraded, countErr := n3.running().Metadata().CountDegraded()
+		if err == nil && (status.Blobs.OutOfReach < 2 || degraded < 2) {
+			return fmt.Errorf("%+v, and %d extents lack shards on record", status.Blobs, degraded)
 		}
-		return err
+		return errors.Join(err, countErr)
 	})
+	time.Sleep(30 * time.Second) // of virtual time, in which the second node reports its shards
 	for i := range images {
 		_, _, err := n3.expect(http.StatusOK, http.MethodHead, fmt.Sprint("/v2/app/manifests/t", i), nil)
 		c.must(err)
@@ -226,7 +228,7 @@ func testOneStartWithEmptyMountPoint(t *testing.T) {
 	c := StartWithTokens(t, 3, nil)
 	n1, n3 := c.Members[0], c.Members[2]
 	n3.Stop()
-	n3.Config.Token = c.Token(10) // as in a cluster whose nodes keep their token
+	n3.Config.Token = c.Token(1) // The empty folder uses it up.
 	n3.Start()
 	n3.WaitReady()
 	passHeartbeats()

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -132,8 +133,14 @@ func TestRefillTaskReadsAllLayers(t *testing.T) { nettest.Run(t, testRefillTaskR
 func testRefillTaskReadsAllLayers(t *testing.T) {
 	c, layer := startWithBackup(t)
 	n1 := c.Members[0]
-	c.Members[1].emptyShards()
-	c.Members[2].emptyShards()
+	for _, m := range c.Members[1:] { // The last byte of each shard rots, which no reader has met.
+		extent := m.extentsOf(t, Digest(layer))[0]
+		path := m.shardFile(extent, slices.Index(extent.GetHolders(), m.running().ID()))
+		content, err := os.ReadFile(path)
+		c.must(err)
+		content[len(layer)/2-1]++
+		c.must(os.WriteFile(path, content, 0o600))
+	}
 	if task, faults := n1.refill(""); task.Blobs != 1 || task.Faults != 0 {
 		t.Errorf("the task is %+v, with %s", task, faults)
 	}

@@ -39,7 +39,7 @@ func (o *Operations) counts() *Counts {
 
 // CountBlobs counts the blobs by how many of their shards are on nodes that answer.
 func CountBlobs(ctx context.Context, store *metadata.Store, peers *peers.Watcher) (BlobCounts, error) {
-	counts, err := store.CountBlobsAndDisks(ctx, func(nodeID string) bool { return !peers.Reachable(nodeID) }, peers.LackingDisks())
+	counts, err := store.CountBlobsAndDisks(ctx, func(nodeID string) bool { return !peers.HasItsShards(nodeID) }, peers.LackingDisks())
 	if err != nil {
 		return BlobCounts{}, fmt.Errorf("count blobs: %w", err)
 	}

@@ -102,7 +102,7 @@ func (s *Status) judgePlacement(in situation) {
 
 // judgeDisks adds the disks that have failed or are full. Slow ones are only noted, since everything works with them.
 func (s *Status) judgeDisks() {
-	remedy := "its shards are no longer needed: mount it again or replace it"
+	remedy := "no blob lacks shards: mount it again or replace it"
 	if s.Blobs.Degraded+s.Blobs.Lost > 0 || s.Blobs.AgeMS < 0 || slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.diskInDoubt }) {
 		remedy = "it may have last copies, so keep it until no blob lacks shards: mount it again if you can"
 	}

@@ -223,7 +223,7 @@ func (o *Operations) nodeStatus(member *atoll.Node, raft consensus.Status) NodeS
 		s.CapacityBytes = cmp.Or(stats.CapacityBytes, s.CapacityBytes)
 		s.StateFile = stateFileOf(stats.StateFile)
 		s.filledByOthers = stats.LogDiskFull
-		s.diskInDoubt = stats.DiskInDoubt
+		s.diskInDoubt = stats.DiskInDoubt || stats.HidesShards
 		s.Release = cmp.Or(stats.Release, upgrade.UnknownRelease)
 		s.ignoresZones = !member.Witness && !slices.Contains(stats.Levels, zoneLevel)
 		s.SyncMicroseconds, s.RolledBack = stats.SyncUs, stats.RolledBack && reachable

@@ -71,7 +71,7 @@ func (s *Status) reachRemedy() string {
 		return s.bringBack(holders)
 	}
 	if holders := s.namesOf(NodeStatus.lacksDisk); len(holders) > 0 {
-		return fmt.Sprintf("mount the missing disks of %s again, and restart", listOf(holders, "and"))
+		return fmt.Sprintf("mount the missing disks of %s again", listOf(holders, "and"))
 	}
 	return "bring back the nodes that hold their shards"
 }

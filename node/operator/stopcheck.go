@@ -94,7 +94,7 @@ func (o *Operations) checkAbsence(ctx context.Context, absent *atoll.Node) (*Sto
 		object("too few data nodes would be left: pushes would be refused until this node is back")
 	}
 	if len(well) > 0 {
-		losses, err := o.Store.Losses(ctx, absent.Id, func(id string) bool { return !well[id] })
+		losses, err := o.Store.Losses(ctx, absent.Id, func(id string) bool { return !well[id] || !o.Peers.HasItsShards(id) })
 		if err != nil {
 			return nil, fmt.Errorf("find the data that only this node has: %w", err)
 		}
@@ -140,12 +140,10 @@ func (o *Operations) faultOf(member *atoll.Node, asked time.Time) string {
 		return "is in maintenance"
 	case member.Id != o.Self.Id && (!ok || time.Now().Add(-age).Before(asked)):
 		return "does not answer"
-	case !o.Peers.HasItsShards(member.Id):
-		return "has a disk that fails, so some of its shards may be out of reach"
+	case stats.GetRescuing(), member.Id == o.Self.Id && o.Blobs.IsRescuing():
+		return "is storing part of a push again, for which it needs all other nodes"
 	case member.Id == o.Self.Id:
 		return ""
-	case stats.Rescuing:
-		return "is storing part of a push again, for which it needs all other nodes"
 	case stats.Closing:
 		return "is stopping"
 	case stats.RolledBack:

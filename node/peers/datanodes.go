@@ -69,13 +69,13 @@ func setSpace(info *blobstore.NodeInfo, measured blobstore.NodeInfo) {
 	info.CapacityBytes = cmp.Or(measured.CapacityBytes, info.CapacityBytes)
 }
 
-// HasItsShards reports whether a node can be counted on for the shards that the records have there: it answers, and no disk is in doubt.
+// HasItsShards reports whether a node answers, and can read the shards that the records count there.
 func (p *Watcher) HasItsShards(nodeID string) bool {
 	if nodeID == p.id {
-		return !p.ownInfo().DiskInDoubt
+		return !p.OwnHeartbeat().GetHidesShards()
 	}
 	stats, _, _ := p.LastHeartbeat(nodeID)
-	return p.Reachable(nodeID) && !stats.GetDiskInDoubt()
+	return p.Reachable(nodeID) && !stats.GetHidesShards()
 }
 
 // LackingDisks returns the ids of the nodes whose missing shards may merely be out of reach, on a disk that fails or has just returned.

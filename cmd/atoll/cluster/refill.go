@@ -23,9 +23,9 @@ func NewRefillCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "refill",
 		Short: "Store lost layers again from other copies, or from an old disk",
-		Long: `Read the beginning of every layer, and try all sources for those that are lost or can't be
-read. The command lists those that stay so with their images, and fails if there are any.
-The leader tries the sources by itself, at least every 10 minutes.
+		Long: `Try all sources for the layers that are lost or can't be read. The command lists those that
+stay so with their images, and fails if there are any. Otherwise it goes on to read all
+layers, which takes long. The leader tries the sources by itself, at least every 10 minutes.
 
 With --from, the node first searches a folder for what the cluster lacks: the data folder
 of a former node, one of its disks, or a copy. It only reads shards and cached layers there.

@@ -99,10 +99,12 @@ func (f *exportFlags) run(cmd *cobra.Command, patterns []string) error {
 	if err != nil {
 		return err
 	}
+	watchdog := cli.WarnOfStandstill(cmd.ErrOrStderr(), f.to)
+	defer watchdog.Disarm()
 	report := &transfer.Report{}
 	err = writeLayout(f.to, func(target *layout.Writer) (err error) {
 		target.Without, target.Notice = without, notice
-		switch report, err = copyWithProgress(cmd, source, target, selections, transfer.Options{SkipBanned: true}); {
+		switch report, err = copyWithProgress(cmd, watchdog, source, target, selections, transfer.Options{SkipBanned: true}); {
 		case err != nil:
 			return err
 		case report.Faults > 0:

@@ -208,8 +208,10 @@ type importReport struct {
 }
 
 func (f *importFlags) copy(cmd *cobra.Command, source transfer.Source, target transfer.Target, selections []transfer.Selection) (err error) {
+	watchdog := cli.WarnOfStandstill(cmd.ErrOrStderr(), "the source")
+	defer watchdog.Disarm()
 	var report importReport
-	report.Report, err = copyWithProgress(cmd, source, target, selections, f.options)
+	report.Report, err = copyWithProgress(cmd, watchdog, source, target, selections, f.options)
 	if err != nil {
 		err = fmt.Errorf("the import has stopped: %w\nrun the same command again to continue", err)
 	} else if images, isHarbor := source.(*harbor.Images); isHarbor {

@@ -10,19 +10,18 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/tty"
+	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/gateway/transfer"
 )
 
 // logInterval is the time between lines of progress that go to no terminal.
 const logInterval = 10 * time.Second
 
-// copyWithProgress is transfer.Copy that tells on standard error how far it is.
-func copyWithProgress(cmd *cobra.Command, source transfer.Source, target transfer.Target, selections []transfer.Selection, options transfer.Options) (*transfer.Report, error) {
+// copyWithProgress is transfer.Copy that tells on standard error how far it is, and the watchdog of all progress.
+func copyWithProgress(cmd *cobra.Command, watchdog *flow.Watchdog, source transfer.Source, target transfer.Target, selections []transfer.Selection, options transfer.Options) (*transfer.Report, error) {
 	w := cmd.ErrOrStderr()
 	terminal := tty.Is(w)
 	began, logged, width := time.Now(), time.Now(), 0
-	watchdog := cli.WarnOfStandstill(w, "the file, the other registry")
-	defer watchdog.Disarm()
 	var last transfer.Counts
 	options.Progress = func(n transfer.Counts) {
 		if n != last {

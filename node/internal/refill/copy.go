@@ -21,7 +21,7 @@ const (
 	maxCopies = 4 * workers
 )
 
-var errStalled = fmt.Errorf("%w, and it was given up", flow.ErrStandstill)
+var errStalled = fmt.Errorf("%w, and it was given up after another", flow.ErrStandstill)
 
 // refill stores a blob from a source as this node reaches it.
 func (r *Refiller) refill(ctx context.Context, source Source, digest string) error {

@@ -22,22 +22,30 @@ const (
 	readers = 16
 )
 
+// depth says how much of a blob is read.
+type depth int
+
+const (
+	// firstStripes is the beginning of each extent, and all of those with a shard that is known to be damaged.
+	firstStripes depth = iota
+	allBytes
+)
+
 // KeepReading records which blobs stay unreadable, and ends lost uploads, until ctx ends. It is a duty of the leader.
 func (r *Refiller) KeepReading(ctx context.Context) {
 	var failures map[string]int
 	for pause := readPause; loop.Poll(ctx, pause) == nil; {
 		began := time.Now()
-		canStore := r.Blobs.CheckPush() == nil // If not, most nodes have a fault, which has to pass before anything can be mended.
-		if canStore {
+		// If no blob can be stored, or all nodes have a failing disk, most have a fault, which has to pass before anything can be mended.
+		mayRefill := r.Blobs.CheckPush() == nil && !r.Blobs.AllHaveDisksInDoubt()
+		if mayRefill && !slices.Contains(slices.Collect(maps.Values(r.Peers.LackingDisks())), true) {
 			_ = r.Store.CancelLostUploads(ctx) // The next round tries again.
 		}
-		lacksDisk := r.Peers.LackingDisks()
-		mayRefill := canStore && !r.Blobs.AllHaveDisksInDoubt()
-		isSuspect := func(id string) bool { return mayRefill && (!r.Peers.Reachable(id) || lacksDisk[id]) }
+		isSuspect := func(id string) bool { return mayRefill && r.isAbsent(id) }
 		suspects, _, _ := r.Store.FindLostWithout(ctx, isSuspect) // A damaged state ends the node.
 		isLasting := func(digest string) bool { return failures[digest]+1 >= maxFailures }
 		next := map[string]int{}
-		for _, digest := range r.judgeAll(ctx, suspects, isLasting, func(string) {}) {
+		for _, digest := range r.judgeAll(ctx, suspects, firstStripes, isLasting, func(string) {}) {
 			next[digest] = failures[digest] + 1
 		}
 		failures = next
@@ -45,15 +53,18 @@ func (r *Refiller) KeepReading(ctx context.Context) {
 	}
 }
 
+// isAbsent reports whether the records may count shards on a node that can't be read there.
+func (r *Refiller) isAbsent(id string) bool { return !r.Peers.HasItsShards(id) }
+
 // judgeAll returns those of the blobs that can't be read, sorted. isLasting says whether a failure is to be recorded.
-func (r *Refiller) judgeAll(ctx context.Context, blobs map[string]bool, isLasting func(digest string) bool, tell func(string)) []string {
+func (r *Refiller) judgeAll(ctx context.Context, blobs map[string]bool, depth depth, isLasting func(digest string) bool, tell func(string)) []string {
 	digests := slices.Sorted(maps.Keys(blobs))
 	var running errgroup.Group
 	running.SetLimit(readers)
 	for i := 0; i < len(digests) && ctx.Err() == nil; i++ {
 		tell(fmt.Sprintf("checking blob %d of %d", i+1, len(digests)))
 		running.Go(func() error {
-			if r.judge(ctx, digests[i], isLasting(digests[i])) {
+			if r.judge(ctx, digests[i], depth, isLasting(digests[i])) {
 				digests[i] = ""
 			}
 			return nil
@@ -64,12 +75,12 @@ func (r *Refiller) judgeAll(ctx context.Context, blobs map[string]bool, isLastin
 }
 
 // judge reports whether a blob can be read, and records if that has changed.
-func (r *Refiller) judge(ctx context.Context, digest string, isLasting bool) (readable bool) {
+func (r *Refiller) judge(ctx context.Context, digest string, depth depth, isLasting bool) (readable bool) {
 	loss, _ := r.Store.LocalLoss(digest)                 // A damaged state ends the node.
 	if !loss.GetUnreadable() && r.Store.IsLost(digest) { // The records say enough.
 		return false
 	}
-	readable = r.probe(ctx, digest) == nil
+	readable = r.probe(ctx, digest, depth) == nil
 	hasChanged := readable == loss.GetUnreadable()
 	if hasChanged && (readable || isLasting) {
 		_ = r.Store.NoteUnreadable(ctx, digest, !readable) // It fails below its level. The next read tries again.
@@ -77,15 +88,15 @@ func (r *Refiller) judge(ctx context.Context, digest string, isLasting bool) (re
 	return readable
 }
 
-// probe reads the first stripe of each of a blob's extents, and all of those with a shard that is known to be damaged.
-func (r *Refiller) probe(ctx context.Context, digest string) error {
+// probe reads a blob.
+func (r *Refiller) probe(ctx context.Context, digest string, depth depth) error {
 	blob, err := r.Store.StoredBlob(ctx, digest)
 	if err != nil {
 		return err
 	}
 	for _, extent := range blob.GetExtents() {
 		length := extent.GetSize()
-		if len(extent.GetDamagedShards()) == 0 {
+		if depth == firstStripes && len(extent.GetDamagedShards()) == 0 {
 			length = min(length, uint64(extent.GetLayout().GetDataShards())*uint64(extent.GetLayout().GetCellBytes()))
 		}
 		if err := r.shardsOf(ctx, []*proto.Extent{extent}).copy(io.Discard, 0, length); err != nil {

@@ -50,9 +50,22 @@ func (r *Refiller) checkTask(ctx context.Context, dir string) error {
 
 // tryAll tries all sources for all lost blobs, as an operator's task. dir is an old folder to search first, or empty. The task counts
 // the blobs that were stored again, and its faults are those that stay lost.
+//
+// Reading all blobs takes long, so that comes last, and only if the task would otherwise succeed.
 func (r *Refiller) tryAll(ctx context.Context, dir string, t *task.Task) error {
-	lost, err := r.recordAll(ctx, t)
-	if err != nil {
+	var done tally
+	if err := r.tryLost(ctx, dir, firstStripes, t, &done); err != nil || done.faults > 0 {
+		return err
+	}
+	return r.tryLost(ctx, dir, allBytes, t, &done)
+}
+
+// tally counts the outcomes of a task.
+type tally struct{ blobs, bytes, faults uint64 }
+
+func (r *Refiller) tryLost(ctx context.Context, dir string, depth depth, t *task.Task, done *tally) error {
+	lost, err := r.recordAll(ctx, depth, t)
+	if err != nil || depth == allBytes && len(lost) == 0 {
 		return err
 	}
 	sources := r.sources
@@ -68,7 +81,6 @@ func (r *Refiller) tryAll(ctx context.Context, dir string, t *task.Task) error {
 		skipped = folder.describeSkipped("")
 		sources = append([]Source{{Name: OldFolder, Copy: folder.copy}}, sources...)
 	}
-	var blobs, bytes uint64
 	for i, digest := range lost {
 		stopTelling := loop.Start(ctx, func(ctx context.Context) {
 			for range loop.Ticks(ctx, time.Second) {
@@ -87,10 +99,12 @@ func (r *Refiller) tryAll(ctx context.Context, dir string, t *task.Task) error {
 		case metadata.IsAbsent(err):
 		case err != nil:
 			return err
-		case len(result.tried) == 0 && r.probe(ctx, digest) == nil:
-			blobs, bytes = blobs+1, bytes+blob.GetSize()
-			t.Progress(blobs, 0, bytes)
+		case len(result.tried) == 0 && r.probe(ctx, digest, depth) == nil:
+			done.blobs++
+			done.bytes += blob.GetSize()
+			t.Progress(done.blobs, 0, done.bytes)
 		default:
+			done.faults++
 			fault, err := verify.BlobFault(ctx, r.Store, digest, r.explain(digest, result))
 			if err != nil {
 				return err
@@ -108,23 +122,25 @@ func (r *Refiller) explain(digest string, result outcome) string {
 	switch {
 	case slices.ContainsFunc(result.tried, wasNotStored):
 		return "it can't be stored again yet: start or add nodes, or make room, and the refill begins by itself"
+	case len(result.tried) == 0:
+		return "too few of its shards can be read, and no source was tried: run this again once their nodes are down or the upgrade is final"
 	case breaks:
 		return "too few of its shards are left, and no source has it: push the images again, or show the node an old disk with --from"
 	}
 	return "too few of its shards can be read, and no copy is known: bring back the nodes and disks that 'atoll status' misses"
 }
 
-// recordAll probes all blobs, and returns those that are lost or unreadable, once each has its Loss.
-func (r *Refiller) recordAll(ctx context.Context, t *task.Task) ([]string, error) {
+// recordAll returns the blobs that are lost or unreadable, once each has its Loss. It reads the suspects, or all bytes of all blobs.
+func (r *Refiller) recordAll(ctx context.Context, depth depth, t *task.Task) ([]string, error) {
 	if err := r.Store.CatchUp(ctx); err != nil {
 		return nil, err
 	}
 	always := func(string) bool { return true }
-	blobs, _, err := r.Store.FindLostWithout(ctx, always) // That is all blobs with shards.
+	blobs, _, err := r.Store.FindLostWithout(ctx, func(id string) bool { return depth == allBytes || r.isAbsent(id) })
 	if err != nil {
 		return nil, err
 	}
-	lost := r.judgeAll(ctx, blobs, always, t.Describe)
+	lost := r.judgeAll(ctx, blobs, depth, always, t.Describe)
 	if err := r.Store.ReviewLosses(ctx, lost); err != nil {
 		return nil, err
 	}

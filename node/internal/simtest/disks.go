@@ -99,7 +99,7 @@ func (s *step) startWithoutDisk() {
 	if m == nil || len(m.site.machines) < 3 {
 		return
 	}
-	token, err := call(s.world, bySocket(m), operator.CreateJoinTokenOp, operator.CreateJoinTokenInput{TTL: "2h", Uses: "2"})
+	token, err := call(s.world, bySocket(m), operator.CreateJoinTokenOp, operator.CreateJoinTokenInput{TTL: "2h", Uses: "1"})
 	if err == nil && s.chance(50) { // Many nodes have a token that has ended.
 		err = request(s, bySocket(m), operator.RevokeJoinTokenOp, operator.RevokeJoinTokenInput{ID: token.ID})()
 	}
