@@ -91,14 +91,14 @@ func (w *gateWalk) pushImage() {
 	tag := fmt.Sprint("v", len(w.images))
 	image := &walkImage{name: "prod/app:" + tag, served: map[string]bool{}}
 	musl := []string{fmt.Sprint("1.2.5-r", w.IntN(5)), fmt.Sprint("1.2.5-r", w.IntN(5))}
-	platform := func(n int) string { return w.pushAlpine(tag, fmt.Sprint("3.20.", 2*len(w.images)+n), musl[n]) }
+	release := func(n int) string { return fmt.Sprint("3.20.", 2*len(w.images)+n) }
+	platform := func(n int) string { return w.pushAlpine(tag, release(n), musl[n]) }
 	image.digests = []string{platform(0)}
 	var list string
 	if w.IntN(2) == 0 {
-		second := platform(1)
+		second := w.pushLayers("staging/app", tag, alpineLayer(release(1), musl[1]))
 		list = index(image.digests[0], second)
 		image.digests = []string{nodetest.Digest([]byte(list)), image.digests[0], second}
-		w.atoll("delete --forever prod/app@" + second)
 		w.http(http.StatusCreated, "PUT", "/v2/prod/app/manifests/"+tag, list)
 	}
 	if w.IntN(4) > 0 {

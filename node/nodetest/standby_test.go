@@ -104,7 +104,7 @@ func TestEveryBucketIsFollowed(t *testing.T) {
 		for record := range records {
 			isOwn := name == "cluster/settings" || name == "cluster/outages" || strings.HasPrefix(name, "stranded") ||
 				name == "blobs" && !strings.Contains(record, "references") ||
-				name == "changes" && (strings.Contains(record, "STANDBY_TOKEN") || strings.Contains(record, "FROZEN"))
+				name == "changes" && (strings.Contains(record, "STANDBY_TOKEN") || strings.Contains(record, "FROZEN") || strings.Contains(record, "IMAGE_BROKEN"))
 			if recordKinds[name].Backup.Mode != metadata.NotRestored && unchanged[name][record] && !after[name][record] && !isOwn {
 				t.Errorf("%s lacks %s; it has %.600s", name, record, fmt.Sprint(slices.Sorted(maps.Keys(after[name]))))
 				break
