@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -108,7 +109,7 @@ func (v view) pull(c registryClient, reference string) (result string, owed erro
 		}
 		return "no copy is left: " + told(err), owed
 	} else if ok && v.site.overwhelmed {
-		what += ", whose layer the last damage has left in" + v.site.left[lost.digest]
+		what += ", whose layer the last damage has left in" + cmp.Or(v.site.left[lost.digest], " shards") // Surveys name no layer of several extents.
 	}
 	isFinal := statusOf(err) == http.StatusNotFound || served == nil && slices.Contains([]int{401, 403}, statusOf(err))
 	if isFinal && (served == nil || v.holds(c.repository, served.digest).must && v.mustServe(c.repository, served.digest)) {
