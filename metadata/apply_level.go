@@ -176,6 +176,10 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Mirror.platforms":               3,
 	"atoll.v1.MirrorRun.paused_until_unix_ms": MirrorPauseLevel,
 
+	"atoll.v1.Upstream.bytes_per_second": 7,
+	"atoll.v1.Upstream.no_watch":         7,
+	"atoll.v1.Mirror.bytes_per_second":   7,
+
 	"atoll.v1.Command.upstream_revision": upstreamsLevel,
 
 	"atoll.v1.Command.keep_history":               historyLevel,

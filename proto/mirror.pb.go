@@ -55,10 +55,12 @@ type Mirror struct {
 	// How many leading elements a name loses before it gets the prefix; -1 for all but the last. Level 4.
 	Strip int32 `protobuf:"varint,19,opt,name=strip,proto3" json:"strip,omitempty"`
 	// Level 6.
-	MinAge        *MinAge `protobuf:"bytes,20,opt,name=min_age,json=minAge,proto3" json:"min_age,omitempty"`
-	Sealed        *Sealed `protobuf:"bytes,500,opt,name=sealed,proto3" json:"sealed,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	MinAge *MinAge `protobuf:"bytes,20,opt,name=min_age,json=minAge,proto3" json:"min_age,omitempty"`
+	// The bandwidth for its blobs; 0 for no limit. Level 7.
+	BytesPerSecond uint64  `protobuf:"varint,21,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
+	Sealed         *Sealed `protobuf:"bytes,500,opt,name=sealed,proto3" json:"sealed,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Mirror) Reset() {
@@ -229,6 +231,13 @@ func (x *Mirror) GetMinAge() *MinAge {
 		return x.MinAge
 	}
 	return nil
+}
+
+func (x *Mirror) GetBytesPerSecond() uint64 {
+	if x != nil {
+		return x.BytesPerSecond
+	}
+	return 0
 }
 
 func (x *Mirror) GetSealed() *Sealed {
@@ -803,7 +812,7 @@ var File_mirror_proto protoreflect.FileDescriptor
 const file_mirror_proto_rawDesc = "" +
 	"\n" +
 	"\fmirror.proto\x12\batoll.v1\x1a\n" +
-	"seal.proto\x1a\x0esighting.proto\"\xb9\x04\n" +
+	"seal.proto\x1a\x0esighting.proto\"\xe3\x04\n" +
 	"\x06Mirror\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1a\n" +
@@ -825,7 +834,8 @@ const file_mirror_proto_rawDesc = "" +
 	"\rpassword_file\x18\x11 \x01(\tR\fpasswordFile\x12\x1c\n" +
 	"\tplatforms\x18\x12 \x03(\tR\tplatforms\x12\x14\n" +
 	"\x05strip\x18\x13 \x01(\x05R\x05strip\x12)\n" +
-	"\amin_age\x18\x14 \x01(\v2\x10.atoll.v1.MinAgeR\x06minAge\x12)\n" +
+	"\amin_age\x18\x14 \x01(\v2\x10.atoll.v1.MinAgeR\x06minAge\x12(\n" +
+	"\x10bytes_per_second\x18\x15 \x01(\x04R\x0ebytesPerSecond\x12)\n" +
 	"\x06sealed\x18\xf4\x03 \x01(\v2\x10.atoll.v1.SealedR\x06sealed\"\xa7\x04\n" +
 	"\x0eMirrorProgress\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +

@@ -72,7 +72,7 @@ func (x UpstreamQuestion_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use UpstreamQuestion_Kind.Descriptor instead.
 func (UpstreamQuestion_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_upstream_proto_rawDescGZIP(), []int{3, 0}
+	return file_upstream_proto_rawDescGZIP(), []int{4, 0}
 }
 
 // Upstream is another registry. The repositories below "name/" are filled from it.
@@ -100,7 +100,11 @@ type Upstream struct {
 	// Its images that sites report as running are fetched whole. From level 6 on.
 	KeepRunning bool `protobuf:"varint,12,opt,name=keep_running,json=keepRunning,proto3" json:"keep_running,omitempty"`
 	// From level 6 on.
-	MinAge        *MinAge `protobuf:"bytes,13,opt,name=min_age,json=minAge,proto3" json:"min_age,omitempty"`
+	MinAge *MinAge `protobuf:"bytes,13,opt,name=min_age,json=minAge,proto3" json:"min_age,omitempty"`
+	// The bandwidth for its blobs; 0 for no limit. From level 7 on.
+	BytesPerSecond uint64 `protobuf:"varint,14,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
+	// Its tags are checked only when clients ask. From level 7 on.
+	NoWatch       bool    `protobuf:"varint,15,opt,name=no_watch,json=noWatch,proto3" json:"no_watch,omitempty"`
 	Sealed        *Sealed `protobuf:"bytes,500,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -227,6 +231,20 @@ func (x *Upstream) GetMinAge() *MinAge {
 	return nil
 }
 
+func (x *Upstream) GetBytesPerSecond() uint64 {
+	if x != nil {
+		return x.BytesPerSecond
+	}
+	return 0
+}
+
+func (x *Upstream) GetNoWatch() bool {
+	if x != nil {
+		return x.NoWatch
+	}
+	return false
+}
+
 func (x *Upstream) GetSealed() *Sealed {
 	if x != nil {
 		return x.Sealed
@@ -324,6 +342,50 @@ func (x *DeleteUpstream) GetName() string {
 	return ""
 }
 
+type UpstreamGiveWay struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpstreamGiveWay) Reset() {
+	*x = UpstreamGiveWay{}
+	mi := &file_upstream_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpstreamGiveWay) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpstreamGiveWay) ProtoMessage() {}
+
+func (x *UpstreamGiveWay) ProtoReflect() protoreflect.Message {
+	mi := &file_upstream_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpstreamGiveWay.ProtoReflect.Descriptor instead.
+func (*UpstreamGiveWay) Descriptor() ([]byte, []int) {
+	return file_upstream_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *UpstreamGiveWay) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
 type UpstreamQuestion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  UpstreamQuestion_Kind  `protobuf:"varint,1,opt,name=kind,proto3,enum=atoll.v1.UpstreamQuestion_Kind" json:"kind,omitempty"`
@@ -337,7 +399,7 @@ type UpstreamQuestion struct {
 
 func (x *UpstreamQuestion) Reset() {
 	*x = UpstreamQuestion{}
-	mi := &file_upstream_proto_msgTypes[3]
+	mi := &file_upstream_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -349,7 +411,7 @@ func (x *UpstreamQuestion) String() string {
 func (*UpstreamQuestion) ProtoMessage() {}
 
 func (x *UpstreamQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_upstream_proto_msgTypes[3]
+	mi := &file_upstream_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -362,7 +424,7 @@ func (x *UpstreamQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpstreamQuestion.ProtoReflect.Descriptor instead.
 func (*UpstreamQuestion) Descriptor() ([]byte, []int) {
-	return file_upstream_proto_rawDescGZIP(), []int{3}
+	return file_upstream_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *UpstreamQuestion) GetKind() UpstreamQuestion_Kind {
@@ -397,7 +459,7 @@ type UpstreamFetch struct {
 
 func (x *UpstreamFetch) Reset() {
 	*x = UpstreamFetch{}
-	mi := &file_upstream_proto_msgTypes[4]
+	mi := &file_upstream_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -409,7 +471,7 @@ func (x *UpstreamFetch) String() string {
 func (*UpstreamFetch) ProtoMessage() {}
 
 func (x *UpstreamFetch) ProtoReflect() protoreflect.Message {
-	mi := &file_upstream_proto_msgTypes[4]
+	mi := &file_upstream_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -422,7 +484,7 @@ func (x *UpstreamFetch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpstreamFetch.ProtoReflect.Descriptor instead.
 func (*UpstreamFetch) Descriptor() ([]byte, []int) {
-	return file_upstream_proto_rawDescGZIP(), []int{4}
+	return file_upstream_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *UpstreamFetch) GetRepository() string {
@@ -463,7 +525,7 @@ type UpstreamAnswer struct {
 
 func (x *UpstreamAnswer) Reset() {
 	*x = UpstreamAnswer{}
-	mi := &file_upstream_proto_msgTypes[5]
+	mi := &file_upstream_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -475,7 +537,7 @@ func (x *UpstreamAnswer) String() string {
 func (*UpstreamAnswer) ProtoMessage() {}
 
 func (x *UpstreamAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_upstream_proto_msgTypes[5]
+	mi := &file_upstream_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -488,7 +550,7 @@ func (x *UpstreamAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpstreamAnswer.ProtoReflect.Descriptor instead.
 func (*UpstreamAnswer) Descriptor() ([]byte, []int) {
-	return file_upstream_proto_rawDescGZIP(), []int{5}
+	return file_upstream_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *UpstreamAnswer) GetFailure() *UpstreamFailure {
@@ -547,7 +609,7 @@ type UpstreamFailure struct {
 
 func (x *UpstreamFailure) Reset() {
 	*x = UpstreamFailure{}
-	mi := &file_upstream_proto_msgTypes[6]
+	mi := &file_upstream_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -559,7 +621,7 @@ func (x *UpstreamFailure) String() string {
 func (*UpstreamFailure) ProtoMessage() {}
 
 func (x *UpstreamFailure) ProtoReflect() protoreflect.Message {
-	mi := &file_upstream_proto_msgTypes[6]
+	mi := &file_upstream_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -572,7 +634,7 @@ func (x *UpstreamFailure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpstreamFailure.ProtoReflect.Descriptor instead.
 func (*UpstreamFailure) Descriptor() ([]byte, []int) {
-	return file_upstream_proto_rawDescGZIP(), []int{6}
+	return file_upstream_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *UpstreamFailure) GetStatus() uint32 {
@@ -611,7 +673,7 @@ type UpstreamReportRequest struct {
 
 func (x *UpstreamReportRequest) Reset() {
 	*x = UpstreamReportRequest{}
-	mi := &file_upstream_proto_msgTypes[7]
+	mi := &file_upstream_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -623,7 +685,7 @@ func (x *UpstreamReportRequest) String() string {
 func (*UpstreamReportRequest) ProtoMessage() {}
 
 func (x *UpstreamReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_upstream_proto_msgTypes[7]
+	mi := &file_upstream_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -636,7 +698,7 @@ func (x *UpstreamReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpstreamReportRequest.ProtoReflect.Descriptor instead.
 func (*UpstreamReportRequest) Descriptor() ([]byte, []int) {
-	return file_upstream_proto_rawDescGZIP(), []int{7}
+	return file_upstream_proto_rawDescGZIP(), []int{8}
 }
 
 type UpstreamReport struct {
@@ -649,7 +711,7 @@ type UpstreamReport struct {
 
 func (x *UpstreamReport) Reset() {
 	*x = UpstreamReport{}
-	mi := &file_upstream_proto_msgTypes[8]
+	mi := &file_upstream_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -661,7 +723,7 @@ func (x *UpstreamReport) String() string {
 func (*UpstreamReport) ProtoMessage() {}
 
 func (x *UpstreamReport) ProtoReflect() protoreflect.Message {
-	mi := &file_upstream_proto_msgTypes[8]
+	mi := &file_upstream_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -674,7 +736,7 @@ func (x *UpstreamReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpstreamReport.ProtoReflect.Descriptor instead.
 func (*UpstreamReport) Descriptor() ([]byte, []int) {
-	return file_upstream_proto_rawDescGZIP(), []int{8}
+	return file_upstream_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *UpstreamReport) GetHealth() map[uint64]*UpstreamHealth {
@@ -697,13 +759,16 @@ type UpstreamHealth struct {
 	Remaining     int64 `protobuf:"varint,6,opt,name=remaining,proto3" json:"remaining,omitempty"`
 	WindowSeconds int64 `protobuf:"varint,7,opt,name=window_seconds,json=windowSeconds,proto3" json:"window_seconds,omitempty"`
 	LimitUnixMs   int64 `protobuf:"varint,8,opt,name=limit_unix_ms,json=limitUnixMs,proto3" json:"limit_unix_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// Of the node that watches it: since when some tags are unchecked, and what keeps the watch from them.
+	UncheckedUnixMs int64  `protobuf:"varint,9,opt,name=unchecked_unix_ms,json=uncheckedUnixMs,proto3" json:"unchecked_unix_ms,omitempty"`
+	WatchError      string `protobuf:"bytes,10,opt,name=watch_error,json=watchError,proto3" json:"watch_error,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *UpstreamHealth) Reset() {
 	*x = UpstreamHealth{}
-	mi := &file_upstream_proto_msgTypes[9]
+	mi := &file_upstream_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -715,7 +780,7 @@ func (x *UpstreamHealth) String() string {
 func (*UpstreamHealth) ProtoMessage() {}
 
 func (x *UpstreamHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_upstream_proto_msgTypes[9]
+	mi := &file_upstream_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -728,7 +793,7 @@ func (x *UpstreamHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpstreamHealth.ProtoReflect.Descriptor instead.
 func (*UpstreamHealth) Descriptor() ([]byte, []int) {
-	return file_upstream_proto_rawDescGZIP(), []int{9}
+	return file_upstream_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *UpstreamHealth) GetAnsweredUnixMs() int64 {
@@ -787,12 +852,26 @@ func (x *UpstreamHealth) GetLimitUnixMs() int64 {
 	return 0
 }
 
+func (x *UpstreamHealth) GetUncheckedUnixMs() int64 {
+	if x != nil {
+		return x.UncheckedUnixMs
+	}
+	return 0
+}
+
+func (x *UpstreamHealth) GetWatchError() string {
+	if x != nil {
+		return x.WatchError
+	}
+	return ""
+}
+
 var File_upstream_proto protoreflect.FileDescriptor
 
 const file_upstream_proto_rawDesc = "" +
 	"\n" +
 	"\x0eupstream.proto\x12\batoll.v1\x1a\n" +
-	"seal.proto\x1a\x0esighting.proto\"\x9b\x03\n" +
+	"seal.proto\x1a\x0esighting.proto\"\xe0\x03\n" +
 	"\bUpstream\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x12\n" +
@@ -807,11 +886,15 @@ const file_upstream_proto_rawDesc = "" +
 	" \x01(\x04R\brevision\x12#\n" +
 	"\rpassword_file\x18\v \x01(\tR\fpasswordFile\x12!\n" +
 	"\fkeep_running\x18\f \x01(\bR\vkeepRunning\x12)\n" +
-	"\amin_age\x18\r \x01(\v2\x10.atoll.v1.MinAgeR\x06minAge\x12)\n" +
+	"\amin_age\x18\r \x01(\v2\x10.atoll.v1.MinAgeR\x06minAge\x12(\n" +
+	"\x10bytes_per_second\x18\x0e \x01(\x04R\x0ebytesPerSecond\x12\x19\n" +
+	"\bno_watch\x18\x0f \x01(\bR\anoWatch\x12)\n" +
 	"\x06sealed\x18\xf4\x03 \x01(\v2\x10.atoll.v1.SealedR\x06sealed\"=\n" +
 	"\vPutUpstream\x12.\n" +
 	"\bupstream\x18\x01 \x01(\v2\x12.atoll.v1.UpstreamR\bupstream\"$\n" +
 	"\x0eDeleteUpstream\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"%\n" +
+	"\x0fUpstreamGiveWay\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\xc3\x01\n" +
 	"\x10UpstreamQuestion\x123\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1f.atoll.v1.UpstreamQuestion.KindR\x04kind\x12\x1e\n" +
@@ -848,7 +931,7 @@ const file_upstream_proto_rawDesc = "" +
 	"\x06health\x18\x01 \x03(\v2$.atoll.v1.UpstreamReport.HealthEntryR\x06health\x1aS\n" +
 	"\vHealthEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x04R\x03key\x12.\n" +
-	"\x05value\x18\x02 \x01(\v2\x18.atoll.v1.UpstreamHealthR\x05value:\x028\x01\"\x99\x02\n" +
+	"\x05value\x18\x02 \x01(\v2\x18.atoll.v1.UpstreamHealthR\x05value:\x028\x01\"\xe6\x02\n" +
 	"\x0eUpstreamHealth\x12(\n" +
 	"\x10answered_unix_ms\x18\x01 \x01(\x03R\x0eansweredUnixMs\x12$\n" +
 	"\x0efailed_unix_ms\x18\x02 \x01(\x03R\ffailedUnixMs\x12\x14\n" +
@@ -857,11 +940,16 @@ const file_upstream_proto_rawDesc = "" +
 	"\x05limit\x18\x05 \x01(\x03R\x05limit\x12\x1c\n" +
 	"\tremaining\x18\x06 \x01(\x03R\tremaining\x12%\n" +
 	"\x0ewindow_seconds\x18\a \x01(\x03R\rwindowSeconds\x12\"\n" +
-	"\rlimit_unix_ms\x18\b \x01(\x03R\vlimitUnixMs2\xcb\x01\n" +
+	"\rlimit_unix_ms\x18\b \x01(\x03R\vlimitUnixMs\x12*\n" +
+	"\x11unchecked_unix_ms\x18\t \x01(\x03R\x0funcheckedUnixMs\x12\x1f\n" +
+	"\vwatch_error\x18\n" +
+	" \x01(\tR\n" +
+	"watchError2\x8b\x02\n" +
 	"\tUpstreams\x12;\n" +
 	"\x03Ask\x12\x1a.atoll.v1.UpstreamQuestion\x1a\x18.atoll.v1.UpstreamAnswer\x12<\n" +
 	"\x05Fetch\x12\x17.atoll.v1.UpstreamFetch\x1a\x18.atoll.v1.UpstreamAnswer0\x01\x12C\n" +
-	"\x06Report\x12\x1f.atoll.v1.UpstreamReportRequest\x1a\x18.atoll.v1.UpstreamReportB&Z$github.com/atollregistry/atoll/protob\x06proto3"
+	"\x06Report\x12\x1f.atoll.v1.UpstreamReportRequest\x1a\x18.atoll.v1.UpstreamReport\x12>\n" +
+	"\aGiveWay\x12\x19.atoll.v1.UpstreamGiveWay\x1a\x18.atoll.v1.UpstreamAnswerB&Z$github.com/atollregistry/atoll/protob\x06proto3"
 
 var (
 	file_upstream_proto_rawDescOnce sync.Once
@@ -876,39 +964,42 @@ func file_upstream_proto_rawDescGZIP() []byte {
 }
 
 var file_upstream_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_upstream_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_upstream_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_upstream_proto_goTypes = []any{
 	(UpstreamQuestion_Kind)(0),    // 0: atoll.v1.UpstreamQuestion.Kind
 	(*Upstream)(nil),              // 1: atoll.v1.Upstream
 	(*PutUpstream)(nil),           // 2: atoll.v1.PutUpstream
 	(*DeleteUpstream)(nil),        // 3: atoll.v1.DeleteUpstream
-	(*UpstreamQuestion)(nil),      // 4: atoll.v1.UpstreamQuestion
-	(*UpstreamFetch)(nil),         // 5: atoll.v1.UpstreamFetch
-	(*UpstreamAnswer)(nil),        // 6: atoll.v1.UpstreamAnswer
-	(*UpstreamFailure)(nil),       // 7: atoll.v1.UpstreamFailure
-	(*UpstreamReportRequest)(nil), // 8: atoll.v1.UpstreamReportRequest
-	(*UpstreamReport)(nil),        // 9: atoll.v1.UpstreamReport
-	(*UpstreamHealth)(nil),        // 10: atoll.v1.UpstreamHealth
-	nil,                           // 11: atoll.v1.UpstreamReport.HealthEntry
-	(*MinAge)(nil),                // 12: atoll.v1.MinAge
-	(*Sealed)(nil),                // 13: atoll.v1.Sealed
+	(*UpstreamGiveWay)(nil),       // 4: atoll.v1.UpstreamGiveWay
+	(*UpstreamQuestion)(nil),      // 5: atoll.v1.UpstreamQuestion
+	(*UpstreamFetch)(nil),         // 6: atoll.v1.UpstreamFetch
+	(*UpstreamAnswer)(nil),        // 7: atoll.v1.UpstreamAnswer
+	(*UpstreamFailure)(nil),       // 8: atoll.v1.UpstreamFailure
+	(*UpstreamReportRequest)(nil), // 9: atoll.v1.UpstreamReportRequest
+	(*UpstreamReport)(nil),        // 10: atoll.v1.UpstreamReport
+	(*UpstreamHealth)(nil),        // 11: atoll.v1.UpstreamHealth
+	nil,                           // 12: atoll.v1.UpstreamReport.HealthEntry
+	(*MinAge)(nil),                // 13: atoll.v1.MinAge
+	(*Sealed)(nil),                // 14: atoll.v1.Sealed
 }
 var file_upstream_proto_depIdxs = []int32{
-	12, // 0: atoll.v1.Upstream.min_age:type_name -> atoll.v1.MinAge
-	13, // 1: atoll.v1.Upstream.sealed:type_name -> atoll.v1.Sealed
+	13, // 0: atoll.v1.Upstream.min_age:type_name -> atoll.v1.MinAge
+	14, // 1: atoll.v1.Upstream.sealed:type_name -> atoll.v1.Sealed
 	1,  // 2: atoll.v1.PutUpstream.upstream:type_name -> atoll.v1.Upstream
 	0,  // 3: atoll.v1.UpstreamQuestion.kind:type_name -> atoll.v1.UpstreamQuestion.Kind
-	7,  // 4: atoll.v1.UpstreamAnswer.failure:type_name -> atoll.v1.UpstreamFailure
-	11, // 5: atoll.v1.UpstreamReport.health:type_name -> atoll.v1.UpstreamReport.HealthEntry
-	10, // 6: atoll.v1.UpstreamReport.HealthEntry.value:type_name -> atoll.v1.UpstreamHealth
-	4,  // 7: atoll.v1.Upstreams.Ask:input_type -> atoll.v1.UpstreamQuestion
-	5,  // 8: atoll.v1.Upstreams.Fetch:input_type -> atoll.v1.UpstreamFetch
-	8,  // 9: atoll.v1.Upstreams.Report:input_type -> atoll.v1.UpstreamReportRequest
-	6,  // 10: atoll.v1.Upstreams.Ask:output_type -> atoll.v1.UpstreamAnswer
-	6,  // 11: atoll.v1.Upstreams.Fetch:output_type -> atoll.v1.UpstreamAnswer
-	9,  // 12: atoll.v1.Upstreams.Report:output_type -> atoll.v1.UpstreamReport
-	10, // [10:13] is the sub-list for method output_type
-	7,  // [7:10] is the sub-list for method input_type
+	8,  // 4: atoll.v1.UpstreamAnswer.failure:type_name -> atoll.v1.UpstreamFailure
+	12, // 5: atoll.v1.UpstreamReport.health:type_name -> atoll.v1.UpstreamReport.HealthEntry
+	11, // 6: atoll.v1.UpstreamReport.HealthEntry.value:type_name -> atoll.v1.UpstreamHealth
+	5,  // 7: atoll.v1.Upstreams.Ask:input_type -> atoll.v1.UpstreamQuestion
+	6,  // 8: atoll.v1.Upstreams.Fetch:input_type -> atoll.v1.UpstreamFetch
+	9,  // 9: atoll.v1.Upstreams.Report:input_type -> atoll.v1.UpstreamReportRequest
+	4,  // 10: atoll.v1.Upstreams.GiveWay:input_type -> atoll.v1.UpstreamGiveWay
+	7,  // 11: atoll.v1.Upstreams.Ask:output_type -> atoll.v1.UpstreamAnswer
+	7,  // 12: atoll.v1.Upstreams.Fetch:output_type -> atoll.v1.UpstreamAnswer
+	10, // 13: atoll.v1.Upstreams.Report:output_type -> atoll.v1.UpstreamReport
+	7,  // 14: atoll.v1.Upstreams.GiveWay:output_type -> atoll.v1.UpstreamAnswer
+	11, // [11:15] is the sub-list for method output_type
+	7,  // [7:11] is the sub-list for method input_type
 	7,  // [7:7] is the sub-list for extension type_name
 	7,  // [7:7] is the sub-list for extension extendee
 	0,  // [0:7] is the sub-list for field type_name
@@ -927,7 +1018,7 @@ func file_upstream_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_upstream_proto_rawDesc), len(file_upstream_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

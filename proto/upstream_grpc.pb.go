@@ -21,9 +21,10 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Upstreams_Ask_FullMethodName    = "/atoll.v1.Upstreams/Ask"
-	Upstreams_Fetch_FullMethodName  = "/atoll.v1.Upstreams/Fetch"
-	Upstreams_Report_FullMethodName = "/atoll.v1.Upstreams/Report"
+	Upstreams_Ask_FullMethodName     = "/atoll.v1.Upstreams/Ask"
+	Upstreams_Fetch_FullMethodName   = "/atoll.v1.Upstreams/Fetch"
+	Upstreams_Report_FullMethodName  = "/atoll.v1.Upstreams/Report"
+	Upstreams_GiveWay_FullMethodName = "/atoll.v1.Upstreams/GiveWay"
 )
 
 // UpstreamsClient is the client API for Upstreams service.
@@ -37,6 +38,8 @@ type UpstreamsClient interface {
 	// The first answer has the blob's size, the others its content. The last may be a failure.
 	Fetch(ctx context.Context, in *UpstreamFetch, opts ...grpc.CallOption) (grpc.ServerStreamingClient[UpstreamAnswer], error)
 	Report(ctx context.Context, in *UpstreamReportRequest, opts ...grpc.CallOption) (*UpstreamReport, error)
+	// A client's request has got 429, so the node's own requests to that upstream pause.
+	GiveWay(ctx context.Context, in *UpstreamGiveWay, opts ...grpc.CallOption) (*UpstreamAnswer, error)
 }
 
 type upstreamsClient struct {
@@ -86,6 +89,16 @@ func (c *upstreamsClient) Report(ctx context.Context, in *UpstreamReportRequest,
 	return out, nil
 }
 
+func (c *upstreamsClient) GiveWay(ctx context.Context, in *UpstreamGiveWay, opts ...grpc.CallOption) (*UpstreamAnswer, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(UpstreamAnswer)
+	err := c.cc.Invoke(ctx, Upstreams_GiveWay_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // UpstreamsServer is the server API for Upstreams service.
 // All implementations must embed UnimplementedUpstreamsServer
 // for forward compatibility.
@@ -97,6 +110,8 @@ type UpstreamsServer interface {
 	// The first answer has the blob's size, the others its content. The last may be a failure.
 	Fetch(*UpstreamFetch, grpc.ServerStreamingServer[UpstreamAnswer]) error
 	Report(context.Context, *UpstreamReportRequest) (*UpstreamReport, error)
+	// A client's request has got 429, so the node's own requests to that upstream pause.
+	GiveWay(context.Context, *UpstreamGiveWay) (*UpstreamAnswer, error)
 	mustEmbedUnimplementedUpstreamsServer()
 }
 
@@ -115,6 +130,9 @@ func (UnimplementedUpstreamsServer) Fetch(*UpstreamFetch, grpc.ServerStreamingSe
 }
 func (UnimplementedUpstreamsServer) Report(context.Context, *UpstreamReportRequest) (*UpstreamReport, error) {
 	return nil, status.Error(codes.Unimplemented, "method Report not implemented")
+}
+func (UnimplementedUpstreamsServer) GiveWay(context.Context, *UpstreamGiveWay) (*UpstreamAnswer, error) {
+	return nil, status.Error(codes.Unimplemented, "method GiveWay not implemented")
 }
 func (UnimplementedUpstreamsServer) mustEmbedUnimplementedUpstreamsServer() {}
 func (UnimplementedUpstreamsServer) testEmbeddedByValue()                   {}
@@ -184,6 +202,24 @@ func _Upstreams_Report_Handler(srv interface{}, ctx context.Context, dec func(in
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Upstreams_GiveWay_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UpstreamGiveWay)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(UpstreamsServer).GiveWay(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Upstreams_GiveWay_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(UpstreamsServer).GiveWay(ctx, req.(*UpstreamGiveWay))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Upstreams_ServiceDesc is the grpc.ServiceDesc for Upstreams service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -198,6 +234,10 @@ var Upstreams_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Report",
 			Handler:    _Upstreams_Report_Handler,
+		},
+		{
+			MethodName: "GiveWay",
+			Handler:    _Upstreams_GiveWay_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{
