@@ -16,7 +16,7 @@ type Limits struct {
 	Limit, Remaining int64
 	Window           time.Duration
 	Seen             time.Time
-	// Refused is the time of the last 429, and Pause what it has asked for.
+	// Refused is the time of the last 429, and Pause what it has asked for. At an upstream, only those count that a client was told of.
 	Refused time.Time
 	Pause   time.Duration
 }
@@ -44,21 +44,34 @@ func (t *transport) pauseLeft() time.Duration {
 	return time.Until(t.limits.Refused.Add(t.limits.Pause))
 }
 
-// noteLimits returns the pause that an answer begins; 0 if it asks for none, or one is being kept already.
-func (t *transport) noteLimits(response *http.Response, now time.Time) (begun time.Duration) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+// noteLimits records what an answer says about the rate limit.
+func (t *transport) noteLimits(response *http.Response) {
 	if remaining, _, ok := parseRate(response.Header.Get("Ratelimit-Remaining")); ok {
-		t.limits.Remaining, t.limits.Seen = remaining, now
+		t.mu.Lock()
+		t.limits.Remaining, t.limits.Seen = remaining, time.Now()
 		t.limits.Limit, t.limits.Window, _ = parseRate(response.Header.Get("Ratelimit-Limit"))
+		t.mu.Unlock()
 	}
-	if response.StatusCode == http.StatusTooManyRequests {
-		pause, pausing := RetryAfter(response.Header, now), now.Before(t.limits.Refused.Add(t.limits.Pause))
-		if t.limits.Refused, t.limits.Pause = now, pause; !pausing {
-			return pause
-		}
+	if response.StatusCode != http.StatusTooManyRequests {
+		return
 	}
-	return 0
+	t.pace.pause(RetryAfter(response.Header, time.Now()), IsBackground(response.Request.Context()))
+	if t.role != Upstream { // There, only the last try of a client's request begins a pause.
+		t.beginPause(response)
+	}
+}
+
+// beginPause records a 429, and tells onPause unless a pause is being kept already.
+func (t *transport) beginPause(response *http.Response) {
+	now := time.Now()
+	pause := RetryAfter(response.Header, now)
+	t.mu.Lock()
+	pausing := now.Before(t.limits.Refused.Add(t.limits.Pause))
+	t.limits.Refused, t.limits.Pause = now, pause
+	t.mu.Unlock()
+	if pause > 0 && !pausing && t.onPause != nil {
+		t.onPause(pause)
+	}
 }
 
 // parseRate reads "100;w=21600". The window may be missing.

@@ -75,6 +75,10 @@ type Config struct {
 	Retries int
 	// OnPause, if set, is called when a source or a target asks for a pause. Requests that are refused meanwhile cause no further call.
 	OnPause func(time.Duration)
+	// Paces, if set, shares the pace of requests in the background with the node's other clients of that registry.
+	Paces *Paces
+	// BytesPerSecond bounds the bandwidth of all blobs together, unless it is 0.
+	BytesPerSecond uint64
 	// Agent is the User-Agent, if not the constant.
 	Agent string
 	// Dial, if set, makes all connections, as to a socket. No proxy is used then.
@@ -91,6 +95,7 @@ type Client struct {
 	role      Role
 	login     *login
 	transport *transport
+	bandwidth *Bandwidth
 	// hasReferrers says that the registry has answered the referrers API, so that a refusal of it is meant as one.
 	hasReferrers atomic.Bool
 	// deniesReferrers says that it has answered that API with 401 or 403 instead.
@@ -112,6 +117,9 @@ func New(cfg Config) (*Client, error) {
 	}
 	t := &transport{guard: cfg.Guard, stall: cmp.Or(cfg.Stall, defaultStall), waits: cfg.Role == Source || cfg.Role == Target, onPause: cfg.OnPause}
 	t.onResponse = cfg.OnResponse
+	t.role = cfg.Role
+	shared, _ := cmp.Or(cfg.Paces, &Paces{}).byHost.LoadOrStore(strings.ToLower(HostPort(base)), &pace{})
+	t.pace = shared.(*pace)
 	connect := dial.Within(connectTimeout)
 	var network dial.Network
 	if cfg.Guard != nil {
@@ -133,12 +141,16 @@ func New(cfg Config) (*Client, error) {
 		t.next.Proxy, t.next.DialContext = nil, cfg.Dial
 	}
 	policy := &retry.GenericPolicy{Retryable: retryable, Backoff: retry.DefaultBackoff, MinWait: minPause, MaxWait: maxPause, MaxRetry: cfg.Retries}
+	var sending http.RoundTripper = t
+	if cfg.Role == Upstream {
+		sending = patient{t}
+	}
 	password := cfg.ReadPassword
 	if password == nil {
 		password = func() (string, error) { return cfg.Password, nil }
 	}
-	return &Client{base: base, role: cfg.Role, transport: t, login: &login{
-		base: base, network: network, transport: t, retrying: &retry.Transport{Base: t, Policy: func() retry.Policy { return policy }},
+	return &Client{base: base, role: cfg.Role, transport: t, bandwidth: NewBandwidth(cfg.BytesPerSecond), login: &login{
+		base: base, network: network, transport: t, retrying: &retry.Transport{Base: sending, Policy: func() retry.Policy { return policy }},
 		agent: cmp.Or(cfg.Agent, Agent), user: cfg.User, password: password, sparesLogins: cfg.Role == Upstream, tokenService: cfg.TokenService,
 	}}, nil
 }
@@ -217,6 +229,8 @@ func (c *Client) Do(r *http.Request) (*http.Response, error) {
 		r = r.Clone(r.Context())
 		r.URL.Path = c.base.Path + r.URL.Path
 	}
+	r = r.WithContext(r.Context())
+	r.Body = c.bandwidth.Limit(r.Context(), r.Body)
 	response, err := c.send(r)
 	if err == nil {
 		response, err = c.tolerate(r, response)
@@ -224,11 +238,17 @@ func (c *Client) Do(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.routeOf(r).kind == "blobs" {
+		response.Body = c.bandwidth.Limit(r.Context(), response.Body)
+	}
 	return c.blameAnswer(r, response)
 }
 
 // send is Do for the answer as the registry gives it.
 func (c *Client) send(r *http.Request) (*http.Response, error) {
+	if err := c.AwaitTurn(r.Context()); err != nil { // Not later: clients wait for a token that is being fetched.
+		return nil, err
+	}
 	scopes := auth.GetAllScopesForHost(r.Context(), c.base.Host)
 	if to := c.routeOf(r); c.role == Target && to.repository != "" {
 		scopes = auth.CleanScopes(append(scopes, auth.ScopeRepository(to.repository, auth.ActionPull, auth.ActionPush)))

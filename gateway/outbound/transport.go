@@ -30,6 +30,8 @@ type transport struct {
 	next  *http.Transport
 	guard *Guard
 	stall time.Duration
+	role  Role
+	pace  *pace
 	// waits says that no request is sent during the pause that a 429 has asked for.
 	waits      bool
 	onPause    func(time.Duration)
@@ -63,9 +65,7 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		cancel(nil)
 		return nil, err
 	}
-	if pause := t.noteLimits(response, time.Now()); pause > 0 && t.onPause != nil {
-		t.onPause(pause)
-	}
+	t.noteLimits(response)
 	if t.onResponse != nil {
 		t.onResponse(response)
 	}

@@ -1,7 +1,6 @@
 package standby
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -14,9 +13,9 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
-	"golang.org/x/time/rate"
 
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/refill"
 )
@@ -34,8 +33,6 @@ const (
 	// resumeFor is how long a download keeps its bytes while no more arrive, and turnFor how long others wait for it then.
 	turnFor   = 10 * time.Second
 	resumeFor = 5 * time.Minute
-	// paceBytes is the most that is read at once under a limit.
-	paceBytes = 32 << 10
 )
 
 var downloadPauses = loop.Backoff{First: 250 * time.Millisecond, Max: 5 * time.Second}
@@ -43,12 +40,11 @@ var downloadPauses = loop.Backoff{First: 250 * time.Millisecond, Max: 5 * time.S
 // downloads fetches the blobs that records wait for. Its methods are for the follower's goroutine.
 type downloads struct {
 	*Site
-	primary *partner
-	// pace is nil without a limit.
-	pace    *rate.Limiter
-	turns   [fromComparison + 1][len(sizeClasses)]*semaphore.Weighted
-	running map[string]*download
-	workers sync.WaitGroup
+	primary   *partner
+	bandwidth *outbound.Bandwidth
+	turns     [fromComparison + 1][len(sizeClasses)]*semaphore.Weighted
+	running   map[string]*download
+	workers   sync.WaitGroup
 }
 
 type download struct {
@@ -61,10 +57,7 @@ type download struct {
 }
 
 func newDownloads(s *Site, primary *partner, bytesPerSecond uint64) *downloads {
-	d := &downloads{Site: s, primary: primary, running: map[string]*download{}}
-	if bytesPerSecond > 0 {
-		d.pace = rate.NewLimiter(rate.Limit(bytesPerSecond), int(max(paceBytes, bytesPerSecond/20)))
-	}
+	d := &downloads{Site: s, primary: primary, bandwidth: outbound.NewBandwidth(bytesPerSecond), running: map[string]*download{}}
 	for from := range d.turns {
 		for i, class := range sizeClasses {
 			d.turns[from][i] = semaphore.NewWeighted(class.atOnce)
@@ -151,7 +144,7 @@ func (d *downloads) keepFetching(ctx context.Context, blob *download, turns *sem
 }
 
 func (d *downloads) fetch(ctx context.Context, blob *download, endTurn func()) error {
-	content := &blobReader{ctx: ctx, primary: d.primary, pace: d.pace, blob: blob, endTurn: endTurn}
+	content := &blobReader{ctx: ctx, primary: d.primary, bandwidth: d.bandwidth, blob: blob, endTurn: endTurn}
 	defer content.disconnect()
 	records := d.Store.AsStandby()
 	if d.Store.Level() >= metadata.LossLevel && d.Store.IsLost(blob.digest) {
@@ -166,12 +159,12 @@ func (d *downloads) fetch(ctx context.Context, blob *download, endTurn func()) e
 
 // blobReader reads a blob of the primary. After a break it goes on where it was.
 type blobReader struct {
-	ctx     context.Context
-	primary *partner
-	pace    *rate.Limiter
-	blob    *download
-	offset  uint64
-	endTurn func()
+	ctx       context.Context
+	primary   *partner
+	bandwidth *outbound.Bandwidth
+	blob      *download
+	offset    uint64
+	endTurn   func()
 	// body is nil after a break.
 	body io.ReadCloser
 }
@@ -201,16 +194,10 @@ func (r *blobReader) readOnce(p []byte) (n int, err error) {
 		if r.body, err = r.primary.send(r.ctx, http.MethodGet, path, nil); err != nil {
 			return 0, err
 		}
-	}
-	if r.pace != nil {
-		p = p[:min(len(p), paceBytes)]
+		r.body = r.bandwidth.Limit(r.ctx, r.body)
 	}
 	n, err = r.body.Read(p)
 	r.offset += uint64(n)
-	if r.pace != nil {
-		waitErr := r.pace.WaitN(r.ctx, n) // Bytes that came with an error count too.
-		err = cmp.Or(err, waitErr)
-	}
 	if err != nil {
 		r.disconnect()
 	}
