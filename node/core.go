@@ -36,6 +36,8 @@ type core struct {
 	network dial.Network
 	// guard keeps the node from connecting to what trusts it.
 	guard *outbound.Guard
+	// paces are shared by mirrors and caches.
+	paces outbound.Paces
 	// handler serves clients' requests, and untraced the node's own, which begin no traces.
 	handler, untraced lateHandler
 }

@@ -17,7 +17,7 @@ import (
 
 func (c *core) mirrors() *mirror.Mirrors {
 	return &mirror.Mirrors{
-		Store: c.store, Registry: &c.untraced, Node: c.self.Name, Guard: c.guard, Passwords: c.passwordFolder(), Log: c.component("mirror"),
+		Store: c.store, Registry: &c.untraced, Node: c.self.Name, Guard: c.guard, Paces: &c.paces, Passwords: c.passwordFolder(), Log: c.component("mirror"),
 	}
 }
 

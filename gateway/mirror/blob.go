@@ -18,7 +18,7 @@ import (
 func (m *Mirrors) OpenBlob(ctx context.Context, repository, digest string) (io.ReadCloser, error) {
 	failure, active := errors.ErrUnsupported, m.active()
 	for _, key := range slices.Sorted(maps.Keys(active)) {
-		content, err := m.openBlobAt(ctx, active[key], repository, digest)
+		content, err := m.openBlobAt(outbound.InBackground(ctx), active[key], repository, digest)
 		if err == nil {
 			return content, nil
 		}

@@ -25,6 +25,7 @@ type Mirrors struct {
 	Registry http.Handler
 	Node     string
 	Guard    *outbound.Guard
+	Paces    *outbound.Paces
 	Log      zerolog.Logger
 	// Passwords has the files that mirrors name.
 	Passwords outbound.PasswordFolder
@@ -34,7 +35,7 @@ type Mirrors struct {
 // its runner ends before the next one starts.
 func (m *Mirrors) Lead(ctx context.Context) {
 	frozen := func() map[bool]any { return map[bool]any{m.Store.IsFrozen(): nil} }
-	loop.ForEach(ctx, m.Store.FreezeChanged, frozen, func(phase context.Context, _ any) {
+	loop.ForEach(outbound.InBackground(ctx), m.Store.FreezeChanged, frozen, func(phase context.Context, _ any) {
 		loop.ForEach(phase, m.Store.MirrorsChanged, m.active, func(current context.Context, mirror *proto.Mirror) { m.keep(current, ctx, mirror) })
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/share"
+	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -54,7 +55,7 @@ func (u *Upstreams) ask(ctx context.Context, q question, here fallback) (answer 
 	q = u.underException(q)
 	switch answer = u.memory.recall(q, here.digest); {
 	case answer != nil:
-	case here.exists && (q.kind != proto.UpstreamQuestion_TAGS || q.isSlow()): // Many pages of tags take a while.
+	case here.exists && !outbound.IsBackground(ctx) && (q.kind != proto.UpstreamQuestion_TAGS || q.isSlow()): // Many pages of tags take a while.
 		answer, err = u.awaitBriefly(ctx, q)
 	default:
 		answer, err = u.await(ctx, q, viaPeers)
@@ -81,6 +82,9 @@ func (u *Upstreams) awaitBriefly(ctx context.Context, q question) (*proto.Upstre
 
 // await joins the flight of a question, or begins it.
 func (u *Upstreams) await(ctx context.Context, q question, by route) (*proto.UpstreamAnswer, error) {
+	if outbound.IsBackground(ctx) { // A client that joined it would wait for the pace, and get its 429.
+		return u.answer(ctx, q)
+	}
 	work := u.answer
 	if by == viaPeers {
 		work = u.askPeers

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/atollregistry/atoll/gateway/headers"
+	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -64,7 +65,7 @@ func (u *Upstreams) arriving(ctx context.Context, name blobName, ranges string) 
 			t.release()
 		}
 	}()
-	if ranges != "" {
+	if ranges != "" && !u.limitsBandwidth(name) { // Each node would fetch ranges beside the limit.
 		size, err := u.sizeOf(ctx, t)
 		if err != nil {
 			return Blob{}, err
@@ -118,7 +119,7 @@ func (u *Upstreams) OpenBlob(ctx context.Context, repository, digest string) (io
 	if err != nil {
 		return nil, err
 	}
-	body, _, err := u.download(ctx, s, blobName{repository, digest})
+	body, _, err := u.download(outbound.InBackground(ctx), s, blobName{repository, digest})
 	return body, err
 }
 

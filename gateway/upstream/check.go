@@ -30,6 +30,8 @@ func Check(upstream *proto.Upstream, guard *outbound.Guard) error {
 		return fmt.Errorf("an upstream names at most %d repositories: use patterns like library/*", maxPatterns)
 	case pb.Size(upstream) > maxRecordBytes:
 		return fmt.Errorf("URL, login and CA have more than %d KiB together: give only the CA of the upstream's certificate", maxRecordBytes>>10)
+	case upstream.GetNoWatch() && upstream.GetMinAge().GetMs() > 0:
+		return errors.New("no-watch: a minimum age needs the watch, which notices what is withdrawn while it waits: turn one of the two off")
 	case hostOf(upstream) == Hub || hostOf(upstream) == "hub.docker.com":
 		return errors.New("that is Docker Hub's web site: its registry is https://" + hubHost)
 	}
@@ -41,6 +43,6 @@ func Check(upstream *proto.Upstream, guard *outbound.Guard) error {
 			return fmt.Errorf("repositories: %w", err)
 		}
 	}
-	_, err := newClient(upstream, guard, outbound.PasswordFolder{})
+	_, err := outbound.New(clientConfig(upstream, guard, outbound.PasswordFolder{}))
 	return err
 }

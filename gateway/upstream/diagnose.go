@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/diagnosis"
+	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -23,7 +24,7 @@ func (u *Upstreams) Diagnose(ctx context.Context, upstream *proto.Upstream, imag
 	case !allows(upstream, name):
 		return nil, fmt.Errorf("%s is not among the repositories that are fetched from upstream %s: check another image, or add it", name, upstream.GetName())
 	}
-	client, err := newClient(upstream, u.Guard, u.Passwords)
+	client, err := outbound.New(clientConfig(upstream, u.Guard, u.Passwords))
 	if err != nil {
 		return nil, err
 	}

@@ -97,6 +97,11 @@ func (u *Upstreams) fetchBlob(ctx context.Context, repository string, blob *prot
 	if u.exceedsQuota(repository, blob.GetSize()) {
 		return metadata.ErrQuota
 	}
+	if from, err := u.sourceOf(repository); err == nil { // The transfer itself keeps no pace, since clients may join it.
+		if err := from.client.AwaitTurn(ctx); err != nil {
+			return err
+		}
+	}
 	if err := u.awaitBlob(ctx, blobName{repository, blob.GetDigest()}); err != nil {
 		return err
 	}

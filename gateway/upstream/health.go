@@ -170,6 +170,9 @@ func (u *Upstreams) Reports(ctx context.Context) (reports []Report) {
 }
 
 func merge(into, h *proto.UpstreamHealth) {
+	if h.GetUncheckedUnixMs() > 0 {
+		into.UncheckedUnixMs, into.WatchError = h.GetUncheckedUnixMs(), h.GetWatchError()
+	}
 	into.AnsweredUnixMs, into.FailedUnixMs = max(into.GetAnsweredUnixMs(), h.GetAnsweredUnixMs()), max(into.GetFailedUnixMs(), h.GetFailedUnixMs())
 	if h.GetErrorUnixMs() > into.GetErrorUnixMs() {
 		into.Error, into.ErrorUnixMs = h.GetError(), h.GetErrorUnixMs()
@@ -193,6 +196,7 @@ func (u *Upstreams) Problems(ctx context.Context) (problems, notes []string) {
 		case h.GetRemaining() < h.GetLimit()/10 && h.GetLimitUnixMs() > lately:
 			notes = append(notes, fmt.Sprintf("upstream %s allows %d more of %d pulls: a login there may raise the limit", r.GetName(), h.GetRemaining(), h.GetLimit()))
 		}
+		notes = append(notes, r.watchNotes()...)
 	}
 	return problems, notes
 }

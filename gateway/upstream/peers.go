@@ -39,6 +39,30 @@ func (u *Upstreams) peersBefore(key string) []proto.UpstreamsClient {
 	return u.clients(ids[:slices.Index(ids, u.Peers.Self())])
 }
 
+// fetchersBefore is peersBefore for a blob. One node fetches all blobs of an upstream with a limit, so that it holds for the cluster.
+func (u *Upstreams) fetchersBefore(name blobName) []proto.UpstreamsClient {
+	if u.limitsBandwidth(name) {
+		return u.peersBefore(nameOf(name.repository))
+	}
+	return u.peersBefore(name.digest)
+}
+
+func (u *Upstreams) limitsBandwidth(name blobName) bool {
+	return u.Store.LocalUpstream(nameOf(name.repository)).GetBytesPerSecond() > 0
+}
+
+// claimRate has all nodes leave an upstream's rate to clients for a while.
+func (u *Upstreams) claimRate(name string) {
+	request := &proto.UpstreamGiveWay{Name: name}
+	u.claims.Join(name, func(ctx context.Context) (any, error) {
+		_, err := service{u: u}.GiveWay(ctx, request)
+		for _, peer := range u.clients(u.others()) {
+			_, _ = peer.GiveWay(ctx, request) // One that misses it slows down at its own 429.
+		}
+		return nil, err
+	})
+}
+
 func (u *Upstreams) clients(ids []string) (clients []proto.UpstreamsClient) {
 	for _, id := range ids {
 		if conn, err := u.Peers.Conn(id); err == nil {
@@ -99,6 +123,14 @@ type pieces struct{ stream proto.Upstreams_FetchServer }
 
 func (w pieces) Write(p []byte) (int, error) {
 	return len(p), w.stream.Send(&proto.UpstreamAnswer{Content: p})
+}
+
+func (s service) GiveWay(_ context.Context, request *proto.UpstreamGiveWay) (*proto.UpstreamAnswer, error) {
+	from, err := s.u.sourceNamed(request.GetName())
+	if err == nil {
+		from.client.GiveWay()
+	}
+	return &proto.UpstreamAnswer{}, err
 }
 
 func (s service) Report(context.Context, *proto.UpstreamReportRequest) (*proto.UpstreamReport, error) {

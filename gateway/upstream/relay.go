@@ -24,7 +24,7 @@ type relay struct {
 }
 
 func (u *Upstreams) openRelay(ctx context.Context, name blobName) (supply, error) {
-	r := &relay{ctx: ctx, u: u, name: name, peers: u.peersBefore(name.digest)}
+	r := &relay{ctx: ctx, u: u, name: name, peers: u.fetchersBefore(name)}
 	if err := r.turnToNext(); err != nil {
 		return supply{}, err
 	}

@@ -32,12 +32,12 @@ type source struct {
 	delivered bool
 }
 
-// newClient returns a client that repeats no request: the clients of the registry do, and would wait meanwhile.
-func newClient(u *proto.Upstream, guard *outbound.Guard, passwords outbound.PasswordFolder) (*outbound.Client, error) {
-	return outbound.New(outbound.Config{
+// clientConfig has no request repeated after a failure: the clients of the registry do that, and would wait meanwhile.
+func clientConfig(u *proto.Upstream, guard *outbound.Guard, passwords outbound.PasswordFolder) outbound.Config {
+	return outbound.Config{
 		URL: u.GetUrl(), Role: outbound.Upstream, User: u.GetUser(), Password: u.GetPassword(), ReadPassword: passwords.File(u.GetPasswordFile()),
-		CA: u.GetCa(), Guard: guard, Stall: stallTimeout, Agent: "atoll-cache",
-	})
+		CA: u.GetCa(), Guard: guard, Stall: stallTimeout, Agent: "atoll-cache", BytesPerSecond: u.GetBytesPerSecond(),
+	}
 }
 
 func nameOf(repository string) string {
@@ -72,7 +72,14 @@ func (u *Upstreams) sourceNamed(name string) (*source, error) {
 			delete(u.sources, name)
 		}
 	}
-	client, err := newClient(upstream, u.Guard, u.Passwords)
+	cfg := clientConfig(upstream, u.Guard, u.Passwords)
+	cfg.Paces = u.Paces
+	cfg.OnResponse = func(response *http.Response) {
+		if response.StatusCode == http.StatusTooManyRequests && !outbound.IsBackground(response.Request.Context()) {
+			u.claimRate(upstream.GetName())
+		}
+	}
+	client, err := outbound.New(cfg)
 	if err != nil {
 		return nil, fail(0, err.Error())
 	}
@@ -97,7 +104,7 @@ func (s *source) ttl() time.Duration { return time.Duration(s.GetTtlMs()) * time
 
 func (s *source) isSlow() bool { return time.Since(time.UnixMilli(s.slowAt.Load())) < slowFor }
 
-// checkLimit fails during the pause that the upstream has asked for with 429, or a short one if it has named none.
+// checkLimit fails during the pause that the upstream has asked of a client with 429, or a short one if it has named none.
 func (s *source) checkLimit() error {
 	limits := s.client.Limits()
 	pause := time.Until(limits.Refused.Add(cmp.Or(limits.Pause, min(s.ttl(), failureLife))))

@@ -47,7 +47,7 @@ type transfer struct {
 
 // keyOf returns the transfer for this node's clients.
 func (u *Upstreams) keyOf(name blobName) transferKey {
-	if len(u.peersBefore(name.digest)) > 0 {
+	if len(u.fetchersBefore(name)) > 0 {
 		return transferKey{name, viaPeers}
 	}
 	return transferKey{name, direct}

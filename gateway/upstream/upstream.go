@@ -38,6 +38,7 @@ type Config struct {
 	Blobs push.Store
 	Peers Peers
 	Guard *outbound.Guard
+	Paces *outbound.Paces
 	// Passwords has the files that upstreams name.
 	Passwords outbound.PasswordFolder
 	// Dir holds blobs while they arrive. Room returns the bytes that are free there, beside the disk's reserve.
@@ -65,6 +66,8 @@ type Upstreams struct {
 	nameChecks *loop.Flights[question, bool]
 	// following fetches the platforms in use of each index to which a tag has moved. It leaves most transfers to clients.
 	following *loop.Flights[blobName, any]
+	// claims tell the nodes that an upstream has refused a client.
+	claims *loop.Flights[string, any]
 
 	mu        sync.Mutex
 	sources   map[string]*source
@@ -83,6 +86,7 @@ func Open(cfg Config) (*Upstreams, error) {
 	}
 	u.nameChecks = &loop.Flights[question, bool]{Background: u.background, Timeout: 2 * checkTimeout, Name: "checks of names", Max: maxNameChecks, Busy: u.refuseBusy}
 	u.following = &loop.Flights[blobName, any]{Background: u.background, Timeout: transferTimeout, Name: "moved tags", Max: maxTransfers / 4, Busy: u.refuseBusy}
+	u.claims = &loop.Flights[string, any]{Background: u.background, Timeout: reportTimeout}
 	u.storing = limit.New(maxStoring, transferTimeout, errBusy, limit.Metrics{InUse: u.metrics.storing, Refused: u.metrics.refused})
 	u.storing.MaxWaiting = maxTransfers
 	u.buffers.New = func() any { return new(make([]byte, pieceBytes)) }

@@ -5,10 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"math/rand/v2"
+	"fmt"
+	"maps"
+	"net/http"
 	"slices"
-	"strings"
 	"time"
+
+	"golang.org/x/time/rate"
 
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/internal/sighting"
@@ -26,6 +29,13 @@ const (
 	roundsPerAge                 = 10
 	// requestPause follows each request of a round.
 	requestPause = 100 * time.Millisecond
+	// Without a minimum age, tags are watched for watchedFor after their last use, with dailyRequests and a burst beyond those.
+	watchedFor                   = 7 * 24 * time.Hour
+	dailyRequests, burstRequests = 3500, 500
+	// limitedTries bounds the requests for a tag that are answered with 429.
+	limitedTries = 10
+	// lateAfter is how long a tag may go unchecked before the status says so.
+	lateAfter = 24 * time.Hour
 	// maxWatchedTags bounds the tags of a repository that nobody has pulled.
 	maxWatchedTags = 10_000
 	// These bound the repositories that are not cached yet, and the tags of each.
@@ -33,8 +43,6 @@ const (
 	// forgetPause is the time between two searches for old records.
 	forgetPause = 6 * time.Hour
 )
-
-var errSparing = errors.New("half of its rate limit is left to clients")
 
 // Watch looks at all upstreams until ctx ends. It is a duty of the primary's leader.
 func (u *Upstreams) Watch(ctx context.Context) {
@@ -57,49 +65,113 @@ func (u *Upstreams) forgetSightings(ctx context.Context) {
 	}
 }
 
+// watcher watches one revision of an upstream.
+type watcher struct {
+	*Upstreams
+	from         *source
+	budget       *rate.Limiter
+	repositories map[string]*watched
+	// oldest is the time since which some tags are unchecked.
+	oldest time.Time
+}
+
+// watched is a repository as the watch asks it.
+type watched struct {
+	atUpstream
+	// waitsOnly says that it is neither cached nor was listed, and only has an image that waits.
+	waitsOnly bool
+	// checked is the time of its last whole review, or at which the watch came across it.
+	checked time.Time
+	// asked has the time of the last request for each name since then, and failure an error of the current review.
+	asked   map[string]time.Time
+	failure error
+}
+
 func (u *Upstreams) watch(ctx context.Context, upstream *proto.Upstream) {
+	from, err := u.sourceNamed(upstream.GetName())
+	if err != nil || upstream.GetNoWatch() {
+		return
+	}
+	defer from.noteWatch(time.UnixMilli(0), nil)
+	w := &watcher{Upstreams: u, from: from, budget: rate.NewLimiter(rate.Every(24*time.Hour/dailyRequests), burstRequests)}
 	minAge := time.Duration(upstream.GetMinAge().GetMs()) * time.Millisecond
-	pause := min(max(time.Duration(upstream.GetTtlMs())*time.Millisecond, minRoundPause), maxRoundPause)
+	pause := min(max(from.ttl(), minRoundPause), maxRoundPause)
 	if minAge > 0 {
 		pause = min(pause, max(minAge/roundsPerAge, time.Second))
+		w.budget.SetLimit(rate.Inf)
 	}
 	for next := min(pause, minRoundPause); loop.Sleep(ctx, next) == nil; next = pause {
-		if err := u.watchRound(ctx, upstream, minAge); err != nil && ctx.Err() == nil {
+		if err := w.round(outbound.InBackground(ctx), minAge); err != nil && ctx.Err() == nil {
 			u.Log.Info().Str("upstream", upstream.GetName()).Str("error", outbound.Explain(err)).Msg("not all tags of the upstream were looked at")
 		}
 	}
 }
 
-// watchRound takes the repositories in a random order, since a rate limit may end each round early.
-func (u *Upstreams) watchRound(ctx context.Context, upstream *proto.Upstream, minAge time.Duration) (first error) {
-	asked, askedErr := sighting.Asked(u.Store, sighting.OfUpstream(upstream), minAge)
-	names, err := u.Store.RepositoryNames(ctx)
-	if err := cmp.Or(askedErr, err); err != nil || u.Store.Level() < metadata.SightingsLevel || u.Store.UnfinishedRestore() != nil {
+// round reviews the repositories, the longest unchecked first. It ends early if the upstream is away or refuses the login.
+func (w *watcher) round(ctx context.Context, minAge time.Duration) (first error) {
+	if err := w.findRepositories(ctx, minAge); err != nil || w.Store.Level() < metadata.SightingsLevel || w.Store.UnfinishedRestore() != nil {
 		return err
 	}
-	names = slices.Concat(names, asked[max(0, len(asked)-maxAsked):])
-	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, upstream.GetName()+"/") })
-	slices.Sort(names)
-	names = slices.Compact(names)
-	for _, i := range rand.Perm(len(names)) {
-		from, err := u.sourceOf(names[i])
-		if err != nil { // It is no longer fetched.
-			continue
+	for _, r := range slices.SortedFunc(maps.Values(w.repositories), func(a, b *watched) int { return a.checked.Compare(b.checked) }) {
+		if first == nil {
+			w.oldest = r.checked
+			w.from.noteWatch(w.oldest, nil)
 		}
-		err = u.watchRepository(ctx, question{source: from, repository: names[i]})
-		if errors.Is(err, errSparing) || ctx.Err() != nil || from.checkLimit() != nil {
-			return err
-		}
+		err := w.review(ctx, r)
 		first = cmp.Or(first, err)
+		w.from.noteWatch(w.oldest, first)
+		if err == nil {
+			r.checked = time.Now()
+			clear(r.asked)
+		} else if w.isShutOut(ctx) {
+			break
+		}
+	}
+	if first == nil {
+		w.from.noteWatch(time.Now(), nil)
 	}
 	return first
 }
 
-func (u *Upstreams) watchRepository(ctx context.Context, q question) error {
-	repository := u.sighted(q, false)
-	observe := u.pacedObserver(ctx, q.source)
-	repository.From = atUpstream{q, observe}
-	cached, err := u.cachedTags(ctx, q.repository)
+// isShutOut tells a failure of all repositories from that of one. Without a login, a registry may deny /v2/ and serve its images.
+func (w *watcher) isShutOut(ctx context.Context) bool {
+	err := w.from.client.Registry().Ping(ctx)
+	status := outbound.Status(err)
+	return err != nil && (w.from.GetUser() != "" || status == 0 || status >= http.StatusTooManyRequests)
+}
+
+// findRepositories brings the watcher's repositories up to date.
+func (w *watcher) findRepositories(ctx context.Context, minAge time.Duration) error {
+	found := map[string]*watched{}
+	add := func(name string, waitsOnly bool) {
+		if from, _ := w.sourceOf(name); from == w.from {
+			fresh := &watched{checked: time.Now(), asked: map[string]time.Time{}}
+			fresh.question = question{source: from, repository: name}
+			found[name] = cmp.Or(w.repositories[name], fresh)
+			found[name].waitsOnly = waitsOnly
+		}
+	}
+	waitingErr := w.Store.EachSighting(metadata.BySeen, time.Now().Add(-minAge), "", func(_ string, young *proto.Sighting) bool {
+		add(young.GetRepository(), true)
+		return true
+	})
+	asked, askedErr := sighting.Asked(w.Store, sighting.OfUpstream(w.from.Upstream), minAge)
+	cached, err := w.Store.RepositoryNames(ctx)
+	for _, name := range slices.Concat(cached, asked[max(0, len(asked)-maxAsked):]) {
+		add(name, false)
+	}
+	w.repositories = found
+	return cmp.Or(waitingErr, askedErr, err)
+}
+
+// review looks at the tags of a repository, the longest unchecked first.
+func (w *watcher) review(ctx context.Context, r *watched) error {
+	q := r.question
+	r.observe = w.pacedObserver(ctx)
+	r.failure = nil
+	repository := w.sighted(q, false)
+	repository.From = r
+	cached, err := w.cachedTags(ctx, q.repository)
 	if err != nil {
 		return err
 	}
@@ -107,12 +179,21 @@ func (u *Upstreams) watchRepository(ctx context.Context, q question) error {
 		return err
 	}
 	var listed, vanished []string
-	if repository.MinAge > 0 {
+	switch {
+	case repository.MinAge == 0:
+		used, err := w.usedLately(ctx, q.repository, cached)
+		if err != nil || len(used) == 0 {
+			return err
+		}
+		cached = slices.DeleteFunc(cached, func(tag string) bool { return !used[tag] })
+	case r.waitsOnly:
+		vanished, err = repository.Vanished(ctx, nil)
+	default:
 		list, listErr := gather(func(page func([]string) error) error { return q.remote(q.repository).Tags(ctx, "", page) })
-		if err = observe("list", listErr); err == nil {
+		if err = r.observe("list", listErr); err == nil {
 			err = json.Unmarshal(list, &listed)
 		}
-		if err == nil {
+		if err == nil || outbound.Status(err) == http.StatusNotFound {
 			vanished, err = repository.Vanished(ctx, listed)
 		}
 	}
@@ -124,27 +205,90 @@ func (u *Upstreams) watchRepository(ctx context.Context, q question) error {
 	if len(cached) == 0 {
 		limit = maxAskedTags
 	}
-	reviewErr := repository.Review(ctx, slices.Concat(cached, vanished), listed[max(0, len(listed)-limit):])
-	if errors.Is(reviewErr, errSparing) {
-		return reviewErr
-	}
-	leaveErr := u.leaveWithdrawn(ctx, q, cached) // A review that failed halfway may have found withdrawals too.
-	return cmp.Or(reviewErr, leaveErr, err)
+	tags := slices.Concat(cached, vanished)
+	slices.SortStableFunc(tags, func(a, b string) int { return r.asked[a].Compare(r.asked[b]) })
+	reviewErr := repository.Review(ctx, tags, listed[max(0, len(listed)-limit):])
+	leaveErr := w.leaveWithdrawn(ctx, q, cached) // A review that failed halfway may have found withdrawals too.
+	return cmp.Or(reviewErr, r.failure, leaveErr, err)
 }
 
-// pacedObserver counts the requests of a round, and rests after each. They are no clients', so the upstream's state stays as it is.
-func (u *Upstreams) pacedObserver(ctx context.Context, s *source) func(string, error) error {
+// usedLately returns those of a repository's tags and digests that run, or that were pulled or first seen within watchedFor.
+func (w *watcher) usedLately(ctx context.Context, repository string, tags []string) (map[string]bool, error) {
+	records, recordsErr := w.Store.LocalSightings(ctx, repository)
+	references := slices.Clone(tags)
+	used := map[string]bool{}
+	for _, seen := range records {
+		references = append(references, seen.GetReference())
+		if time.Since(time.UnixMilli(seen.GetSeenUnixMs())) < watchedFor { // Pulls are counted later, and not for all accounts.
+			used[seen.GetReference()] = true
+		}
+	}
+	pulls, err := w.Store.Pulls(ctx, repository, references...)
+	for reference, pulled := range pulls {
+		names, runsErr := w.Store.LocalReportedNames(repository, reference, false)
+		if runs := len(names) > 1 || runsErr != nil; runs || time.Since(pulled.Last) < watchedFor {
+			used[reference] = true
+		}
+	}
+	return used, cmp.Or(recordsErr, err)
+}
+
+// Resolve asks again after a 429, at the pace that this has slowed.
+func (r *watched) Resolve(ctx context.Context, name string) (digest string, err error) {
+	for range limitedTries {
+		if digest, err = r.atUpstream.Resolve(ctx, name); outbound.Status(err) != http.StatusTooManyRequests {
+			break
+		}
+	}
+	r.asked[name] = time.Now()
+	if !errors.Is(err, sighting.ErrGone) {
+		r.failure = cmp.Or(r.failure, err)
+	}
+	return digest, err
+}
+
+// pacedObserver counts the requests of a review, and rests after each. They are no clients', so the upstream's state stays as it is.
+func (w *watcher) pacedObserver(ctx context.Context) func(string, error) error {
+	s := w.from
 	before := s.client.Limits()
 	return func(_ string, err error) error {
-		u.metrics.requests.WithLabelValues(s.GetName(), "watch", judge(err)).Inc()
-		after := s.client.Limits()
-		if err == nil && after.Remaining < before.Remaining && after.Remaining < after.Limit/2 { // Docker Hub counts no HEAD.
-			return errSparing
+		w.metrics.requests.WithLabelValues(s.GetName(), "watch", judge(err)).Inc()
+		rest := max(requestPause, w.budget.Reserve().Delay())
+		if after := s.client.Limits(); after.Remaining < before.Remaining && after.Remaining < after.Limit/2 { // Docker Hub counts no HEAD.
+			rest = max(rest, 2*cmp.Or(after.Window, time.Hour)/time.Duration(max(1, after.Limit))) // That leaves half of the rate to clients.
 		}
-		ended := loop.Sleep(ctx, requestPause)
+		if outbound.Status(err) == http.StatusTooManyRequests {
+			s.noteWatch(w.oldest, err)
+		}
+		ended := loop.Sleep(ctx, rest)
 		before = s.client.Limits()
+		if s.isLoginRefused(err) { // Without its status it ends the review, so the password is not tried for each tag.
+			err = errors.New(outbound.Explain(err))
+		}
 		return cmp.Or(err, ended)
 	}
+}
+
+// noteWatch records since when some tags are unchecked, and the error that has left them so.
+func (s *source) noteWatch(since time.Time, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.health.UncheckedUnixMs = since.UnixMilli()
+	s.health.WatchError = ""
+	if err != nil {
+		s.health.WatchError = outbound.Explain(err)
+	}
+}
+
+// watchNotes says since when tags are unchecked, if the watch has failed or is late.
+func (r Report) watchNotes() []string {
+	since := time.UnixMilli(r.Health.GetUncheckedUnixMs())
+	if since.UnixMilli() == 0 || r.Health.GetWatchError() == "" && time.Since(since) < lateAfter {
+		return nil
+	}
+	why := cmp.Or(r.Health.GetWatchError(), "there are more than its rate allows")
+	return []string{fmt.Sprintf("some tags of upstream %s have not been checked for withdrawals since %s: %s: 'atoll upstream check %[1]s IMAGE' tries each step",
+		r.GetName(), since.UTC().Format(time.RFC3339), why)}
 }
 
 // Withdrawals returns the status's problems about withdrawn images, also for those of mirrors.

@@ -16,6 +16,7 @@ import (
 	"github.com/google/uuid"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/time/rate"
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/dial"
@@ -216,7 +217,7 @@ func TestWhatATagFallsBackTo(t *testing.T) {
 		c.must(err)
 		for range 3 {
 			c.pass(time.Hour)
-			_ = c.watchRepository(c.Context(), question{source: from, repository: app}) // What counts is checked below.
+			_ = (&watcher{Upstreams: c.Upstreams, from: from, budget: rate.NewLimiter(rate.Inf, 0)}).round(c.Context(), 0) // What counts is checked below.
 		}
 		if withdrawn, err := c.Store.LocalIsWithdrawn(app, old.digest); !withdrawn {
 			c.Fatalf("the withdrawal was not noticed: %v", err)

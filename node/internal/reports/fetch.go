@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
 
@@ -34,7 +35,7 @@ func (k *Keeper) Fetch(ctx context.Context) {
 			if ctx.Err() != nil || time.Now().Before(tried.next) || !k.Store.LocalUpstream(policy.ProjectName(name.repository)).GetKeepRunning() {
 				continue
 			}
-			if err := k.Upstreams.FetchImage(ctx, name.repository, name.reference); err != nil && ctx.Err() == nil {
+			if err := k.Upstreams.FetchImage(outbound.InBackground(ctx), name.repository, name.reference); err != nil && ctx.Err() == nil {
 				k.Log.Warn().Err(err).Str("repository", name.repository).Str("reference", name.reference).Msg("a running image is not fetched yet")
 			}
 			lacking[name] = attempts{tried.count + 1, time.Now().Add(fetchPauses.After(tried.count + 1))}
