@@ -26,7 +26,7 @@ func mirrorSettings(r *http.Request) mirrors.MirrorSettings {
 	return mirrors.MirrorSettings{
 		User: new(formText(r, "user")), Password: r.PostFormValue("password"), CA: formText(r, "ca"), NoCA: formText(r, "no-ca") != "",
 		NodePasswordFile: formText(r, "node-password-file"), Platforms: formWords(r, "platforms"),
-		Repositories: formWords(r, "repositories"), Tags: formWords(r, "tags"), Every: formText(r, "every"),
+		Repositories: formWords(r, "repositories"), Tags: formWords(r, "tags"), Every: formText(r, "every"), BandwidthLimit: formText(r, "limit"),
 		Delete: new(formText(r, "delete") != ""), OnChange: new(formText(r, "on-change") != ""), AgeSettings: typedAge(r),
 	}
 }

@@ -30,7 +30,7 @@ func (p *Pages) showUpstreamsWith(w http.ResponseWriter, r *http.Request, fault 
 	s, do := typedUpstream(r), r.PostFormValue("do")
 	typed := upstreamForm{upstreams.Upstream{
 		Name: s.Name, URL: s.URL, User: s.User, NodePasswordFile: s.NodePasswordFile, TTL: s.TTL, Repositories: s.Repositories, Default: *s.Default,
-		KeepRunning: *s.KeepRunning, AgeSettings: s.AgeSettings,
+		KeepRunning: *s.KeepRunning, AgeSettings: s.AgeSettings, NoWatch: *s.NoWatch, BandwidthLimit: s.BandwidthLimit,
 	}, s.CA, true}
 	if do == "add" && fault != nil {
 		page.New = typed
@@ -50,7 +50,7 @@ func typedUpstream(r *http.Request) upstreams.NewUpstream {
 	return upstreams.NewUpstream{Name: text("name"), UpstreamSettings: upstreams.UpstreamSettings{
 		URL: text("url"), User: text("user"), Password: text("password"), NoLogin: text("user") == "", CA: text("ca"), NoCA: text("no-ca") != "", TTL: text("ttl"),
 		Repositories: formWords(r, "repositories"), Default: new(text("default") != ""), NodePasswordFile: text("node-password-file"),
-		KeepRunning: new(text("keep-running") != ""), AgeSettings: typedAge(r),
+		KeepRunning: new(text("keep-running") != ""), AgeSettings: typedAge(r), NoWatch: new(text("no-watch") != ""), BandwidthLimit: text("limit"),
 	}}
 }
 

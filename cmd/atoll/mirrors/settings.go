@@ -83,6 +83,7 @@ func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	flags.StringVar(&f.Every, "every", "", "`TIME` between runs, like 30m or 1d")
 	f.Delete = flags.Bool("delete", false, "delete tags that match and that the source lacks")
 	f.OnChange = flags.Bool("on-change", false, "also copy each push at once; the source must be atoll")
+	flags.StringVar(&f.BandwidthLimit, "limit", "", "copy at most this `SIZE` of blobs a second, such as 50MiB; 0 for no limit")
 	minage.AddFlags(flags, &f.AgeSettings)
 	return cli.ForCluster(cmd)
 }

@@ -17,8 +17,8 @@ import (
 // settingFlags are the flags of 'atoll upstream add' and 'change'.
 type settingFlags struct {
 	upstreams.UpstreamSettings
-	isDefault, keepRunning bool
-	passwordFile, caFile   string
+	isDefault, keepRunning, noWatch bool
+	passwordFile, caFile            string
 }
 
 func newAddCommand() *cobra.Command {
@@ -69,6 +69,12 @@ func save[In any](cmd *cobra.Command, op api.Op[In, upstreams.Upstream], in In) 
 	if u.KeepRunning {
 		also += "; those that run are fetched whole"
 	}
+	if u.BandwidthLimit != "" {
+		also += "; at most " + u.BandwidthLimit + " a second are fetched"
+	}
+	if u.NoWatch {
+		also += "; it is not watched for withdrawals"
+	}
 	if u.AgeRule() != "" {
 		also += "; it " + u.AgeRule()
 	}
@@ -87,6 +93,8 @@ func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	flags.StringSliceVar(&f.Repositories, "repositories", nil, "fetch only these names of the upstream, or `PATTERNS` like library/*")
 	flags.BoolVar(&f.keepRunning, "keep-running", false, "fetch its images that sites report as running, with all their platforms")
 	flags.BoolVar(&f.isDefault, "default", false, "make this the default upstream, used for names that no repository here has, as docker's registry-mirrors requires")
+	flags.BoolVar(&f.noWatch, "no-watch", false, "check its tags only when clients ask, so that withdrawals may go unnoticed")
+	flags.StringVar(&f.BandwidthLimit, "limit", "", "fetch at most this `SIZE` of blobs a second, such as 50MiB; 0 for no limit")
 	minage.AddFlags(flags, &f.AgeSettings)
 	return cli.ForCluster(cmd)
 }
@@ -96,6 +104,9 @@ func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
 	cli.TrimEntries(f.Repositories, f.MinAgeExempt)
 	if cmd.Flags().Changed("keep-running") {
 		f.KeepRunning = &f.keepRunning
+	}
+	if cmd.Flags().Changed("no-watch") {
+		f.NoWatch = &f.noWatch
 	}
 	if cmd.Flags().Changed("default") {
 		f.Default = &f.isDefault

@@ -138,6 +138,8 @@ type Upstream struct {
 	TTL          string   `yaml:"ttl,omitempty" doc:"How long a tag is served without a check, like 10m or 1d. By default 1h."`
 	Default      *bool    `yaml:"default,omitempty" doc:"Use it for names that no repository here has. By default docker.io is used, unless another says true."`
 	KeepRunning  bool     `yaml:"keep-running,omitempty" doc:"Fetch its images that sites report as running, with all their platforms."`
+	NoWatch      bool     `yaml:"no-watch,omitempty" doc:"Check its tags only when clients ask, so that withdrawals may go unnoticed."`
+	Limit        string   `yaml:"limit,omitempty" doc:"The most bytes of blobs a second for the whole cluster, like 50MiB. By default no limit."`
 	Age          `yaml:",inline"`
 }
 
@@ -162,6 +164,7 @@ type Mirror struct {
 	Every        string   `yaml:"every,omitempty" doc:"The pause between runs, like 1d. By default 10m."`
 	Delete       bool     `yaml:"delete,omitempty" doc:"Delete the tags that match and that the source lacks."`
 	OnChange     bool     `yaml:"on-change,omitempty" doc:"Also copy each push at once. The source must be atoll."`
+	Limit        string   `yaml:"limit,omitempty" doc:"The most bytes of blobs a second for the whole cluster, like 50MiB. By default no limit."`
 	Paused       bool     `yaml:"paused,omitempty" doc:"A new mirror waits for 'atoll mirror resume'. One that exists stays as it is."`
 	Age          `yaml:",inline"`
 }

@@ -42,6 +42,7 @@ type MirrorSettings struct {
 	Every            string   `json:"every,omitempty" doc:"The pause between runs, like 10m, the default, or 1d."`
 	Delete           *bool    `json:"delete,omitempty" doc:"Delete the tags that match and that the source lacks."`
 	OnChange         *bool    `json:"on_change,omitempty" doc:"Also copy each push at once. The source must be atoll."`
+	BandwidthLimit   string   `json:"bandwidth_limit,omitempty" doc:"The most bytes of blobs a second for the whole cluster, like 50MiB. By default 0, for no limit."`
 	upstreams.AgeSettings
 }
 
@@ -74,7 +75,7 @@ func (s MirrorSettings) Merge(m *proto.Mirror) (err error) {
 		err = errors.Join(err, fmt.Errorf("platforms: %w", platformsErr))
 	}
 	m.Platforms = platforms
-	err = errors.Join(err, s.MergeAge(&m.MinAge))
+	err = errors.Join(err, s.MergeAge(&m.MinAge), merge.Limit(s.BandwidthLimit, &m.BytesPerSecond))
 	user := *cmp.Or(s.User, &m.User)
 	registry := merge.Registry{
 		URL: cmp.Or(s.From, s.To), User: user, Password: s.Password, PasswordFile: s.NodePasswordFile, NoLogin: user == "", CA: s.CA, NoCA: s.NoCA,

@@ -31,6 +31,7 @@ type Mirror struct {
 
 	NodePasswordFile string   `json:"node_password_file,omitempty" doc:"The file in each node's password-folder that has the password."`
 	Platforms        []string `json:"platforms,omitempty" doc:"Empty for all."`
+	BandwidthLimit   string   `json:"bandwidth_limit,omitempty" doc:"Bytes of blobs a second."`
 	upstreams.AgeSettings
 
 	State       string      `json:"state" doc:"active, running, empty (no tag matches), failing, held (until somebody confirms) or paused."`
@@ -102,6 +103,9 @@ func (m Mirror) Rule() string {
 	if rule += " every " + m.Every; m.OnChange {
 		rule += " and on each push"
 	}
+	if m.BandwidthLimit != "" {
+		rule += " with at most " + m.BandwidthLimit + " a second"
+	}
 	if m.Delete {
 		rule += ", and deletes those that the source lacks"
 	}
@@ -131,7 +135,7 @@ func runOf(r *proto.MirrorRun) *MirrorRun {
 func mirrorOf(m *proto.Mirror, p *proto.MirrorProgress) *Mirror {
 	shown := &Mirror{
 		Name: m.Name, Revision: m.Revision, From: m.Url, User: m.User, OwnCA: m.Ca != "", Repositories: m.Repositories, Tags: m.Tags, Prefix: m.Prefix,
-		Strip: mirror.FormatStrip(m.Strip), AgeSettings: upstreams.AgeOf(m.MinAge),
+		Strip: mirror.FormatStrip(m.Strip), AgeSettings: upstreams.AgeOf(m.MinAge), BandwidthLimit: upstreams.FormatLimit(m.BytesPerSecond),
 		Every: policy.FormatAge(mirror.Every(m)), Delete: m.Deletes, OnChange: m.OnChange, NodePasswordFile: m.PasswordFile, Platforms: m.Platforms,
 		State: "paused", Last: runOf(p.GetLast()), Complete: api.Time(p.GetCompleteUnixMs()),
 		CopiedTags: p.GetTags(), CopiedBytes: p.GetBytes(), DeletedTags: p.GetDeleted(),

@@ -14,6 +14,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/internal/merge"
 	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -39,6 +40,8 @@ type UpstreamSettings struct {
 	Repositories     []string `json:"repositories,omitempty" doc:"The names at the upstream that may be fetched, or patterns like library/*. By default all."`
 	Default          *bool    `json:"default,omitempty" doc:"Use this upstream for names that no repository here has, as docker's registry-mirrors requires. By default, docker.io is used."`
 	KeepRunning      *bool    `json:"keep_running,omitempty" doc:"Fetch its images that sites report as running, with all their platforms."`
+	NoWatch          *bool    `json:"no_watch,omitempty" doc:"Check its tags only when clients ask, so that withdrawals may go unnoticed."`
+	BandwidthLimit   string   `json:"bandwidth_limit,omitempty" doc:"The most bytes of blobs a second for the whole cluster, like 50MiB. By default 0, for no limit."`
 	AgeSettings
 }
 
@@ -48,10 +51,20 @@ func (s UpstreamSettings) Merge(u *proto.Upstream) error {
 	u.Repositories = merge.List(s.Repositories, u.GetRepositories(), "**")
 	u.Default = *cmp.Or(s.Default, &u.Default)
 	u.KeepRunning = *cmp.Or(s.KeepRunning, &u.KeepRunning)
+	u.NoWatch = *cmp.Or(s.NoWatch, &u.NoWatch)
 	registry := merge.Registry{
 		URL: s.URL, User: s.User, Password: s.Password, PasswordFile: s.NodePasswordFile, NoLogin: s.NoLogin, CA: s.CA, NoCA: s.NoCA,
 	}
-	return errors.Join(registry.Into(&u.Url, &u.User, &u.Password, &u.PasswordFile, &u.Ca), merge.Age("ttl", s.TTL, &u.TtlMs), s.MergeAge(&u.MinAge))
+	err := registry.Into(&u.Url, &u.User, &u.Password, &u.PasswordFile, &u.Ca)
+	return errors.Join(err, merge.Age("ttl", s.TTL, &u.TtlMs), s.MergeAge(&u.MinAge), merge.Limit(s.BandwidthLimit, &u.BytesPerSecond))
+}
+
+// FormatLimit returns a bandwidth as the settings have it; empty for no limit.
+func FormatLimit(bytesPerSecond uint64) string {
+	if bytesPerSecond == 0 {
+		return ""
+	}
+	return policy.ExactBytes(bytesPerSecond)
 }
 
 func (r *routes) add(ctx context.Context, in *struct{ Body NewUpstream }) (*Upstream, error) {

@@ -46,6 +46,8 @@ type Upstream struct {
 	LastErrorAt  time.Time      `json:"last_error_at,omitzero"`
 
 	NodePasswordFile string `json:"node_password_file,omitempty" doc:"The file in each node's password-folder that has the password."`
+	NoWatch          bool   `json:"no_watch,omitempty"`
+	BandwidthLimit   string `json:"bandwidth_limit,omitempty" doc:"Bytes of blobs a second."`
 	AgeSettings
 
 	Warnings []string `json:"warnings,omitempty" doc:"After a change, consequences that you may have overlooked."`
@@ -114,6 +116,7 @@ func (r *routes) describe(u upstream.Report) Upstream {
 		Name: u.GetName(), URL: u.GetUrl(), User: u.GetUser(), OwnCA: u.GetCa() != "", TTL: policy.FormatAge(time.Duration(u.GetTtlMs()) * time.Millisecond),
 		Repositories: u.GetRepositories(), Default: u.GetDefault(), State: u.State(), Bytes: used.GetBytes() - used.GetHistoryBytes(),
 		NodePasswordFile: u.GetPasswordFile(), KeepRunning: u.GetKeepRunning(), AgeSettings: AgeOf(u.GetMinAge()),
+		NoWatch: u.GetNoWatch(), BandwidthLimit: FormatLimit(u.GetBytesPerSecond()),
 	}
 	if h.GetError() != "" {
 		shown.LastError, shown.LastErrorAt = h.GetError(), time.UnixMilli(h.GetErrorUnixMs()).UTC()

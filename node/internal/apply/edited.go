@@ -18,7 +18,7 @@ import (
 
 // independentKeys mean the same whatever the other keys of their object say. A server's address and its login, for example, don't.
 var independentKeys = strings.Fields(`description visibility quota quota-tags self-service audience require login-life repositories actions format
-	ttl keep-running tags platforms every delete on-change open offline warmers warm`)
+	ttl keep-running no-watch limit tags platforms every delete on-change open offline warmers warm`)
 
 func hashedPart(values ...string) string {
 	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%q", values)))

@@ -18,6 +18,7 @@ func mirrorOf(record *proto.Mirror) configfile.Mirror {
 		From: record.GetUrl(), Login: loginOf(record), Repositories: record.GetRepositories(), Tags: record.GetTags(), Platforms: record.GetPlatforms(),
 		Prefix: record.GetPrefix(), Strip: mirror.FormatStrip(record.GetStrip()), Age: configfile.Age(upstreams.AgeOf(record.GetMinAge())),
 		Every: ageOf(record != nil, record.GetEveryMs()), Delete: record.GetDeletes(), OnChange: record.GetOnChange(),
+		Limit: upstreams.FormatLimit(record.GetBytesPerSecond()),
 	}
 	if record.GetPushes() {
 		m.From, m.To = "", m.From
@@ -40,6 +41,7 @@ func (p *plan) planMirror(e edit[*proto.Mirror, configfile.Mirror]) {
 		User: &e.given.User, Password: p.passwordFor(e.at, e.old, e.given.User, written.Login), NodePasswordFile: written.NodePasswordFile,
 		Repositories: e.given.Repositories, Tags: e.given.Tags, Platforms: e.given.Platforms, Prefix: &e.given.Prefix, Strip: &e.given.Strip,
 		Every: e.given.Every, Delete: &e.given.Delete, OnChange: &e.given.OnChange, AgeSettings: upstreams.AgeSettings(e.given.Age),
+		BandwidthLimit: e.given.Limit,
 	}
 	next := &proto.Mirror{ // The URL and the password stay even with prune.
 		Name: e.name, Revision: e.old.GetRevision(), Pushes: e.old.GetPushes(),

@@ -16,6 +16,8 @@ import (
 func upstreamOf(record *proto.Upstream) configfile.Upstream {
 	u := configfile.Upstream{URL: record.GetUrl(), Login: loginOf(record), Repositories: record.GetRepositories(), TTL: ageOf(record != nil, record.GetTtlMs())}
 	u.KeepRunning = record.GetKeepRunning()
+	u.NoWatch = record.GetNoWatch()
+	u.Limit = upstreams.FormatLimit(record.GetBytesPerSecond())
 	u.Age = configfile.Age(upstreams.AgeOf(record.GetMinAge()))
 	if record.GetDefault() || record.GetName() == upstream.Hub {
 		u.Default = new(record.GetDefault())
@@ -51,7 +53,7 @@ func (p *plan) planUpstreams() {
 			URL: written.URL, CA: e.given.CA.Text, NoLogin: e.given.User == "",
 			User: e.given.User, Password: p.passwordFor(e.at, e.old, e.given.User, written.Login), NodePasswordFile: written.NodePasswordFile,
 			Repositories: e.given.Repositories, TTL: e.given.TTL, Default: new(e.name == chosen), KeepRunning: &e.given.KeepRunning,
-			AgeSettings: upstreams.AgeSettings(e.given.Age),
+			AgeSettings: upstreams.AgeSettings(e.given.Age), NoWatch: &e.given.NoWatch, BandwidthLimit: e.given.Limit,
 		}
 		next := &proto.Upstream{ // The URL and the password stay even with prune.
 			Name: e.name, Revision: e.old.GetRevision(), TtlMs: upstreams.DefaultTTL.Milliseconds(),

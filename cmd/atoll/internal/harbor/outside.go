@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api/configfile"
+	"github.com/atollregistry/atoll/gateway/api/upstreams"
 	"github.com/atollregistry/atoll/gateway/reference"
 )
 
@@ -118,7 +119,8 @@ func (t *translation) reach(about string, r registry) (address string, login con
 // addUpstream adds the upstream for a proxy cache. It has the name of the project, which says who may pull through it.
 func (t *translation) addUpstream(p project) {
 	about := "proxy cache " + p.Name
-	made := configfile.Upstream{TTL: "0s", Default: new(false)}
+	speed, _ := strconv.Atoi(p.Metadata["proxy_speed_kb"]) // It may be absent.
+	made := configfile.Upstream{TTL: "0s", Default: new(false), Limit: bandwidthOf(speed)}
 	var err error
 	if filter := p.Metadata["proxy_cache_filter_pattern"]; filter != "" {
 		made.Repositories, err = namePatterns(filter)
@@ -138,6 +140,11 @@ func (t *translation) addUpstream(p project) {
 		return
 	}
 	put(&t.file.Upstreams, p.Name, made)
+}
+
+// bandwidthOf converts a speed of Harbor's, which has 0 or -1 for no limit.
+func bandwidthOf(kibPerSecond int) string {
+	return upstreams.FormatLimit(uint64(max(0, kibPerSecond)) << 10)
 }
 
 // namePatterns returns our patterns for a filter of whole names.
@@ -166,7 +173,7 @@ func (t *translation) addMirrors() {
 
 // addMirror adds a paused mirror that copies the same images to the same names. One that copied more might hand out what is private.
 func (t *translation) addMirror(about string, r replication) (err error) {
-	made, other := configfile.Mirror{Repositories: []string{"**"}, Paused: true}, r.Source
+	made, other := configfile.Mirror{Repositories: []string{"**"}, Paused: true, Limit: bandwidthOf(r.Speed)}, r.Source
 	address := &made.From
 	if r.Source.ID == 0 {
 		other, address = r.Destination, &made.To
@@ -211,9 +218,6 @@ func (r replication) differences() (all []string) {
 	}
 	if !r.Override {
 		all = append(all, "a mirror moves tags that differ at the target, which this rule leaves alone")
-	}
-	if r.Speed > 0 {
-		all = append(all, fmt.Sprintf("its limit of %d KB/s has no equal", r.Speed))
 	}
 	return all
 }

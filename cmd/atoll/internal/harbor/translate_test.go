@@ -203,12 +203,14 @@ func TestHarborRulesThatDoNotFit(t *testing.T) {
 func TestReplicationNamespaces(t *testing.T) {
 	s := harbortest.New(t)
 	for fields, want := range map[string][]string{
-		"dest_namespace_replace_count: 1":                         {"\nmirrors:", "!prefix:", "!strip:"},
-		"dest_namespace: a":                                       {"prefix: a/", "strip: all"},
-		"dest_namespace: a, dest_namespace_replace_count: -1":     {"prefix: a/", "strip: all"},
-		"dest_namespace: a/b, dest_namespace_replace_count: 0":    {"prefix: a/b/", "!strip:"},
-		"dest_namespace: a, dest_namespace_replace_count: 2":      {"prefix: a/", `strip: "2"`},
-		"dest_namespace: A":                                       {"!\nmirrors:", "no repository can begin"},
+		"dest_namespace_replace_count: 1":                      {"\nmirrors:", "!prefix:", "!strip:"},
+		"dest_namespace: a":                                    {"prefix: a/", "strip: all"},
+		"dest_namespace: a, dest_namespace_replace_count: -1":  {"prefix: a/", "strip: all"},
+		"dest_namespace: a/b, dest_namespace_replace_count: 0": {"prefix: a/b/", "!strip:"},
+		"dest_namespace: a, dest_namespace_replace_count: 2":   {"prefix: a/", `strip: "2"`},
+		"speed: 2048":       {"limit: 2MiB"},
+		"speed: -1":         {"\nmirrors:", "!limit: "},
+		"dest_namespace: A": {"!\nmirrors:", "no repository can begin"},
 		"filters: [{type: resource, value: image}]":               {"\nmirrors:"},
 		"filters: [{type: resource, value: chart}]":               {"!\nmirrors:"},
 		"filters: [{type: tag, value: a}, {type: tag, value: b}]": {"!\nmirrors:", "two filters by tag"},

@@ -34,6 +34,19 @@ func Age(key, given string, ms *int64) error {
 	return nil
 }
 
+// Limit sets a bandwidth, if one is given.
+func Limit(given string, bytesPerSecond *uint64) error {
+	if given == "" {
+		return nil
+	}
+	size, err := policy.ParseBytes(given)
+	if err != nil && given != "0" {
+		return fmt.Errorf("limit: %w", err)
+	}
+	*bytesPerSecond = uint64(size)
+	return nil
+}
+
 // Removable returns the given text, or else the stored one unless that is to be removed.
 func Removable(given, stored string, remove bool) string {
 	if remove {
