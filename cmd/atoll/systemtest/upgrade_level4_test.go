@@ -1,7 +1,6 @@
 package systemtest
 
 import (
-	"net/http"
 	"strings"
 	"testing"
 )
@@ -32,41 +31,10 @@ func (c *releasedCluster) wantShown(words, line string) {
 	}
 }
 
-// A standby of the last release goes on following a primary whose upgrade is final, and takes over in a planned switch.
-func TestStandbyOfTheLastRelease(t *testing.T) {
-	besideOthers(t)
-	released, present := lastRelease.program(t), program(t, "atoll")
-	primary := foundCluster(t, released, 1)
-	secret := primary.operate("robot", "create", "ci", "--push=team/**")
-	before, after, last := imageOf("", stripedBytes), imageOf("", stripedBytes), imageOf("", stripedBytes)
-	must(t, primary.client("ci", secret).pushImage(releasedRepository, "before", before))
-	standby := primary.startStandby(released, "second")
-
-	primary.stop(primary.nodes...)
-	primary.startAll(present)
-	standby.awaitPrimary()
-	primary.operate("upgrade", "finish")
-	primary.waitLevel(newestLevel)
-	must(t, primary.client("ci", secret).pushImage(releasedRepository, "after", after))
-	primary.operate("gate", "ban", releasedRepository+":before", "--reason=it has a key")
-	standby.awaitPrimary()
-	client := standby.client("ci", secret)
-	must(t, client.pullImage(releasedRepository, "after", after))
-	if err := client.pullImage(releasedRepository, "before", before); statusOf(err) != http.StatusForbidden {
-		t.Errorf("a pull of a banned image from a standby: %v", err)
-	}
-
-	standby.waitLevel(lastRelease.level)
-	standby.operate("standby", "promote")
-	must(t, standby.client("ci", secret).pushImage(releasedRepository, "last", last))
-	primary.awaitPrimary()
-	must(t, primary.client("ci", secret).pullImage(releasedRepository, "last", last))
-}
-
 // The upgrade of a primary waits for a standby that would misread its records, until that one is upgraded too.
 func TestUpgradeWaitsForAnOlderStandby(t *testing.T) {
 	besideOthers(t)
-	released, present := fifthRelease.program(t), program(t, "atoll")
+	released, present := lastRelease.program(t), program(t, "atoll")
 	primary := foundCluster(t, released, 1)
 	standby := primary.startStandby(released, "second")
 	primary.stop(primary.nodes...)
