@@ -102,7 +102,7 @@ func (q LayerSearch) each(layer string, visit func(v view, repository string, ma
 }
 
 // OwnLayers returns the layers that each platform of an image in the Repository has beyond its base, and counts the parts that are not
-// here. A layer of the base that is taken for an own one only makes fewer images match.
+// here. A set is empty if its platform has none. A layer of the base that is taken for an own one only makes fewer images match.
 func (q LayerSearch) OwnLayers(digest string) (sets []*proto.LayerSet, unknown int, err error) {
 	var platforms []*proto.Manifest
 	err = q.Store.machine.view(atLevel(SightingsLevel, func(v view) error {
@@ -123,9 +123,7 @@ func (q LayerSearch) OwnLayers(digest string) (sets []*proto.LayerSet, unknown i
 			err = cmp.Or(err, searchErr)
 			return inBase
 		})
-		if len(own) > 0 {
-			sets = append(sets, &proto.LayerSet{Layers: own[max(0, len(own)-maxOwnLayers):]})
-		}
+		sets = append(sets, &proto.LayerSet{Layers: own[max(0, len(own)-maxOwnLayers):]})
 	}
 	return sets, unknown, err
 }

@@ -23,8 +23,9 @@ func HasLayers(layers, wanted []string) bool {
 	return !slices.ContainsFunc(wanted, func(layer string) bool { return !slices.Contains(layers, layer) })
 }
 
-// IsInBase reports whether another image shows that a layer which it shares with an image belongs to that image's base.
-func IsInBase(layer string, image, other *proto.Manifest, sameRepository bool) bool {
+// IsInBase reports whether another image shows that a layer which it shares with an image belongs to that image's base. No two
+// images are each other's base, whether they are in the same repository or not.
+func IsInBase(layer string, image, other *proto.Manifest, _ bool) bool {
 	ours, theirs := LayersOf(image), LayersOf(other)
 	shorter := min(len(ours), len(theirs))
 	wasFirst := other.GetCreatedUnixMs() < image.GetCreatedUnixMs()
@@ -34,7 +35,7 @@ func IsInBase(layer string, image, other *proto.Manifest, sameRepository bool) b
 	case len(theirs) < len(ours): // The image is built on the other.
 		return true
 	case len(theirs) == len(ours): // They differ only in their configs.
-		return wasFirst || sameRepository
+		return wasFirst
 	}
 	return wasFirst && layer == ours[0] // The other may have been built on a copy of the image from elsewhere.
 }

@@ -165,8 +165,8 @@ func (r *routes) traceDerived(trace *ImageTrace, search metadata.LayerSearch, im
 	}
 	if image.Derived = own; unknown > 0 {
 		trace.Warnings = append(trace.Warnings, fmt.Sprintf("%d of its manifests are not here, so what was built on those is not known", unknown))
-	} else if len(own) == 0 {
-		trace.Warnings = append(trace.Warnings, "it has no layers of its own, so no image counts as built on it")
+	} else if lacksOwnLayers(own) {
+		trace.Warnings = append(trace.Warnings, "it or one of its platforms has no layers of its own, so no image counts as built on that")
 	}
 	found = slices.DeleteFunc(found, func(f metadata.FoundImage) bool { return slices.Contains(digestsOf(image), f.Digest) })
 	limit := search.Looks / looksPerImage
@@ -178,12 +178,20 @@ func (r *routes) traceDerived(trace *ImageTrace, search metadata.LayerSearch, im
 	return nil
 }
 
+func lacksOwnLayers(platforms []*proto.LayerSet) bool {
+	return len(platforms) == 0 || slices.ContainsFunc(platforms, func(own *proto.LayerSet) bool { return len(own.GetLayers()) == 0 })
+}
+
 // addDerived extends a ban to the images that are built on its image, and returns a warning for each that is here.
 func (r *routes) addDerived(ctx context.Context, named string, ban *proto.Ruling) ([]string, error) {
 	var trace ImageTrace
 	repositories, err := r.repositoriesWith(ctx, named, ban)
 	if err == nil {
 		err = r.traceDerived(&trace, r.searchFrom(ctx, cmp.Or(repositories...), maxTraced), ban)
+	}
+	if err == nil && lacksOwnLayers(ban.GetDerived()) {
+		return nil, api.Invalid("nothing was banned, since %s or one of its platforms has no layers of its own here: if an earlier image with "+
+			"the same layers is hijacked too, ban that first; otherwise ban this one without the derived images", ban.GetDigest())
 	}
 	var lines []string
 	scope, _ := policy.ParseRepositories(ban.GetRepositories()) // The store refuses a wrong one.
