@@ -3,8 +3,11 @@ package main
 import (
 	"bytes"
 	"net/http"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/atollregistry/atoll/gateway/api/copies"
 	"github.com/atollregistry/atoll/gateway/api/gates"
@@ -102,6 +105,31 @@ func TestOlderFileUndoesNothing(t *testing.T) {
 	inner.atoll("image import --allow-older " + first)
 	inner.serves("app", "latest", old)
 	inner.serves("app", "leaked", leaked)
+}
+
+func TestFileFromTheFutureFreezesNothing(t *testing.T) {
+	outer := startSite(t, 1)
+	inner := outer.emptySite()
+	exportAhead := func(ahead time.Duration) string {
+		folder := t.TempDir()
+		outer.pushOn("app", "latest", ahead.String())
+		outer.atoll("image export app --to " + folder)
+		index, err := os.ReadFile(folder + "/index.json")
+		if err != nil {
+			t.Fatal(err)
+		}
+		wrong := time.Now().Add(ahead).UTC().Format(time.RFC3339)
+		index = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z`).ReplaceAll(index, []byte(wrong))
+		if err := os.WriteFile(folder+"/index.json", index, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return folder
+	}
+	inner.refused("image import "+exportAhead(365*24*time.Hour), "is in the future")
+	inner.atoll("image import " + exportAhead(9*time.Hour))
+	mended := outer.pushOn("app", "latest", "mended")
+	inner.atoll("image import " + outer.export("app"))
+	inner.serves("app", "latest", mended)
 }
 
 func TestExportSinceAListOfLayers(t *testing.T) {

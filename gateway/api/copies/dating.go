@@ -18,7 +18,7 @@ import (
 const (
 	// MaxDated bounds the images of one request.
 	MaxDated = 150
-	// maxAhead is how far another site's clock may be ahead. A later time would make all true files look old.
+	// maxAhead is how far another site's clock may be ahead. Until its time has come, a file counts as the newest at each import.
 	maxAhead = 24 * time.Hour
 	// datingTries bounds the attempts of a request that other imports overtake.
 	datingTries = 5
@@ -67,11 +67,13 @@ func (r *routes) dateImport(ctx context.Context, in *DateImportInput) (verdict I
 		return ImportVerdict{NotUpgraded: true}, nil
 	case !reference.ValidRepository(in.Repository):
 		return verdict, api.Invalid("%v", reference.CheckRepository(in.Repository))
+	case time.Until(in.Body.Time) > maxAhead:
+		return verdict, api.Invalid("the file's time %s is in the future: set the clocks of both sites, and export again", in.Body.Time.Format(time.RFC3339))
 	case r.Store.LocalPolicy().Cached(in.Repository):
 		return verdict, api.Denied("%s is filled from an upstream and takes no pushes: choose a name with another prefix", in.Repository)
 	}
 	for range datingTries {
-		d := dating{store: r.Store, repository: in.Repository, unixMS: min(in.Body.Time.UnixMilli(), time.Now().Add(maxAhead).UnixMilli())}
+		d := dating{store: r.Store, repository: in.Repository, unixMS: min(in.Body.Time.UnixMilli(), time.Now().UnixMilli())}
 		if verdict, err = d.judge(metadata.WithBarrier(ctx), in.Body.Images); err == nil && !in.Body.DryRun && len(d.newer) > 0 {
 			err = r.Store.NoteSightings(ctx, &proto.NoteSightings{Put: d.newer})
 		}
@@ -86,7 +88,8 @@ func (r *routes) dateImport(ctx context.Context, in *DateImportInput) (verdict I
 type dating struct {
 	store      *metadata.Store
 	repository string
-	unixMS     int64
+	// unixMS is the file's time, or the present if that is earlier. A later one would make the next files look old.
+	unixMS int64
 	// newer has the records that get the file's time.
 	newer []*proto.Sighting
 }
