@@ -210,6 +210,7 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.PullCount.accounts":            SightingsLevel,
 	"atoll.v1.Activity.pullers":              SightingsLevel,
 	"atoll.v1.CHANGE_ACTION_IMAGE_WITHDRAWN": SightingsLevel,
+	"atoll.v1.Sighting.moved_unix_ms":        TagMovesLevel,
 
 	"atoll.v1.Extent.deflated_bytes": deflateLevel,
 

@@ -17,6 +17,8 @@ import (
 const (
 	// SightingsLevel is the level from which there are sightings, the accounts of pulls, and bans of derived images.
 	SightingsLevel = 6
+	// TagMovesLevel is the level from which the sighting of a tag has the times of its moves, and an image's second withdrawal is announced.
+	TagMovesLevel = 7
 	// DefinesSightings is the kind of Definition that has some of them, as a proto.NoteSightings.
 	DefinesSightings = "sightings"
 	// MaxSightingsAtOnce bounds the records of one command.
@@ -99,11 +101,12 @@ func (c *commandTx) noteSightings(command *proto.NoteSightings) error {
 	return nil
 }
 
-// changeSighting announces the first withdrawal of an image that was served.
+// changeSighting announces the withdrawal of an image that was served.
 func (c *commandTx) changeSighting(old, next *proto.Sighting) error {
 	next.Revision++
-	next.Announced = old.GetAnnounced() || next.GetServed() && next.GetWithdrawnUnixMs() != 0
-	if err := c.replaceSighting(old, next); err != nil || next.GetAnnounced() == old.GetAnnounced() {
+	wasAnnounced := old.GetAnnounced() && (old.GetWithdrawnUnixMs() != 0 || c.level < TagMovesLevel)
+	next.Announced = wasAnnounced || next.GetServed() && next.GetWithdrawnUnixMs() != 0
+	if err := c.replaceSighting(old, next); err != nil || next.GetAnnounced() == wasAnnounced {
 		return err
 	}
 	return c.recordChange(&proto.Change{

@@ -57,17 +57,14 @@ func restoreUpstream(ctx context.Context, store *metadata.Store, restored *atoll
 func sightingCapability(c *core, cache *upstream.Upstreams) capability {
 	count := func(out scrape.Output) {
 		_, images, _ := cache.Withdrawals() // A damaged state ends the node.
-		out.Gauge("atoll_images_withdrawn_soon", "Served images that their source withdrew soon after they appeared, and that nobody has ruled on.").
+		out.Gauge("atoll_images_withdrawn_soon", "Served images that a source with a minimum age withdrew soon, and that nobody has ruled on.").
 			Set(float64(images))
 	}
 	return capability{
-		lead:    []func(context.Context){c.whilePrimary(cache.Watch)},
-		metrics: []prometheus.Collector{scrape.Func(count)},
-		manual:  "docs/hijacks.md#withdrawn-images",
-		problems: func(context.Context) (problems, notes []string, err error) {
-			problems, _, err = cache.Withdrawals()
-			return problems, nil, err
-		},
+		lead:      []func(context.Context){c.whilePrimary(cache.Watch)},
+		metrics:   []prometheus.Collector{scrape.Func(count)},
+		manual:    "docs/hijacks.md#withdrawn-images",
+		problems:  cache.WithdrawalLines,
 		restorers: map[string]restorer{metadata.DefinesSightings: restoreWith(c.store, restoreSightings)},
 	}
 }

@@ -102,13 +102,15 @@ type Sighting struct {
 	SeenUnixMs int64 `protobuf:"varint,6,opt,name=seen_unix_ms,json=seenUnixMs,proto3" json:"seen_unix_ms,omitempty"`
 	// Of a tag: its last images, with the current one at the end. Empty once the source has deleted the tag.
 	Digests []string `protobuf:"bytes,7,rep,name=digests,proto3" json:"digests,omitempty"`
+	// Of a tag: when it was seen to move to each of those, unless it has served that one.
+	MovedUnixMs map[string]int64 `protobuf:"bytes,13,rep,name=moved_unix_ms,json=movedUnixMs,proto3" json:"moved_unix_ms,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The other fields are those of a digest. These are the first tags that it was seen with.
 	Tags []string `protobuf:"bytes,8,rep,name=tags,proto3" json:"tags,omitempty"`
 	// It was let in, so it counts as old enough.
 	Served bool `protobuf:"varint,9,opt,name=served,proto3" json:"served,omitempty"`
 	// 0 unless the source has withdrawn it.
 	WithdrawnUnixMs int64 `protobuf:"varint,10,opt,name=withdrawn_unix_ms,json=withdrawnUnixMs,proto3" json:"withdrawn_unix_ms,omitempty"`
-	// Apply sets it with the event of the first withdrawal.
+	// Apply sets it with the event of a withdrawal.
 	Announced bool `protobuf:"varint,11,opt,name=announced,proto3" json:"announced,omitempty"`
 	// It was withdrawn by its tag, so it stays withdrawn although its digest resolves.
 	TakenBack     bool `protobuf:"varint,12,opt,name=taken_back,json=takenBack,proto3" json:"taken_back,omitempty"`
@@ -191,6 +193,13 @@ func (x *Sighting) GetSeenUnixMs() int64 {
 func (x *Sighting) GetDigests() []string {
 	if x != nil {
 		return x.Digests
+	}
+	return nil
+}
+
+func (x *Sighting) GetMovedUnixMs() map[string]int64 {
+	if x != nil {
+		return x.MovedUnixMs
 	}
 	return nil
 }
@@ -291,7 +300,7 @@ const file_sighting_proto_rawDesc = "" +
 	"\x06MinAge\x12\x0e\n" +
 	"\x02ms\x18\x01 \x01(\x03R\x02ms\x12\x16\n" +
 	"\x06report\x18\x02 \x01(\bR\x06report\x12\x16\n" +
-	"\x06exempt\x18\x03 \x03(\tR\x06exempt\"\xe5\x02\n" +
+	"\x06exempt\x18\x03 \x03(\tR\x06exempt\"\xee\x03\n" +
 	"\bSighting\x12\x1e\n" +
 	"\n" +
 	"repository\x18\x01 \x01(\tR\n" +
@@ -302,14 +311,18 @@ const file_sighting_proto_rawDesc = "" +
 	"\brevision\x18\x05 \x01(\x04R\brevision\x12 \n" +
 	"\fseen_unix_ms\x18\x06 \x01(\x03R\n" +
 	"seenUnixMs\x12\x18\n" +
-	"\adigests\x18\a \x03(\tR\adigests\x12\x12\n" +
+	"\adigests\x18\a \x03(\tR\adigests\x12G\n" +
+	"\rmoved_unix_ms\x18\r \x03(\v2#.atoll.v1.Sighting.MovedUnixMsEntryR\vmovedUnixMs\x12\x12\n" +
 	"\x04tags\x18\b \x03(\tR\x04tags\x12\x16\n" +
 	"\x06served\x18\t \x01(\bR\x06served\x12*\n" +
 	"\x11withdrawn_unix_ms\x18\n" +
 	" \x01(\x03R\x0fwithdrawnUnixMs\x12\x1c\n" +
 	"\tannounced\x18\v \x01(\bR\tannounced\x12\x1d\n" +
 	"\n" +
-	"taken_back\x18\f \x01(\bR\ttakenBack\"a\n" +
+	"taken_back\x18\f \x01(\bR\ttakenBack\x1a>\n" +
+	"\x10MovedUnixMsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"a\n" +
 	"\rNoteSightings\x12$\n" +
 	"\x03put\x18\x01 \x03(\v2\x12.atoll.v1.SightingR\x03put\x12*\n" +
 	"\x06remove\x18\x02 \x03(\v2\x12.atoll.v1.SightingR\x06removeB&Z$github.com/atollregistry/atoll/protob\x06proto3"
@@ -326,20 +339,22 @@ func file_sighting_proto_rawDescGZIP() []byte {
 	return file_sighting_proto_rawDescData
 }
 
-var file_sighting_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_sighting_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_sighting_proto_goTypes = []any{
 	(*MinAge)(nil),        // 0: atoll.v1.MinAge
 	(*Sighting)(nil),      // 1: atoll.v1.Sighting
 	(*NoteSightings)(nil), // 2: atoll.v1.NoteSightings
+	nil,                   // 3: atoll.v1.Sighting.MovedUnixMsEntry
 }
 var file_sighting_proto_depIdxs = []int32{
-	1, // 0: atoll.v1.NoteSightings.put:type_name -> atoll.v1.Sighting
-	1, // 1: atoll.v1.NoteSightings.remove:type_name -> atoll.v1.Sighting
-	2, // [2:2] is the sub-list for method output_type
-	2, // [2:2] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	3, // 0: atoll.v1.Sighting.moved_unix_ms:type_name -> atoll.v1.Sighting.MovedUnixMsEntry
+	1, // 1: atoll.v1.NoteSightings.put:type_name -> atoll.v1.Sighting
+	1, // 2: atoll.v1.NoteSightings.remove:type_name -> atoll.v1.Sighting
+	3, // [3:3] is the sub-list for method output_type
+	3, // [3:3] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_sighting_proto_init() }
@@ -353,7 +368,7 @@ func file_sighting_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sighting_proto_rawDesc), len(file_sighting_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

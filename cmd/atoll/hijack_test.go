@@ -101,6 +101,9 @@ func TestWithdrawalsAreNoticed(t *testing.T) {
 
 	ban := "gate ban hub/app@" + bad.Digest.String() + " --with-derived --reason hijacked"
 	status, _ := s.try("status")
+	s.has("the status", status, "!gate ban", "atoll upstream withdrawn")
+	s.atoll("upstream change hub --min-age 3d --min-age-mode report")
+	status, _ = s.try("status")
 	s.has("the status", status, "degraded", ban)
 	s.atoll(ban)
 	s.has("the tags", s.http(200, "GET", "/v2/hub/app/tags/list", ""), `!"v2"`)
@@ -123,9 +126,9 @@ func TestTagLeavesAWithdrawnImageOnlyForAWholeOne(t *testing.T) {
 	s.pullWhole("hub/app", used.Digest.String(), used)
 
 	mend := hub.Inject(t, "/blobs/", registrytest.Status(404))
-	repaired, used, unused := release("repaired")
-	hub.Delete("app", old)
+	hub.Delete("app", "v1")
 	s.awaitOutput("upstream withdrawn", old)
+	repaired, used, unused := release("repaired")
 	looks := hub.Count("/manifests/v1")
 	s.await("another round", func() bool { return hub.Count("/manifests/v1") >= looks+3 })
 	s.atoll("tag list hub/app --json", old, "!"+repaired)
@@ -206,8 +209,48 @@ func TestTraceAndBanWhatIsDerived(t *testing.T) {
 	s.http(200, "GET", "/v2/shop/app/manifests/later", "")
 
 	s.pushOn("config-only", "v1", "base")
-	s.has("stderr", s.warnings("gate ban config-only:v1 --with-derived --reason hijacked"), "no layers of its own")
+	s.refused("gate ban config-only:v1 --with-derived --reason hijacked", "no layers of its own")
 	s.awaitImage("shop/app", "clean", clean)
+}
+
+func TestTwinsAreNotEachOthersBase(t *testing.T) {
+	s := startSite(t, 1)
+	hub := registrytest.New(t, registrytest.Options{})
+	s.atoll("upstream add hub " + hub.URL)
+	s.pullWhole("hub/tool", "good", hub.Image("tool", "good", []byte("base"), []byte("honest")))
+	first := hub.Image("tool", "first", []byte("base"), []byte("malware"))
+	s.pullWhole("hub/tool", "first", first)
+	content := fmt.Appendf(nil, `{"schemaVersion":2,"config":%s,"layers":%s,"annotations":{"v":"2"}}`, s.encode(first.Config), s.encode(first.Layers))
+	s.serves("hub/tool", "twin", hub.Manifest("tool", "twin", first.MediaType, content).Digest.String())
+	s.pushOn("app", "built", "base", "malware", "app")
+	clean := s.pushOn("app", "clean", "base", "app")
+
+	s.refused("gate ban hub/tool:twin --with-derived --reason hijacked", "ban that first")
+	s.refused("gate ban --with-derived --reason hijacked sha256:"+strings.Repeat("0", 64), "nothing was banned")
+	s.atoll("gate ban hub/tool:first --with-derived --reason hijacked")
+	s.http(403, "GET", "/v2/app/manifests/built", "")
+	s.serves("app", "clean", clean)
+}
+
+func TestOutageAndForwardMoveWithdrawNothing(t *testing.T) {
+	s := startSite(t, 1)
+	hub := registrytest.New(t, registrytest.Options{})
+	s.atoll("upstream add hub --ttl 0 " + hub.URL)
+	old, tool := hub.Image("app", "v1", []byte("old")), hub.Image("tool", "v1", []byte("tool"))
+	s.pullWhole("hub/app", "v1", old)
+	s.pullWhole("hub/tool", "v1", tool)
+	rebuilt := hub.Image("app", "v1", []byte("rebuilt"))
+	hub.Delete("app", old.Digest.String())
+	s.pullWhole("hub/app", "v1", rebuilt)
+	mend := hub.Inject(t, "/manifests/|/tags/", registrytest.Status(404))
+	s.serves("hub/app", "v1", rebuilt.Digest.String())
+	s.atoll("upstream withdrawn", "!hub/app")
+
+	mend()
+	hub.Inject(t, "/tool/", registrytest.Status(404))
+	s.serves("hub/tool", "v1", tool.Digest.String())
+	s.atoll("upstream withdrawn", tool.Digest.String(), "!hub/app")
+	s.atoll("status", "has withdrawn an image of hub/tool:v1", "!health degraded")
 }
 
 func TestMinimumAgeHoldsAtAStandby(t *testing.T) {

@@ -18,7 +18,6 @@ import (
 type sightedSource struct {
 	*live.Registry
 	runner *runner
-	other  *outbound.Client
 }
 
 // sourceOf returns what a copy reads from.
@@ -26,7 +25,7 @@ func (r *runner) sourceOf(e *ends) transfer.Registry {
 	if r.mirror.GetPushes() {
 		return e.source
 	}
-	return sightedSource{e.source, r, e.other}
+	return sightedSource{e.source, r}
 }
 
 // atSource is one of its repositories, as a sighting.Registry.
@@ -58,7 +57,11 @@ func (a atSource) Read(ctx context.Context, digest string) (*proto.Manifest, err
 	return manifest, err
 }
 
-func (a atSource) Ping(ctx context.Context) error { return a.source.other.Registry().Ping(ctx) }
+func (a atSource) FirstTags(ctx context.Context) ([]string, error) { return a.source.Tags(ctx, a.name) }
+
+func (a atSource) At(seen *proto.Sighting) sighting.Registry {
+	return atSource{a.source, seen.GetRemote(), map[string]transfer.Head{}}
+}
 
 func (s sightedSource) repository(name string) (sighting.Repository, atSource) {
 	r, from := s.runner, atSource{s, name, map[string]transfer.Head{}}
@@ -143,7 +146,7 @@ func (r *runner) currentImage(ctx context.Context, name, tag string) (string, er
 		return "", err
 	}
 	defer e.other.Close()
-	repository, _ := sightedSource{e.source, r, e.other}.repository(name)
+	repository, _ := sightedSource{e.source, r}.repository(name)
 	return repository.Current(ctx, tag)
 }
 

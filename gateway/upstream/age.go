@@ -51,7 +51,22 @@ func (a atUpstream) Read(ctx context.Context, digest string) (*proto.Manifest, e
 	return manifest, a.observe("manifest", err)
 }
 
-func (a atUpstream) Ping(ctx context.Context) error { return a.client.Registry().Ping(ctx) }
+func (a atUpstream) FirstTags(ctx context.Context) (tags []string, _ error) {
+	enough := errors.New("one page is enough")
+	err := a.remote(a.repository).Tags(ctx, "", func(page []string) error {
+		tags = page
+		return enough
+	})
+	if errors.Is(err, enough) {
+		err = nil
+	}
+	return tags, a.observe("list", err)
+}
+
+func (a atUpstream) At(seen *proto.Sighting) sighting.Registry {
+	a.repository = seen.GetRepository()
+	return a
+}
 
 // sighted returns the repository of a client's question. served says that the upstream has sent its tag before.
 func (u *Upstreams) sighted(q question, served bool) sighting.Repository {

@@ -293,6 +293,12 @@ func (r Report) watchNotes() []string {
 
 // Withdrawals returns the status's problems about withdrawn images, also for those of mirrors.
 func (u *Upstreams) Withdrawals() (problems []string, count int, _ error) {
-	images, err := sighting.Suspects(u.Store)
-	return sighting.Problems(images), len(images), err
+	status, err := sighting.ReadStatus(u.Store)
+	return status.Problems, status.Suspects, err
+}
+
+// WithdrawalLines returns those problems, and the status's notes.
+func (u *Upstreams) WithdrawalLines(context.Context) (problems, notes []string, _ error) {
+	status, err := sighting.ReadStatus(u.Store)
+	return status.Problems, status.Notes, err
 }

@@ -5,13 +5,12 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"net/http"
 	"slices"
 	"time"
 
 	pb "google.golang.org/protobuf/proto"
 
-	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -66,6 +65,16 @@ func (l *look) changes() (changed []*proto.Sighting) {
 
 func (l *look) isRipe(image *proto.Sighting) bool { return l.IsRipe(image, l.rulings, l.now) }
 
+// underTag returns the record of an image to judge it by for one tag: its age counts from that tag's move.
+func (l *look) underTag(tag, digest string) *proto.Sighting {
+	image := pb.CloneOf(l.record(digest))
+	if moved := l.record(tag).GetMovedUnixMs()[digest]; moved > image.GetSeenUnixMs() {
+		image.SeenUnixMs = moved
+		image.Served = false
+	}
+	return image
+}
+
 // sight returns the record of an image that the source has. Its age begins now, or when it was stored here.
 func (l *look) sight(ctx context.Context, digest string) *proto.Sighting {
 	image := l.record(digest)
@@ -84,16 +93,28 @@ func (l *look) sightUnder(ctx context.Context, tag *proto.Sighting, digest strin
 	}
 	if !slices.Contains(tag.GetDigests(), digest) { // The oldest stay, or a tag that moves very often would never advance.
 		tag.Digests = append(tag.Digests[:min(len(tag.Digests), maxDigests-1)], digest)
+		l.noteMove(tag, digest)
 	}
 	tag.SeenUnixMs = cmp.Or(tag.GetSeenUnixMs(), l.now.UnixMilli())
 	return image
 }
 
-// revive ends a withdrawal. An image that went while it was young begins anew.
+// noteMove records that a tag has moved to an image now, and forgets its moves to those that it no longer has.
+func (l *look) noteMove(tag *proto.Sighting, digest string) {
+	if l.Store.Level() < metadata.TagMovesLevel {
+		return
+	}
+	moves := map[string]int64{}
+	maps.Copy(moves, tag.GetMovedUnixMs())
+	maps.DeleteFunc(moves, func(earlier string, _ int64) bool { return !slices.Contains(tag.GetDigests(), earlier) })
+	moves[digest] = l.now.UnixMilli()
+	tag.MovedUnixMs = moves
+}
+
+// revive ends a withdrawal. An image that went while it waited begins anew, or an attacker could let it age out of sight.
 func (l *look) revive(image *proto.Sighting) {
-	if l.wentYoung(image) {
+	if l.wentYoung(image) && !image.GetServed() {
 		image.SeenUnixMs = l.now.UnixMilli()
-		image.Served = false
 	}
 	image.WithdrawnUnixMs = 0
 	image.TakenBack = false
@@ -103,31 +124,24 @@ func (l *look) withdraw(image *proto.Sighting) {
 	image.WithdrawnUnixMs = cmp.Or(image.GetWithdrawnUnixMs(), l.now.UnixMilli())
 }
 
-// isGone reports whether an error says that the source lacks a tag or digest. A proxy whose registry is away may say that of all paths,
-// so the source must say it again once it has answered as a registry.
-func (l *look) isGone(ctx context.Context, reference string, err error) bool {
-	if !errors.Is(err, ErrGone) {
-		return false
-	}
-	if err := l.From.Ping(ctx); err != nil && outbound.Status(err) != http.StatusUnauthorized && outbound.Status(err) != http.StatusForbidden {
-		return false
-	}
-	_, err = l.From.Resolve(ctx, reference)
-	return errors.Is(err, ErrGone)
-}
-
-// confirm asks whether a digest still resolves, and withdraws it if not.
+// confirm asks whether a digest still resolves, and withdraws it if not. One that came under a tag goes by that tag alone, since some
+// registries forget a digest when its tag moves forward.
 func (l *look) confirm(ctx context.Context, digest string) (bool, error) {
 	image := l.record(digest)
 	_, err := l.From.Resolve(ctx, digest)
-	if isWithdrawn(image) && errors.Is(err, ErrGone) || l.isGone(ctx, digest, err) {
-		l.withdraw(image)
+	switch {
+	case image.GetTakenBack(), isWithdrawn(image) && errors.Is(err, ErrGone):
 		return false, nil
-	}
-	if err == nil && !image.GetTakenBack() {
+	case err == nil:
 		l.revive(image)
+		return true, nil
+	case !errors.Is(err, ErrGone):
+		return false, err
 	}
-	return err == nil, err
+	if err = l.checkGone(ctx, digest, err); err == nil && len(image.GetTags()) == 0 {
+		l.withdraw(image)
+	}
+	return false, err
 }
 
 // takeBack withdraws the images that a tag has lost by a deletion or a move backwards, unless another tag has them. Many registries
@@ -152,14 +166,30 @@ func (l *look) takeBack(ctx context.Context, tag string, digests []string) (doub
 	return doubt
 }
 
-// noteDeleted takes back a deleted tag's last image, and those that were still waiting.
+// noteDeleted takes back a deleted tag's last image, and those that still wait for their release.
 func (l *look) noteDeleted(ctx context.Context, tag *proto.Sighting) {
+	isSettled := func(image *proto.Sighting) bool {
+		return !l.Holds || image.GetServed() || l.now.Sub(l.Due(image)) > soon
+	}
 	lost := tag.GetDigests()
-	for len(lost) > 1 && l.isRipe(l.record(lost[0])) {
+	for len(lost) > 1 && isSettled(l.record(lost[0])) {
 		lost = lost[1:]
 	}
 	if l.takeBack(ctx, tag.GetReference(), lost) == nil { // Otherwise the next look tries again.
 		tag.Digests = nil
+	}
+}
+
+// noteReturned gives a deleted tag that is back with its last image the others that its deletion took back.
+func (l *look) noteReturned(ctx context.Context, tag, last *proto.Sighting) {
+	all, err := l.records(ctx)
+	l.damage = cmp.Or(l.damage, err)
+	slices.SortFunc(all, func(a, b *proto.Sighting) int { return cmp.Compare(a.GetSeenUnixMs(), b.GetSeenUnixMs()) })
+	for _, image := range all {
+		wentWithIt := image.GetWithdrawnUnixMs() == last.GetWithdrawnUnixMs() && slices.Contains(image.GetTags(), tag.GetReference())
+		if wentWithIt && image.GetReference() != last.GetReference() {
+			l.revive(l.sightUnder(ctx, tag, image.GetReference()))
+		}
 	}
 }
 
@@ -175,10 +205,14 @@ func (l *look) follow(ctx context.Context, name string) (here string, _ error) {
 	tag := l.record(name)
 	if tag.GetRevision() == 0 && here != "" {
 		l.sightUnder(ctx, tag, here).Served = true
+		delete(tag.MovedUnixMs, here)
 	}
 	current, err := l.From.Resolve(ctx, name)
 	known := tag.GetDigests()
-	if len(known) > 0 && l.isGone(ctx, name, err) {
+	if len(known) > 0 && errors.Is(err, ErrGone) {
+		if doubt := l.checkGone(ctx, name, err); doubt != nil {
+			return "", doubt
+		}
 		l.noteDeleted(ctx, tag)
 	}
 	if err != nil {
@@ -189,11 +223,11 @@ func (l *look) follow(ctx context.Context, name string) (here string, _ error) {
 			return "", err
 		}
 		tag.Digests = known[:at+1]
-	} else if here != "" && here != current {
-		_, _ = l.confirm(ctx, here) // The next review asks again.
+	} else if image := l.record(current); len(known) == 0 && image.GetTakenBack() {
+		l.noteReturned(ctx, tag, image)
 	}
 	l.revive(l.sightUnder(ctx, tag, current))
-	for len(tag.Digests) > keptDigests+1 && l.isRipe(l.record(tag.Digests[keptDigests+1])) {
+	for len(tag.Digests) > keptDigests+1 && l.isRipe(l.underTag(name, tag.Digests[keptDigests+1])) {
 		tag.Digests = tag.Digests[1:]
 	}
 	return here, nil
@@ -205,11 +239,12 @@ func (l *look) choose(ctx context.Context, tag string) (choice Choice, _ error) 
 	if err != nil {
 		return choice, err
 	}
-	digests := l.record(tag).GetDigests()
+	record := l.record(tag)
+	digests := slices.Clone(record.GetDigests())
 	current := digests[len(digests)-1]
-	next := l.record(current) // the first that will be ripe
-	for _, digest := range slices.Backward(digests) {
-		image := l.record(digest)
+	next := l.underTag(tag, current) // the first that will be ripe
+	for at, digest := range slices.Backward(digests) {
+		image := l.underTag(tag, digest)
 		fits := false
 		switch {
 		case l.Holds && l.rulings.Ban(l.Name, digest, l.now) != nil:
@@ -219,7 +254,9 @@ func (l *look) choose(ctx context.Context, tag string) (choice Choice, _ error) 
 		case l.isRipe(image) && digest == current:
 			fits = true
 		case l.isRipe(image):
-			fits, err = l.confirm(ctx, digest)
+			if fits, err = l.confirm(ctx, digest); !fits && err == nil {
+				record.Digests = slices.Delete(record.Digests, at, at+1)
+			}
 		default:
 			next = image
 			choice.Wait = l.Due(image).Sub(l.now)

@@ -31,8 +31,10 @@ type Registry interface {
 	Resolve(ctx context.Context, reference string) (string, error)
 	// Read returns a manifest with its content, which has been checked against the digest.
 	Read(ctx context.Context, digest string) (*proto.Manifest, error)
-	// Ping asks for /v2/.
-	Ping(ctx context.Context) error
+	// FirstTags returns at least the first page of its list of tags.
+	FirstTags(ctx context.Context) ([]string, error)
+	// At returns the repository of a record, at the same registry.
+	At(seen *proto.Sighting) Registry
 }
 
 // Repository is one of this cluster that is filled from another registry.
@@ -57,6 +59,7 @@ func (r Repository) Take(ctx context.Context, tag string) (choice Choice, _ erro
 	err := r.look(ctx, func(l *look) (err error) {
 		if choice, err = l.choose(ctx, tag); err == nil {
 			l.record(choice.Digest).Served = true
+			delete(l.record(tag).MovedUnixMs, choice.Digest)
 		}
 		return err
 	})
@@ -72,13 +75,20 @@ func (r Repository) CheckKnown(digest string) error {
 	return l.damage
 }
 
-// TakeDigest decides on a manifest that the source has just sent, and that no index here lists. Error: HeldError.
+// TakeDigest decides on a manifest that the source has just sent, and that no index here lists. Errors: HeldError, and the source's.
 func (r Repository) TakeDigest(ctx context.Context, manifest *proto.Manifest) error {
 	if gate.IsEvidence(manifest.GetContent()) { // It gets no record, so no tag can be moved to it at once.
 		return nil
 	}
 	return r.look(ctx, func(l *look) error {
 		image := l.sight(ctx, manifest.GetDigest())
+		if r.Holds && !image.GetServed() && l.isRipe(image) {
+			for _, tag := range image.GetTags() { // It may have been deleted or moved back since the last look.
+				if _, err := l.follow(ctx, tag); err != nil && len(l.record(tag).GetDigests()) > 0 {
+					return err
+				}
+			}
+		}
 		if l.isRipe(image) {
 			image.Served = true
 		} else if image.GetRevision() == 0 && r.listsEvidence(ctx, manifest) {
@@ -107,7 +117,7 @@ func (r Repository) Offers(tag string) bool {
 	}
 	l := r.newLook()
 	isRipe := func(digest string) bool {
-		return l.isRipe(l.record(digest)) && l.rulings.Ban(r.Name, digest, l.now) == nil
+		return l.isRipe(l.underTag(tag, digest)) && l.rulings.Ban(r.Name, digest, l.now) == nil
 	}
 	return slices.ContainsFunc(l.record(tag).GetDigests(), isRipe) || l.rulings.Releases(&proto.Sighting{Repository: r.Name}, l.now)
 }

@@ -1,9 +1,10 @@
 package sighting
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"maps"
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"net/http"
@@ -26,7 +27,12 @@ const (
 	routineLooks = 50
 )
 
-// Review looks at some tags, and at the images that no tag has any more. Of the routine tags, it takes a sample.
+// maxWitnesses bounds the tags of a list, and those on record, that are asked for to tell a deletion from an outage.
+const maxWitnesses = 3
+
+var errOutage = errors.New("its other images are absent too, which counts as an outage")
+
+// Review looks at some tags, and at the images that came without one. Of the routine tags, it takes a sample.
 // It ends when the source is away.
 func (r Repository) Review(ctx context.Context, tags, routine []string) error {
 	records := r.newLook()
@@ -57,38 +63,73 @@ func (r Repository) Review(ctx context.Context, tags, routine []string) error {
 func isAway(err error) bool {
 	status := outbound.Status(err)
 	ofAllNames := status == 0 || status == http.StatusUnauthorized || status == http.StatusTooManyRequests || status >= http.StatusBadGateway
-	return err != nil && !errors.Is(err, ErrGone) && ofAllNames
+	return errors.Is(err, errOutage) || err != nil && !errors.Is(err, ErrGone) && ofAllNames
 }
 
-func sample(names []string, size int) []string {
+// checkGone takes an ErrGone for a tag or digest, and returns nil if the source says it again after it has shown something else.
+// A registry that has lost its storage says it of every name.
+func (r Repository) checkGone(ctx context.Context, reference string, absence error) error {
+	if !r.listsWhatItHas(ctx) && !r.hasRecordedTag(ctx) {
+		return fmt.Errorf("%w (%w)", absence, errOutage)
+	}
+	if _, err := r.From.Resolve(ctx, reference); !errors.Is(err, ErrGone) {
+		return cmp.Or(err, absence)
+	}
+	return nil
+}
+
+// listsWhatItHas reports whether the source lists the repository, either as empty or with a tag that resolves.
+func (r Repository) listsWhatItHas(ctx context.Context) bool {
+	tags, err := r.From.FirstTags(ctx)
+	resolves := func(tag string) bool {
+		_, err := r.From.Resolve(ctx, tag)
+		return err == nil
+	}
+	return err == nil && (len(tags) == 0 || slices.ContainsFunc(sample(tags, maxWitnesses), resolves))
+}
+
+// hasRecordedTag reports whether the source still has a tag of some repository, as it does after it has deleted a whole other one.
+func (r Repository) hasRecordedTag(ctx context.Context) bool {
+	names, _ := r.Store.RepositoryNames(ctx) // In doubt it is an outage.
+	asked := 0
+	for _, name := range sample(slices.Clone(names), len(names)) {
+		all, _ := Repository{Store: r.Store, Name: name, Source: r.Source}.records(ctx)
+		tags := slices.DeleteFunc(all, func(seen *proto.Sighting) bool { return len(seen.GetDigests()) == 0 })
+		for _, tag := range sample(tags, 1) {
+			_, err := r.From.At(tag).Resolve(ctx, tag.GetReference())
+			if asked++; err == nil || asked == maxWitnesses {
+				return err == nil
+			}
+		}
+	}
+	return false
+}
+
+func sample[T any](names []T, size int) []T {
 	rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 	return names[:min(len(names), size)]
 }
 
-// records returns all that this source has shown, and the digests that its tags have now, by tag.
-func (r Repository) records(ctx context.Context) (all []*proto.Sighting, tagged map[string]string, err error) {
-	all, err = r.Store.LocalSightings(ctx, r.Name)
-	all = slices.DeleteFunc(all, func(seen *proto.Sighting) bool { return seen.GetSource() != r.Source })
-	tagged = map[string]string{}
-	for _, seen := range all {
-		if digests := seen.GetDigests(); len(digests) > 0 {
-			tagged[seen.GetReference()] = digests[len(digests)-1]
-		}
-	}
-	return all, tagged, err
+// records returns all that this source has shown.
+func (r Repository) records(ctx context.Context) ([]*proto.Sighting, error) {
+	all, err := r.Store.LocalSightings(ctx, r.Name)
+	return slices.DeleteFunc(all, func(seen *proto.Sighting) bool { return seen.GetSource() != r.Source }), err
 }
 
 // Vanished returns the tags on record that a list of the source lacks.
-func (r Repository) Vanished(ctx context.Context, listed []string) ([]string, error) {
-	_, tagged, err := r.records(ctx)
-	for _, tag := range listed {
-		delete(tagged, tag)
+func (r Repository) Vanished(ctx context.Context, listed []string) (tags []string, _ error) {
+	all, err := r.records(ctx)
+	listed = slices.Sorted(slices.Values(listed))
+	for _, seen := range all {
+		if _, isListed := slices.BinarySearch(listed, seen.GetReference()); !isListed && len(seen.GetDigests()) > 0 {
+			tags = append(tags, seen.GetReference())
+		}
 	}
-	return slices.Sorted(maps.Keys(tagged)), err
+	return tags, err
 }
 
 func (r Repository) reviewUntagged(ctx context.Context) error {
-	all, tagged, err := r.records(ctx)
+	all, err := r.records(ctx)
 	if err != nil {
 		return err
 	}
@@ -97,7 +138,7 @@ func (r Repository) reviewUntagged(ctx context.Context) error {
 		digest := image.GetReference()
 		switch {
 		case !isDigest(digest), image.GetTakenBack(), isWithdrawn(image) && time.Since(time.UnixMilli(image.GetWithdrawnUnixMs())) > soon:
-		case slices.ContainsFunc(image.GetTags(), func(tag string) bool { return tagged[tag] == digest }):
+		case len(image.GetTags()) > 0 && !isWithdrawn(image):
 		case time.Since(r.Due(image)) < soon:
 			recent = append(recent, digest)
 		case image.GetServed():
@@ -155,7 +196,7 @@ func RemoteNames(ctx context.Context, store *metadata.Store, source, prefix stri
 		if local, err = store.LocalSightedAfter(local); err != nil || local == "" || !strings.HasPrefix(local, prefix) {
 			return names, err
 		}
-		all, _, err := Repository{Store: store, Name: local, Source: source}.records(ctx)
+		all, err := Repository{Store: store, Name: local, Source: source}.records(ctx)
 		if err != nil {
 			return nil, err
 		}

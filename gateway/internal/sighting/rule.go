@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// soon is how long after its minimum age a withdrawal suggests a hijack, and how long that is a problem.
+	// soon is how long after its minimum age a withdrawal may mean a hijack, and how long the status shows that.
 	soon = 7 * 24 * time.Hour
 	// maxExempt bounds the patterns that each pull may compare.
 	maxExempt = 64

@@ -26,6 +26,8 @@ type hub struct {
 	names map[string]string
 	// outage is the answer to everything while it is set.
 	outage error
+	// listsInOutage says that the list of tags works all the same.
+	listsInOutage bool
 }
 
 func (h *hub) Resolve(_ context.Context, reference string) (string, error) {
@@ -39,7 +41,19 @@ func (h *hub) Read(_ context.Context, digest string) (*proto.Manifest, error) {
 	return &proto.Manifest{Digest: digest}, h.outage
 }
 
-func (h *hub) Ping(context.Context) error { return h.outage }
+func (h *hub) FirstTags(context.Context) (tags []string, _ error) {
+	if h.outage != nil && !h.listsInOutage {
+		return nil, h.outage
+	}
+	for name, digest := range h.names {
+		if !isDigest(name) && h.names[digest] != "" {
+			tags = append(tags, name)
+		}
+	}
+	return tags, nil
+}
+
+func (h *hub) At(*proto.Sighting) Registry { return h }
 
 // scene is a repository with a minimum age of three days.
 type scene struct {
@@ -48,11 +62,11 @@ type scene struct {
 	t *testing.T
 }
 
-func newScene(t *testing.T) *scene {
+func newScene(t *testing.T, finalLevel uint32) *scene {
 	s := &scene{t: t, hub: hub{names: map[string]string{}}}
 	store, _ := membertest.OpenStore(t)
 	s.must(store.PutNode(t.Context(), &proto.Node{Id: "n1", Name: "n1"}, ""))
-	for level := metadata.OldestLevel + 1; level <= metadata.NewestLevel; level++ {
+	for level := metadata.OldestLevel + 1; level <= finalLevel; level++ {
 		s.must(store.RaiseLevel(t.Context(), level, store.LocalNodes()))
 	}
 	upstream := &proto.Upstream{Name: "hub", MinAge: &proto.MinAge{Ms: 3 * day.Milliseconds()}}
@@ -107,9 +121,16 @@ func (s *scene) take(words []string) any {
 		s.must(err)
 		<-time.After(age)
 	case "source":
-		s.outage = map[string]error{"down": io.EOF, "unrouted": ErrGone}[words[1]]
+		s.outage = map[string]error{"down": io.EOF, "empty": ErrGone, "lists": ErrGone}[words[1]]
+		s.listsInOutage = words[1] == "lists"
+	case "move": // Nobody looks.
+		s.names[words[1]] = named(words[2])
+	case "report":
+		s.Holds = false
 	case "review":
-		s.must(s.Review(ctx, words[1:], nil))
+		if s.Review(ctx, words[1:], nil) != nil {
+			return "fails"
+		}
 	case "ban", "except":
 		ruling := &proto.Ruling{Id: words[0], Ban: words[0] == "ban", Repositories: "**", Digest: named(words[1]), Reason: "test", UntilUnixMs: math.MaxInt64}
 		s.must(s.Store.PutRuling(ctx, ruling))
@@ -117,10 +138,14 @@ func (s *scene) take(words []string) any {
 		return s.pull(named(words[1]))
 	case "listed":
 		return s.Offers(words[1])
-	case "problems":
-		images, err := Suspects(s.Store)
+	case "suspects":
+		status, err := ReadStatus(s.Store)
 		s.must(err)
-		return len(images)
+		return status.Suspects
+	case "problems":
+		status, err := ReadStatus(s.Store)
+		s.must(err)
+		return len(status.Problems)
 	case "events":
 		changes, err := s.Store.Trail(ctx, metadata.TrailQuery{Repository: s.Name, Limit: 10})
 		s.must(err)
@@ -145,37 +170,52 @@ func TestStories(t *testing.T) {
 	for name, story := range map[string]string{
 		"a new tag waits":                    "push v1 A; wait 71h; pull v1 = held; pull A = held; listed v1 = false; wait 1h; listed v1 = true; pull v1 = A",
 		"a digest waits":                     "pull A = held; wait 3d; pull A = A",
-		"a second name does not":             ripe + "push v2 A; pull v2 = A",
-		"an update arrives":                  ripe + "push v1 B; pull v1 = A; wait 3d; pull v1 = B; problems = 0",
+		"a second name waits too":            ripe + "push v2 A; pull v2 = held; listed v2 = false; pull A = A; wait 3d; pull v2 = A",
+		"a move to a known digest waits":     ripe + "push v2 X; wait 3d; pull v2 = X; push v1 X; pull v1 = A; wait 3d; pull v1 = X",
+		"an exception releases a move":       ripe + "push v2 A; except A; pull v2 = A",
+		"an update arrives":                  ripe + "push v1 B; pull v1 = A; wait 3d; pull v1 = B; suspects = 0",
 		"a daily tag advances":               ripe + "push v1 B; wait 1d; push v1 C; wait 1d; push v1 D; wait 1d; pull v1 = B; wait 1d; pull v1 = C",
 		"an hourly tag advances":             hourly.String() + "pull v1 = H1",
 		"an exception releases":              ripe + "push v1 B; except B; pull v1 = B",
 		"a banned one is skipped":            ripe + "push v1 B; ban B; wait 3d; pull v1 = A",
 		"an outage releases nothing":         ripe + "push v1 B; source down; wait 3d; pull v1 = fails; source up; pull v1 = B",
-		"a proxy withdraws nothing":          ripe + "source unrouted; pull v1 = fails; events = 0",
+		"404 for all withdraws nothing":      ripe + "push v1 B; push v1 C; source empty; review v1 = fails; wait 3d; source up; pull B = B; events = 0",
+		"nor does 404 for listed tags":       ripe + "source lists; pull v1 = fails; events = 0",
 		"the tag moves back":                 ripe + "push v1 X; push v1 A; wait 4d; pull v1 = A; pull X = held; events = 0",
+		"the tag moves back unseen":          ripe + "push v1 X; move v1 A; wait 4d; pull X = held",
 		"the tag is deleted":                 "push v2 X; delete v2; review v2; wait 4d; pull X = held",
+		"the tag is deleted unseen":          "push v2 X; push v2 Y; delete v2; wait 4d; pull X = held; pull Y = held",
 		"the digest is deleted":              ripe + "push v1 X; wait 1d; push v1 B; delete X; wait 2d; pull v1 = A; wait 1d; pull v1 = B",
 		"a second attempt waits anew":        ripe + "push v1 X; push v1 A; wait 4d; push v1 X; pull v1 = A",
 		"another tag still has it":           ripe + "push v2 A; delete v1; review v1; events = 0",
-		"an early withdrawal":                ripe + "delete A; review v1; problems = 1; push v1 A; problems = 0; delete A; review v1; events = 1; ban A; problems = 0",
-		"a late withdrawal":                  ripe + "wait 30d; push v1 B; delete A; review; events = 1; problems = 0",
+		"a tag moves forward":                ripe + "delete A; push v1 B; review v1; events = 0; suspects = 0",
+		"a nightly tag expires":              ripe + "wait 1d; delete A; review v1; events = 1; suspects = 1; problems = 0; ban A; suspects = 0",
+		"a late withdrawal":                  ripe + "wait 30d; delete A; review v1; events = 1; suspects = 0",
+		"each withdrawal is announced":       ripe + "delete A; review v1; review v1; push v1 A; suspects = 0; delete A; review v1; events = 2",
+		"also of a young image":              "report; push v1 A; pull v1 = A; delete v1; review v1; push v1 A; delete v1; review v1; events = 2",
 		"all that waited is taken back":      "push v2 X; push v2 Y; delete v2; review v2; wait 4d; pull X = held",
+		"and returns with the tag":           "push v2 X; push v2 Y; delete v2; review v2; wait 1d; push v2 Y; pull X = held; wait 3d; pull X = X",
 		"an old digest stays":                "push v1 A; wait 30d; delete v1; review v1; pull A = A",
-		"a digest comes back":                ripe + "push v1 B; delete A; review; problems = 1; restore A; review; problems = 0",
+		"a digest comes back":                "pull A = held; wait 3d; pull A = A; review; suspects = 1; restore A; review; suspects = 0",
 		"an earlier exception hides nothing": "push v1 X; except X; pull v1 = X; wait 1h; delete v1; review v1; problems = 1; pull X = held",
 		"records expire":                     ripe + "records = 2; wait 91d; records = 0",
 	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				s := newScene(t)
-				for i, step := range strings.Split(story, "; ") {
-					action, want, _ := strings.Cut(step, " = ")
-					if got := fmt.Sprint(s.take(strings.Fields(action))); got != want {
-						t.Fatalf("step %d, %s: got %s", i+1, step, got)
-					}
-				}
-			})
-		})
+		t.Run(name, func(t *testing.T) { play(t, metadata.NewestLevel, story) })
 	}
+}
+
+func TestStoryBeforeTheUpgradeIsFinal(t *testing.T) {
+	play(t, metadata.SightingsLevel, "push v1 A; wait 3d; push v2 A; pull v2 = A; delete A; review v1; push v1 A; delete A; review v1; events = 1")
+}
+
+func play(t *testing.T, level uint32, story string) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScene(t, level)
+		for i, step := range strings.Split(story, "; ") {
+			action, want, _ := strings.Cut(step, " = ")
+			if got := fmt.Sprint(s.take(strings.Fields(action))); got != want {
+				t.Fatalf("step %d, %s: got %s", i+1, step, got)
+			}
+		}
+	})
 }

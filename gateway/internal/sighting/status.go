@@ -13,32 +13,44 @@ import (
 // maxProblems bounds the images that the status names.
 const maxProblems = 5
 
-// Suspects returns the images that were served, and lately withdrawn soon after they had appeared. A ban or an exception settles one.
-func Suspects(store *metadata.Store) (images []*proto.Sighting, _ error) {
+// Status tells of the images that were served, and lately withdrawn soon after they had appeared. A ban or an exception settles one.
+type Status struct {
+	// Problems name those that went before their minimum age. Later, a hijack looks like the end of a nightly tag, and is in the Notes.
+	Problems, Notes []string
+	// Suspects counts all of them whose source has a minimum age.
+	Suspects int
+}
+
+// ReadStatus returns the Status of all sources.
+func ReadStatus(store *metadata.Store) (status Status, _ error) {
 	now, rulings := time.Now(), store.LocalRulings()
 	err := store.EachSighting(metadata.ByWithdrawn, now.Add(-soon), "", func(_ string, image *proto.Sighting) bool {
 		rule, followed := RuleFor(store, image)
 		isSettled := rulings.Ban(image.GetRepository(), image.GetReference(), now) != nil || rulings.Releases(image, now)
 		if followed && !rule.quiet && image.GetAnnounced() && rule.WentSoon(image) && !isSettled {
-			images = append(images, image)
+			status.add(image, rule)
 		}
 		return true
 	})
-	return images, err
+	status.Problems = brief.List(status.Problems, maxProblems, "%d more images were withdrawn like that: 'atoll upstream withdrawn' lists them")
+	return status, err
 }
 
-// Problems returns the status's lines about Suspects.
-func Problems(images []*proto.Sighting) (problems []string) {
-	for _, image := range images {
-		name := image.GetRepository()
-		if len(image.GetTags()) > 0 {
-			name += ":" + image.GetTags()[0]
-		}
-		problems = append(problems, fmt.Sprintf("%s has withdrawn an image of %s soon after it was first seen, and it was served here: "+
-			"if it was hijacked, run 'atoll gate ban %s@%s --with-derived --reason hijacked'",
-			spell(image.GetSource()), name, image.GetRepository(), image.GetReference()))
+func (s *Status) add(image *proto.Sighting, rule Rule) {
+	name := image.GetRepository()
+	if len(image.GetTags()) > 0 {
+		name += ":" + image.GetTags()[0]
 	}
-	return brief.List(problems, maxProblems, "%d more images were withdrawn like that: 'atoll upstream withdrawn' lists them")
+	what := fmt.Sprintf("%s has withdrawn an image of %s that was served here", spell(image.GetSource()), name)
+	if rule.MinAge > 0 {
+		s.Suspects++
+	}
+	if rule.MinAge > 0 && rule.wentYoung(image) {
+		s.Problems = append(s.Problems, fmt.Sprintf("%s, before its minimum age: if it was hijacked, "+
+			"run 'atoll gate ban %s@%s --with-derived --reason hijacked'", what, image.GetRepository(), image.GetReference()))
+	} else {
+		s.Notes = []string{what + ": 'atoll upstream withdrawn' lists all such images"} // The latest stands for all.
+	}
 }
 
 // IsReplaced reports whether all tags of an image have moved on.
