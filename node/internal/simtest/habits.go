@@ -15,7 +15,7 @@ import (
 var habitKinds = []kind{
 	{name: "the hub limits its rate", weight: 2, take: func(s *step) { s.refuseAtHub(http.StatusTooManyRequests) }},
 	{name: "the hub refuses logins", weight: 1, take: func(s *step) { s.refuseAtHub(http.StatusUnauthorized) }},
-	{name: "the hub has an outage with 404", weight: 2, take: func(s *step) { s.refuseAtHub(http.StatusNotFound) }, crossing: outageWith404},
+	{name: "the hub has an outage with 404", weight: 2, take: func(s *step) { s.refuseAtHub(http.StatusNotFound) }},
 	{name: "the hub replaces a digest", weight: 2, take: (*step).replaceAtHub},
 }
 
@@ -73,10 +73,13 @@ func (s *step) replaceAtHub() {
 	s.tell("%s: %s", tag, told(err))
 }
 
-// checkWithdrawals fails while the primary calls an image withdrawn that the hub has.
+// checkWithdrawals fails while the primary calls an image withdrawn that the hub has, or whose tag has only moved forward.
 func (s *step) checkWithdrawals() error {
 	list, err := call(s.world, bySocket(s.node(s.primary)), upstreams.ListWithdrawn, upstreams.ListSightedInput{})
 	for _, image := range list.Items {
+		if _, wasHijacked := s.hijacked[image.Digest]; !wasHijacked && image.State != "never_served" && len(image.Tags) > 0 {
+			return fmt.Errorf("%s@%s is listed as withdrawn, although its tag has only moved forward", image.Repository, short(image.Digest))
+		}
 		_, name, _ := strings.Cut(image.Repository, "library/")
 		if _, _, err := s.clientOf(s.node(s.hub), "library/"+name, s.anonymous).getManifest(image.Digest); err == nil {
 			return fmt.Errorf("%s@%s is listed as withdrawn and %s, although the hub has it", image.Repository, short(image.Digest), image.State)

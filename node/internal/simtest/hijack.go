@@ -107,7 +107,7 @@ func (s *step) banWithdrawn(*machine) error {
 	c := s.operator(s.primary)
 	list, err := call(s.world, c, upstreams.ListWithdrawn, upstreams.ListSightedInput{})
 	for _, image := range list.Items {
-		if _, wasHijacked := s.hijacked[image.Digest]; image.Soon && !wasHijacked && s.crosses(vanishingDigest) {
+		if _, wasHijacked := s.hijacked[image.Digest]; image.Soon && !wasHijacked {
 			s.violate(okMeansServed, "the status advises a ban of %s@%s, whose tag has only moved forward", image.Repository, short(image.Digest))
 		}
 		if image.State == "served" {

@@ -18,7 +18,6 @@ type options struct {
 	seed                   uint64
 	count, jobs            int
 	steps                  []int
-	crossed                []crossing
 	keepGoing, verbose     bool
 	// passed are flags for each process.
 	passed []string
@@ -36,7 +35,6 @@ func parseOptions(args []string, stderr io.Writer) (o options, err error) {
 	flags.BoolVar(&o.keepGoing, "keep-going", false, "go on after a violation, and only list each")
 	flags.BoolVar(&o.verbose, "verbose", false, "also list the seeds that hold, and keep their steps and logs")
 	flags.Func("steps", "take only these steps of the seed, like 3,17,40", o.setSteps)
-	flags.Func("cross", "also draw and judge these known faults, which crossings.go explains: all, or some of "+joined(crossings), o.setCrossed)
 	flags.Func("cover", "a folder for the counts of statements: --coverage of .ci/simulate sets this, and prints them", func(folder string) error {
 		o.passed = append(o.passed, "-test.gocoverdir="+folder)
 		return nil

@@ -24,8 +24,6 @@ type kind struct {
 	routes []string
 	// alone says that the next step always waits for its end.
 	alone bool
-	// crossing, unless it is empty, is the one without which the step is left out.
-	crossing crossing
 }
 
 // theme has kinds that belong together. A seed draws only some themes, so that these meet often.
@@ -160,8 +158,7 @@ func (w *world) run(seed uint64, only []int) {
 	for _, next := range plan {
 		w.sleep(next.pause)
 		s := &step{world: w, dice: newDice(seed, uint64(next.number)), planned: next}
-		isAvoided := next.kind.crossing != "" && !w.crosses(next.kind.crossing)
-		if isAvoided || only != nil && !slices.Contains(only, next.number) {
+		if only != nil && !slices.Contains(only, next.number) {
 			continue
 		}
 		w.report.Steps = append(w.report.Steps, next.number)

@@ -34,8 +34,7 @@ const (
 type order struct {
 	Seed uint64
 	// Steps, if not nil, are the only ones to take.
-	Steps   []int
-	Crossed []crossing
+	Steps []int
 	// Sabotage names a way to break the nodes, for the simulation's own test.
 	Sabotage string
 	Folder   string
@@ -61,7 +60,7 @@ func simulate(t *testing.T, o order) error {
 		return err
 	}
 	zerolog.TimeFieldFormat = "15:04:05.000"
-	w := &world{trace: trace, log: log, crossed: o.Crossed, options: sabotages[o.Sabotage].options()}
+	w := &world{trace: trace, log: log, options: sabotages[o.Sabotage].options()}
 	content, err := json.Marshal(runInBubble(t, w, o))
 	if err != nil {
 		return err

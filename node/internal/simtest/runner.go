@@ -50,7 +50,7 @@ func (r *runner) run(ctx context.Context) bool {
 	for range r.jobs {
 		workers.Go(func() {
 			for seed, more := r.take(deadline); more; seed, more = r.take(deadline) {
-				got := r.simulate(ctx, order{Seed: seed, Steps: r.steps, Crossed: r.crossed})
+				got := r.simulate(ctx, order{Seed: seed, Steps: r.steps})
 				if ctx.Err() != nil {
 					_ = os.RemoveAll(got.Folder) // It is among the temporary files.
 					return
@@ -174,7 +174,7 @@ func (r *runner) neverTaken() []string {
 		missing[check] = r.total.Taken[check] == 0
 	}
 	for _, k := range allKinds() {
-		missing[k.name] = r.total.Taken[k.name] == 0 && k.crossing == ""
+		missing[k.name] = r.total.Taken[k.name] == 0
 		for _, id := range k.routes {
 			missing[id] = r.total.Routes[id] == 0
 		}

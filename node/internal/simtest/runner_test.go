@@ -38,7 +38,7 @@ func TestLongRunNamesWhatWasNeverTaken(t *testing.T) {
 func TestWrongFlagsAreExplained(t *testing.T) {
 	for args, want := range map[string]string{
 		"--minutes -1": "negative", "--minutes 1 --seeds 2": "one of them", "--steps 3": "give --seed", "--seed 1 --steps 3,x": "not the number of a step",
-		"7": "no flag", "--cross all,nothing": "no crossing",
+		"7": "no flag",
 	} {
 		var said strings.Builder
 		if _, err := parseOptions(strings.Fields(args), &said); err == nil || !strings.Contains(said.String(), want) {

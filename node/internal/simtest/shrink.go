@@ -29,7 +29,7 @@ func (r *runner) shrinkResult(ctx context.Context, first result) result {
 	found := first
 	hasTime := func() bool { return time.Now().Before(deadline) && ctx.Err() == nil }
 	left := shrink(steps, hasTime, func(fewer []int) bool {
-		tried := r.simulate(ctx, order{Seed: first.Seed, Steps: fewer, Crossed: first.Crossed})
+		tried := r.simulate(ctx, order{Seed: first.Seed, Steps: fewer})
 		fails := tried.Violation != "" && tried.Invariant == first.Invariant
 		fmt.Fprintf(r.out, "  With %d steps it fails: %t\n", len(fewer), fails)
 		if fails {
@@ -73,10 +73,6 @@ func (r *runner) explain(found result) {
 	command := fmt.Sprint(".ci/simulate --seed ", found.Seed)
 	if found.order.Steps != nil {
 		command += " --steps " + cmp.Or(joined(found.order.Steps), "0")
-	}
-	if len(found.Crossed) > 0 {
-		command += " --cross " + joined(found.Crossed)
-		fmt.Fprintln(r.out, "If it fails without --cross too, this is none of the known faults.")
 	}
 	fmt.Fprintf(r.out, "The nodes' log is in %s. Goroutines run in another order each time, so this may take several tries:\n  %s\n", found.Folder, command)
 }

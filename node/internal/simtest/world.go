@@ -77,7 +77,6 @@ type world struct {
 	began      time.Time
 	// options are added to those of each node.
 	options []node.Option
-	crossed []crossing
 
 	network     *nettest.Network
 	hosts       []*host
