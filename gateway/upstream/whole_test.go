@@ -209,10 +209,7 @@ func TestWhatATagFallsBackTo(t *testing.T) {
 	runCache(t, "no withdrawn image", func(c *fixture) {
 		old := c.release(amd64, arm64)
 		c.pull(old, amd64, arm64)
-		next := c.release(amd64, arm64)
-		c.withhold(next, arm64)
-		c.pull(next, amd64)
-		c.hub.Delete("app", old.digest)
+		c.hub.Delete("app", stable)
 		from, err := c.sourceOf(app)
 		c.must(err)
 		for range 3 {
@@ -222,6 +219,9 @@ func TestWhatATagFallsBackTo(t *testing.T) {
 		if withdrawn, err := c.Store.LocalIsWithdrawn(app, old.digest); !withdrawn {
 			c.Fatalf("the withdrawal was not noticed: %v", err)
 		}
+		next := c.release(amd64, arm64)
+		c.withhold(next, arm64)
+		c.pull(next, amd64)
 		c.loseUpstream()
 		c.pull(next, amd64)
 	})

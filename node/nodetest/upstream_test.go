@@ -221,7 +221,7 @@ func followsTags(t *testing.T, r cachedRegistry) {
 	}
 	r.must(nil, r.m.wantMetric(`atoll_upstream_stale_total{reason="deleted",upstream="tags"} 1`))
 	r.wantRequests("GET .*/manifests/sha256:", 2)
-	r.wantRequests("GET .*/manifests/v1", 1) // It has confirmed the 404.
+	r.wantRequests("GET .*/manifests/v1", 2) // It has confirmed the 404, and looked for an outage.
 
 	r.Tag("app", "v1", first.Digest)
 	release := make(chan struct{})
