@@ -3,6 +3,7 @@ package outbound
 import (
 	"context"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -96,7 +97,9 @@ func (t patient) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		pause := max(RetryAfter(response.Header, time.Now()), time.Second)
 		if waited+pause > clientPatience || waited > 0 && r.Method == http.MethodHead || r.Body != nil {
-			t.beginPause(response)
+			if !strings.Contains(r.URL.Path, "/blobs/") { // The background may have begun the transfer of a blob.
+				t.beginPause(response)
+			}
 			return response, nil
 		}
 		response.Body.Close()

@@ -24,6 +24,8 @@ type source struct {
 	client *outbound.Client
 	// slowAt is when clients of this node last waited for it in vain, in Unix milliseconds; 0 once it is quick again.
 	slowAt atomic.Int64
+	// unpaid counts the requests in the background that the watch has not yet taken from its budget.
+	unpaid *atomic.Int64
 	// flights are the questions under way.
 	flights map[route]*loop.Flights[question, *proto.UpstreamAnswer]
 
@@ -74,8 +76,11 @@ func (u *Upstreams) sourceNamed(name string) (*source, error) {
 	}
 	cfg := clientConfig(upstream, u.Guard, u.Passwords)
 	cfg.Paces = u.Paces
+	unpaid := new(atomic.Int64)
 	cfg.OnResponse = func(response *http.Response) {
-		if response.StatusCode == http.StatusTooManyRequests && !outbound.IsBackground(response.Request.Context()) {
+		if outbound.IsBackground(response.Request.Context()) {
+			unpaid.Add(1)
+		} else if response.StatusCode == http.StatusTooManyRequests {
 			u.claimRate(upstream.GetName())
 		}
 	}
@@ -83,7 +88,7 @@ func (u *Upstreams) sourceNamed(name string) (*source, error) {
 	if err != nil {
 		return nil, fail(0, err.Error())
 	}
-	u.sources[name] = &source{Upstream: upstream, client: client, flights: map[route]*loop.Flights[question, *proto.UpstreamAnswer]{
+	u.sources[name] = &source{Upstream: upstream, client: client, unpaid: unpaid, flights: map[route]*loop.Flights[question, *proto.UpstreamAnswer]{
 		direct: {Background: u.background, Timeout: answerTimeout},
 		// This timeout is longer, so that the upstream's failure arrives.
 		viaPeers: {Background: u.background, Timeout: answerTimeout + patience, Name: "requests to " + name, Max: maxFlights, Busy: u.refuseBusy},

@@ -31,7 +31,7 @@ const (
 	requestPause = 100 * time.Millisecond
 	// Without a minimum age, tags are watched for watchedFor after their last use, with dailyRequests and a burst beyond those.
 	watchedFor                   = 7 * 24 * time.Hour
-	dailyRequests, burstRequests = 3500, 500
+	dailyRequests, burstRequests = 4400, 500
 	// limitedTries bounds the requests for a tag that are answered with 429.
 	limitedTries = 10
 	// lateAfter is how long a tag may go unchecked before the status says so.
@@ -151,7 +151,7 @@ func (w *watcher) findRepositories(ctx context.Context, minAge time.Duration) er
 			found[name].waitsOnly = waitsOnly
 		}
 	}
-	waitingErr := w.Store.EachSighting(metadata.BySeen, time.Now().Add(-minAge), "", func(_ string, young *proto.Sighting) bool {
+	waitingErr := w.Store.EachSighting(metadata.BySeen, time.Now().Add(-minAge-maxRoundPause), "", func(_ string, young *proto.Sighting) bool {
 		add(young.GetRepository(), true)
 		return true
 	})
@@ -230,6 +230,13 @@ func (w *watcher) usedLately(ctx context.Context, repository string, tags []stri
 			used[reference] = true
 		}
 	}
+	for _, seen := range records { // An image that is pulled by its digest is judged by its tags.
+		for _, tag := range seen.GetTags() {
+			if used[seen.GetReference()] {
+				used[tag] = true
+			}
+		}
+	}
 	return used, cmp.Or(recordsErr, err)
 }
 
@@ -253,7 +260,8 @@ func (w *watcher) pacedObserver(ctx context.Context) func(string, error) error {
 	before := s.client.Limits()
 	return func(_ string, err error) error {
 		w.metrics.requests.WithLabelValues(s.GetName(), "watch", judge(err)).Inc()
-		rest := max(requestPause, w.budget.Reserve().Delay())
+		requests := min(max(1, s.unpaid.Swap(0)), burstRequests)
+		rest := max(requestPause, w.budget.ReserveN(time.Now(), int(requests)).Delay())
 		if after := s.client.Limits(); after.Remaining < before.Remaining && after.Remaining < after.Limit/2 { // Docker Hub counts no HEAD.
 			rest = max(rest, 2*cmp.Or(after.Window, time.Hour)/time.Duration(max(1, after.Limit))) // That leaves half of the rate to clients.
 		}
@@ -287,7 +295,7 @@ func (r Report) watchNotes() []string {
 		return nil
 	}
 	why := cmp.Or(r.Health.GetWatchError(), "there are more than its rate allows")
-	return []string{fmt.Sprintf("some tags of upstream %s have not been checked for withdrawals since %s: %s: 'atoll upstream check %[1]s IMAGE' tries each step",
+	return []string{fmt.Sprintf("some tags of upstream %s have not been checked for withdrawals since %s or before: %s: 'atoll upstream check %[1]s IMAGE' tries each step",
 		r.GetName(), since.UTC().Format(time.RFC3339), why)}
 }
 

@@ -124,11 +124,18 @@ func (l *look) withdraw(image *proto.Sighting) {
 	image.WithdrawnUnixMs = cmp.Or(image.GetWithdrawnUnixMs(), l.now.UnixMilli())
 }
 
+// resolve asks the source. The request may have waited for its pace, which must not count for the age of what it finds.
+func (l *look) resolve(ctx context.Context, reference string) (string, error) {
+	digest, err := l.From.Resolve(ctx, reference)
+	l.now = l.Store.AgreedTime()
+	return digest, err
+}
+
 // confirm asks whether a digest still resolves, and withdraws it if not. One that came under a tag goes by that tag alone, since some
 // registries forget a digest when its tag moves forward.
 func (l *look) confirm(ctx context.Context, digest string) (bool, error) {
 	image := l.record(digest)
-	_, err := l.From.Resolve(ctx, digest)
+	_, err := l.resolve(ctx, digest)
 	switch {
 	case image.GetTakenBack(), isWithdrawn(image) && errors.Is(err, ErrGone):
 		return false, nil
@@ -207,7 +214,7 @@ func (l *look) follow(ctx context.Context, name string) (here string, _ error) {
 		l.sightUnder(ctx, tag, here).Served = true
 		delete(tag.MovedUnixMs, here)
 	}
-	current, err := l.From.Resolve(ctx, name)
+	current, err := l.resolve(ctx, name)
 	known := tag.GetDigests()
 	if len(known) > 0 && errors.Is(err, ErrGone) {
 		if doubt := l.checkGone(ctx, name, err); doubt != nil {
@@ -223,8 +230,14 @@ func (l *look) follow(ctx context.Context, name string) (here string, _ error) {
 			return "", err
 		}
 		tag.Digests = known[:at+1]
+		if _, neverServed := tag.GetMovedUnixMs()[current]; neverServed && at < len(known)-1 {
+			l.noteMove(tag, current)
+		}
 	} else if image := l.record(current); len(known) == 0 && image.GetTakenBack() {
 		l.noteReturned(ctx, tag, image)
+		if image.GetServed() && slices.Contains(image.GetTags(), name) { // That is no move.
+			tag.Digests = append(tag.Digests, current)
+		}
 	}
 	l.revive(l.sightUnder(ctx, tag, current))
 	for len(tag.Digests) > keptDigests+1 && l.isRipe(l.underTag(name, tag.Digests[keptDigests+1])) {

@@ -28,7 +28,8 @@ const (
 )
 
 // maxWitnesses bounds the tags of a list, and those on record, that are asked for to tell a deletion from an outage.
-const maxWitnesses = 3
+// maxWitnessLooks bounds the repositories that are searched for them.
+const maxWitnesses, maxWitnessLooks = 3, 100
 
 var errOutage = errors.New("its other images are absent too, which counts as an outage")
 
@@ -69,7 +70,7 @@ func isAway(err error) bool {
 // checkGone takes an ErrGone for a tag or digest, and returns nil if the source says it again after it has shown something else.
 // A registry that has lost its storage says it of every name.
 func (r Repository) checkGone(ctx context.Context, reference string, absence error) error {
-	if !r.listsWhatItHas(ctx) && !r.hasRecordedTag(ctx) {
+	if !r.showsOtherImages(ctx) {
 		return fmt.Errorf("%w (%w)", absence, errOutage)
 	}
 	if _, err := r.From.Resolve(ctx, reference); !errors.Is(err, ErrGone) {
@@ -78,31 +79,44 @@ func (r Repository) checkGone(ctx context.Context, reference string, absence err
 	return nil
 }
 
-// listsWhatItHas reports whether the source lists the repository, either as empty or with a tag that resolves.
-func (r Repository) listsWhatItHas(ctx context.Context) bool {
-	tags, err := r.From.FirstTags(ctx)
+// showsOtherImages reports whether the source has another tag of this repository, or else tags of most of some other repositories.
+// If there are none of those, an empty list will do.
+func (r Repository) showsOtherImages(ctx context.Context) bool {
+	listed, listErr := r.From.FirstTags(ctx)
 	resolves := func(tag string) bool {
 		_, err := r.From.Resolve(ctx, tag)
 		return err == nil
 	}
-	return err == nil && (len(tags) == 0 || slices.ContainsFunc(sample(tags, maxWitnesses), resolves))
-}
-
-// hasRecordedTag reports whether the source still has a tag of some repository, as it does after it has deleted a whole other one.
-func (r Repository) hasRecordedTag(ctx context.Context) bool {
-	names, _ := r.Store.RepositoryNames(ctx) // In doubt it is an outage.
-	asked := 0
-	for _, name := range sample(slices.Clone(names), len(names)) {
-		all, _ := Repository{Store: r.Store, Name: name, Source: r.Source}.records(ctx)
-		tags := slices.DeleteFunc(all, func(seen *proto.Sighting) bool { return len(seen.GetDigests()) == 0 })
-		for _, tag := range sample(tags, 1) {
-			_, err := r.From.At(tag).Resolve(ctx, tag.GetReference())
-			if asked++; err == nil || asked == maxWitnesses {
-				return err == nil
-			}
+	own := listed
+	if listErr != nil {
+		own, _ = r.Vanished(ctx, nil) // In doubt it is an outage.
+	}
+	if slices.ContainsFunc(sample(own, maxWitnesses), resolves) {
+		return true
+	}
+	witnesses, found := r.witnesses(ctx), 0
+	for _, tag := range witnesses {
+		if _, err := r.From.At(tag).Resolve(ctx, tag.GetReference()); err == nil {
+			found++
 		}
 	}
-	return false
+	return 2*found > len(witnesses) || len(witnesses) == 0 && listErr == nil && len(listed) == 0
+}
+
+// witnesses returns a recorded tag of some other repositories of the source. Those are always the same, or enough looks would find the
+// few that an outage has spared.
+func (r Repository) witnesses(ctx context.Context) (found []*proto.Sighting) {
+	names, _ := r.Store.RepositoryNames(ctx) // In doubt it is an outage.
+	project, _, _ := strings.Cut(r.Name, "/")
+	first, _ := slices.BinarySearch(names, project+"/") // A source's repositories mostly lie together.
+	for i := 0; i < min(len(names), maxWitnessLooks) && len(found) < maxWitnesses; i++ {
+		if name := names[(first+i)%len(names)]; name != r.Name {
+			all, _ := Repository{Store: r.Store, Name: name, Source: r.Source}.records(ctx)
+			tags := slices.DeleteFunc(all, func(seen *proto.Sighting) bool { return len(seen.GetDigests()) == 0 })
+			found = append(found, sample(tags, 1)...)
+		}
+	}
+	return found
 }
 
 func sample[T any](names []T, size int) []T {

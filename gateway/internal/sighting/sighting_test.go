@@ -198,6 +198,8 @@ func TestStories(t *testing.T) {
 		"an old digest stays":                "push v1 A; wait 30d; delete v1; review v1; pull A = A",
 		"a digest comes back":                "pull A = held; wait 3d; pull A = A; review; suspects = 1; restore A; review; suspects = 0",
 		"an earlier exception hides nothing": "push v1 X; except X; pull v1 = X; wait 1h; delete v1; review v1; problems = 1; pull X = held",
+		"a move back to a young image waits": ripe + "push v1 X; push v1 B; wait 3d; pull v1 = B; push v1 X; pull v1 = A",
+		"a served tag returns at once":       ripe + "delete v1; review v1; push v1 A; pull v1 = A",
 		"records expire":                     ripe + "records = 2; wait 91d; records = 0",
 	} {
 		t.Run(name, func(t *testing.T) { play(t, metadata.NewestLevel, story) })
