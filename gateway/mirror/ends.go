@@ -31,7 +31,7 @@ func (m *Mirrors) clientOf(mirror *proto.Mirror) (*outbound.Client, error) {
 	}
 	return outbound.New(outbound.Config{
 		URL: mirror.GetUrl(), Role: role, User: mirror.GetUser(), Password: mirror.GetPassword(), ReadPassword: m.Passwords.File(mirror.GetPasswordFile()),
-		CA: mirror.GetCa(), Guard: m.Guard, Paces: m.Paces, BytesPerSecond: mirror.GetBytesPerSecond(),
+		CA: mirror.GetCa(), Guard: m.Guard, Paces: m.Paces, Bandwidth: outbound.NewBandwidth(mirror.GetBytesPerSecond()),
 	})
 }
 

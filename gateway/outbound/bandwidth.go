@@ -15,12 +15,17 @@ const limitedReadBytes = 32 << 10
 // Bandwidth bounds the bytes a second that some bodies carry together. nil bounds nothing.
 type Bandwidth struct{ bytes *rate.Limiter }
 
-// NewBandwidth returns nil for 0.
+// NewBandwidth returns a bound; 0 is none.
 func NewBandwidth(bytesPerSecond uint64) *Bandwidth {
-	if bytesPerSecond == 0 {
-		return nil
-	}
-	return &Bandwidth{rate.NewLimiter(rate.Limit(bytesPerSecond), int(max(limitedReadBytes, bytesPerSecond/20)))}
+	b := &Bandwidth{rate.NewLimiter(rate.Inf, limitedReadBytes)}
+	b.Set(bytesPerSecond)
+	return b
+}
+
+// Set changes the bound, also for the bodies that are being read.
+func (b *Bandwidth) Set(bytesPerSecond uint64) {
+	b.bytes.SetBurst(int(max(limitedReadBytes, bytesPerSecond/20)))
+	b.bytes.SetLimit(cmp.Or(rate.Limit(bytesPerSecond), rate.Inf))
 }
 
 // Limit returns a body whose reads wait for their share.
@@ -38,6 +43,9 @@ type limitedBody struct {
 }
 
 func (b limitedBody) Read(p []byte) (int, error) {
+	if b.bytes.Limit() == rate.Inf {
+		return b.ReadCloser.Read(p)
+	}
 	n, err := b.ReadCloser.Read(p[:min(len(p), limitedReadBytes)])
 	return n, cmp.Or(b.bytes.WaitN(b.ctx, n), err) // Bytes that came with an error count too.
 }

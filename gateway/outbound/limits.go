@@ -1,6 +1,7 @@
 package outbound
 
 import (
+	"cmp"
 	"net/http"
 	"strconv"
 	"strings"
@@ -48,9 +49,13 @@ func (t *transport) pauseLeft() time.Duration {
 func (t *transport) noteLimits(response *http.Response) {
 	if remaining, _, ok := parseRate(response.Header.Get("Ratelimit-Remaining")); ok {
 		t.mu.Lock()
-		t.limits.Remaining, t.limits.Seen = remaining, time.Now()
-		t.limits.Limit, t.limits.Window, _ = parseRate(response.Header.Get("Ratelimit-Limit"))
+		isCounted := remaining < t.limits.Remaining || response.Request.Method == http.MethodGet // Docker Hub counts no HEAD.
+		limit, window, _ := parseRate(response.Header.Get("Ratelimit-Limit"))
+		t.limits.Limit, t.limits.Window, t.limits.Remaining, t.limits.Seen = limit, window, remaining, time.Now()
 		t.mu.Unlock()
+		if isCounted && remaining < limit/2 && t.pace.hasClients.Load() && IsBackground(response.Request.Context()) {
+			t.pace.pause(2*cmp.Or(window, time.Hour)/time.Duration(limit), false) // That leaves half of the rate to clients.
+		}
 	}
 	if response.StatusCode != http.StatusTooManyRequests {
 		return

@@ -77,8 +77,8 @@ type Config struct {
 	OnPause func(time.Duration)
 	// Paces, if set, shares the pace of requests in the background with the node's other clients of that registry.
 	Paces *Paces
-	// BytesPerSecond bounds the bandwidth of all blobs together, unless it is 0.
-	BytesPerSecond uint64
+	// Bandwidth, if set, bounds all blobs together.
+	Bandwidth *Bandwidth
 	// Agent is the User-Agent, if not the constant.
 	Agent string
 	// Dial, if set, makes all connections, as to a socket. No proxy is used then.
@@ -120,6 +120,9 @@ func New(cfg Config) (*Client, error) {
 	t.role = cfg.Role
 	shared, _ := cmp.Or(cfg.Paces, &Paces{}).byHost.LoadOrStore(strings.ToLower(HostPort(base)), &pace{})
 	t.pace = shared.(*pace)
+	if cfg.Role == Upstream {
+		t.pace.hasClients.Store(true)
+	}
 	connect := dial.Within(connectTimeout)
 	var network dial.Network
 	if cfg.Guard != nil {
@@ -149,7 +152,7 @@ func New(cfg Config) (*Client, error) {
 	if password == nil {
 		password = func() (string, error) { return cfg.Password, nil }
 	}
-	return &Client{base: base, role: cfg.Role, transport: t, bandwidth: NewBandwidth(cfg.BytesPerSecond), login: &login{
+	return &Client{base: base, role: cfg.Role, transport: t, bandwidth: cfg.Bandwidth, login: &login{
 		base: base, network: network, transport: t, retrying: &retry.Transport{Base: sending, Policy: func() retry.Policy { return policy }},
 		agent: cmp.Or(cfg.Agent, Agent), user: cfg.User, password: password, sparesLogins: cfg.Role == Upstream, tokenService: cfg.TokenService,
 	}}, nil

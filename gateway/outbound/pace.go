@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/loop"
@@ -35,6 +36,9 @@ type Paces struct{ byHost sync.Map }
 
 // pace spaces the requests in the background. It holds up none until the registry has answered with 429.
 type pace struct {
+	// hasClients says that clients pull through a cache of that registry.
+	hasClients atomic.Bool
+
 	mu   sync.Mutex
 	gap  time.Duration
 	next time.Time

@@ -38,7 +38,7 @@ type source struct {
 func clientConfig(u *proto.Upstream, guard *outbound.Guard, passwords outbound.PasswordFolder) outbound.Config {
 	return outbound.Config{
 		URL: u.GetUrl(), Role: outbound.Upstream, User: u.GetUser(), Password: u.GetPassword(), ReadPassword: passwords.File(u.GetPasswordFile()),
-		CA: u.GetCa(), Guard: guard, Stall: stallTimeout, Agent: "atoll-cache", BytesPerSecond: u.GetBytesPerSecond(),
+		CA: u.GetCa(), Guard: guard, Stall: stallTimeout, Agent: "atoll-cache",
 	}
 }
 
@@ -76,6 +76,9 @@ func (u *Upstreams) sourceNamed(name string) (*source, error) {
 	}
 	cfg := clientConfig(upstream, u.Guard, u.Passwords)
 	cfg.Paces = u.Paces
+	shared, _ := u.bandwidths.LoadOrStore(name, outbound.NewBandwidth(0))
+	cfg.Bandwidth = shared.(*outbound.Bandwidth)
+	cfg.Bandwidth.Set(upstream.GetBytesPerSecond())
 	unpaid := new(atomic.Int64)
 	cfg.OnResponse = func(response *http.Response) {
 		if outbound.IsBackground(response.Request.Context()) {

@@ -66,6 +66,8 @@ type Upstreams struct {
 	nameChecks *loop.Flights[question, bool]
 	// following fetches the platforms in use of each index to which a tag has moved. It leaves most transfers to clients.
 	following *loop.Flights[blobName, any]
+	// bandwidths has an *outbound.Bandwidth for each name of an upstream, so that a new limit holds for running downloads too.
+	bandwidths sync.Map
 	// claims tell the nodes that an upstream has refused a client.
 	claims *loop.Flights[string, any]
 

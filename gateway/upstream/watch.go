@@ -257,19 +257,14 @@ func (r *watched) Resolve(ctx context.Context, name string) (digest string, err 
 // pacedObserver counts the requests of a review, and rests after each. They are no clients', so the upstream's state stays as it is.
 func (w *watcher) pacedObserver(ctx context.Context) func(string, error) error {
 	s := w.from
-	before := s.client.Limits()
 	return func(_ string, err error) error {
 		w.metrics.requests.WithLabelValues(s.GetName(), "watch", judge(err)).Inc()
 		requests := min(max(1, s.unpaid.Swap(0)), burstRequests)
 		rest := max(requestPause, w.budget.ReserveN(time.Now(), int(requests)).Delay())
-		if after := s.client.Limits(); after.Remaining < before.Remaining && after.Remaining < after.Limit/2 { // Docker Hub counts no HEAD.
-			rest = max(rest, 2*cmp.Or(after.Window, time.Hour)/time.Duration(max(1, after.Limit))) // That leaves half of the rate to clients.
-		}
 		if outbound.Status(err) == http.StatusTooManyRequests {
 			s.noteWatch(w.oldest, err)
 		}
 		ended := loop.Sleep(ctx, rest)
-		before = s.client.Limits()
 		if s.isLoginRefused(err) { // Without its status it ends the review, so the password is not tried for each tag.
 			err = errors.New(outbound.Explain(err))
 		}

@@ -1,7 +1,9 @@
 package upstream
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"sync"
@@ -9,6 +11,8 @@ import (
 	"time"
 
 	pb "google.golang.org/protobuf/proto"
+
+	"github.com/opencontainers/go-digest"
 
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/consensus/needtest"
@@ -204,6 +208,27 @@ func TestLimitBoundsAllBlobsTogether(t *testing.T) {
 		pulls.Wait()
 		if took := time.Since(began); took < 19*time.Second || took > 22*time.Second {
 			c.Errorf("2000 KiB took %s at 100 KiB a second", took)
+		}
+	})
+}
+
+func TestNewLimitHoldsForRunningDownloads(t *testing.T) {
+	runCache(t, "a limit is lifted", func(c *fixture) {
+		c.change(func(u *proto.Upstream) { u.BytesPerSecond = 10 << 10 })
+		layer := []byte(strings.Repeat("a", 1000<<10))
+		c.hub.Image("app", "a", layer)
+		began := time.Now()
+		body, err := c.OpenBlob(c.Context(), app, digest.FromBytes(layer).String())
+		if err != nil {
+			c.Fatal(err)
+		}
+		defer body.Close()
+		_, slowErr := io.CopyN(io.Discard, body, 132<<10)
+		c.change(func(u *proto.Upstream) { u.BytesPerSecond = 0 })
+		_, sourceErr := c.sourceOf(app) // as any request does
+		_, err = io.Copy(io.Discard, body)
+		if took := time.Since(began); errors.Join(slowErr, sourceErr, err) != nil || took < 9*time.Second || took > 15*time.Second {
+			c.Errorf("the download took %s: %v", took, errors.Join(slowErr, sourceErr, err))
 		}
 	})
 }

@@ -144,7 +144,10 @@ func (t *translation) addUpstream(p project) {
 
 // bandwidthOf converts a speed of Harbor's, which has 0 or -1 for no limit.
 func bandwidthOf(kibPerSecond int) string {
-	return upstreams.FormatLimit(uint64(max(0, kibPerSecond)) << 10)
+	if kibPerSecond <= 0 {
+		return ""
+	}
+	return upstreams.FormatLimit(uint64(max(10, kibPerSecond)) << 10) // No lower limit is accepted.
 }
 
 // namePatterns returns our patterns for a filter of whole names.

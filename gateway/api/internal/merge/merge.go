@@ -34,14 +34,17 @@ func Age(key, given string, ms *int64) error {
 	return nil
 }
 
+// minLimit keeps a forgotten unit from stopping all transfers.
+const minLimit = 10 << 10
+
 // Limit sets a bandwidth, if one is given.
 func Limit(given string, bytesPerSecond *uint64) error {
 	if given == "" {
 		return nil
 	}
 	size, err := policy.ParseBytes(given)
-	if err != nil && given != "0" {
-		return fmt.Errorf("limit: %w", err)
+	if given != "0" && (err != nil || size < minLimit) {
+		return fmt.Errorf("limit: %q is not 0, for none, or a size of at least 10KiB, such as 50MiB", given)
 	}
 	*bytesPerSecond = uint64(size)
 	return nil
