@@ -944,11 +944,12 @@ const file_upstream_proto_rawDesc = "" +
 	"\x11unchecked_unix_ms\x18\t \x01(\x03R\x0funcheckedUnixMs\x12\x1f\n" +
 	"\vwatch_error\x18\n" +
 	" \x01(\tR\n" +
-	"watchError2\x8b\x02\n" +
+	"watchError2\xcb\x01\n" +
 	"\tUpstreams\x12;\n" +
 	"\x03Ask\x12\x1a.atoll.v1.UpstreamQuestion\x1a\x18.atoll.v1.UpstreamAnswer\x12<\n" +
 	"\x05Fetch\x12\x17.atoll.v1.UpstreamFetch\x1a\x18.atoll.v1.UpstreamAnswer0\x01\x12C\n" +
-	"\x06Report\x12\x1f.atoll.v1.UpstreamReportRequest\x1a\x18.atoll.v1.UpstreamReport\x12>\n" +
+	"\x06Report\x12\x1f.atoll.v1.UpstreamReportRequest\x1a\x18.atoll.v1.UpstreamReport2O\n" +
+	"\rUpstreamRates\x12>\n" +
 	"\aGiveWay\x12\x19.atoll.v1.UpstreamGiveWay\x1a\x18.atoll.v1.UpstreamAnswerB&Z$github.com/atollregistry/atoll/protob\x06proto3"
 
 var (
@@ -993,11 +994,11 @@ var file_upstream_proto_depIdxs = []int32{
 	5,  // 7: atoll.v1.Upstreams.Ask:input_type -> atoll.v1.UpstreamQuestion
 	6,  // 8: atoll.v1.Upstreams.Fetch:input_type -> atoll.v1.UpstreamFetch
 	9,  // 9: atoll.v1.Upstreams.Report:input_type -> atoll.v1.UpstreamReportRequest
-	4,  // 10: atoll.v1.Upstreams.GiveWay:input_type -> atoll.v1.UpstreamGiveWay
+	4,  // 10: atoll.v1.UpstreamRates.GiveWay:input_type -> atoll.v1.UpstreamGiveWay
 	7,  // 11: atoll.v1.Upstreams.Ask:output_type -> atoll.v1.UpstreamAnswer
 	7,  // 12: atoll.v1.Upstreams.Fetch:output_type -> atoll.v1.UpstreamAnswer
 	10, // 13: atoll.v1.Upstreams.Report:output_type -> atoll.v1.UpstreamReport
-	7,  // 14: atoll.v1.Upstreams.GiveWay:output_type -> atoll.v1.UpstreamAnswer
+	7,  // 14: atoll.v1.UpstreamRates.GiveWay:output_type -> atoll.v1.UpstreamAnswer
 	11, // [11:15] is the sub-list for method output_type
 	7,  // [7:11] is the sub-list for method input_type
 	7,  // [7:7] is the sub-list for extension type_name
@@ -1020,7 +1021,7 @@ func file_upstream_proto_init() {
 			NumEnums:      1,
 			NumMessages:   12,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_upstream_proto_goTypes,
 		DependencyIndexes: file_upstream_proto_depIdxs,

@@ -21,10 +21,9 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Upstreams_Ask_FullMethodName     = "/atoll.v1.Upstreams/Ask"
-	Upstreams_Fetch_FullMethodName   = "/atoll.v1.Upstreams/Fetch"
-	Upstreams_Report_FullMethodName  = "/atoll.v1.Upstreams/Report"
-	Upstreams_GiveWay_FullMethodName = "/atoll.v1.Upstreams/GiveWay"
+	Upstreams_Ask_FullMethodName    = "/atoll.v1.Upstreams/Ask"
+	Upstreams_Fetch_FullMethodName  = "/atoll.v1.Upstreams/Fetch"
+	Upstreams_Report_FullMethodName = "/atoll.v1.Upstreams/Report"
 )
 
 // UpstreamsClient is the client API for Upstreams service.
@@ -38,8 +37,6 @@ type UpstreamsClient interface {
 	// The first answer has the blob's size, the others its content. The last may be a failure.
 	Fetch(ctx context.Context, in *UpstreamFetch, opts ...grpc.CallOption) (grpc.ServerStreamingClient[UpstreamAnswer], error)
 	Report(ctx context.Context, in *UpstreamReportRequest, opts ...grpc.CallOption) (*UpstreamReport, error)
-	// A client's request has got 429, so the node's own requests to that upstream pause.
-	GiveWay(ctx context.Context, in *UpstreamGiveWay, opts ...grpc.CallOption) (*UpstreamAnswer, error)
 }
 
 type upstreamsClient struct {
@@ -89,16 +86,6 @@ func (c *upstreamsClient) Report(ctx context.Context, in *UpstreamReportRequest,
 	return out, nil
 }
 
-func (c *upstreamsClient) GiveWay(ctx context.Context, in *UpstreamGiveWay, opts ...grpc.CallOption) (*UpstreamAnswer, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(UpstreamAnswer)
-	err := c.cc.Invoke(ctx, Upstreams_GiveWay_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 // UpstreamsServer is the server API for Upstreams service.
 // All implementations must embed UnimplementedUpstreamsServer
 // for forward compatibility.
@@ -110,8 +97,6 @@ type UpstreamsServer interface {
 	// The first answer has the blob's size, the others its content. The last may be a failure.
 	Fetch(*UpstreamFetch, grpc.ServerStreamingServer[UpstreamAnswer]) error
 	Report(context.Context, *UpstreamReportRequest) (*UpstreamReport, error)
-	// A client's request has got 429, so the node's own requests to that upstream pause.
-	GiveWay(context.Context, *UpstreamGiveWay) (*UpstreamAnswer, error)
 	mustEmbedUnimplementedUpstreamsServer()
 }
 
@@ -130,9 +115,6 @@ func (UnimplementedUpstreamsServer) Fetch(*UpstreamFetch, grpc.ServerStreamingSe
 }
 func (UnimplementedUpstreamsServer) Report(context.Context, *UpstreamReportRequest) (*UpstreamReport, error) {
 	return nil, status.Error(codes.Unimplemented, "method Report not implemented")
-}
-func (UnimplementedUpstreamsServer) GiveWay(context.Context, *UpstreamGiveWay) (*UpstreamAnswer, error) {
-	return nil, status.Error(codes.Unimplemented, "method GiveWay not implemented")
 }
 func (UnimplementedUpstreamsServer) mustEmbedUnimplementedUpstreamsServer() {}
 func (UnimplementedUpstreamsServer) testEmbeddedByValue()                   {}
@@ -202,24 +184,6 @@ func _Upstreams_Report_Handler(srv interface{}, ctx context.Context, dec func(in
 	return interceptor(ctx, in, info, handler)
 }
 
-func _Upstreams_GiveWay_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(UpstreamGiveWay)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(UpstreamsServer).GiveWay(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Upstreams_GiveWay_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(UpstreamsServer).GiveWay(ctx, req.(*UpstreamGiveWay))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 // Upstreams_ServiceDesc is the grpc.ServiceDesc for Upstreams service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -235,10 +199,6 @@ var Upstreams_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "Report",
 			Handler:    _Upstreams_Report_Handler,
 		},
-		{
-			MethodName: "GiveWay",
-			Handler:    _Upstreams_GiveWay_Handler,
-		},
 	},
 	Streams: []grpc.StreamDesc{
 		{
@@ -247,5 +207,113 @@ var Upstreams_ServiceDesc = grpc.ServiceDesc{
 			ServerStreams: true,
 		},
 	},
+	Metadata: "upstream.proto",
+}
+
+const (
+	UpstreamRates_GiveWay_FullMethodName = "/atoll.v1.UpstreamRates/GiveWay"
+)
+
+// UpstreamRatesClient is the client API for UpstreamRates service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// UpstreamRates has the nodes share an upstream's rate.
+type UpstreamRatesClient interface {
+	// A client's request has got 429, so the node's own requests to that upstream pause.
+	GiveWay(ctx context.Context, in *UpstreamGiveWay, opts ...grpc.CallOption) (*UpstreamAnswer, error)
+}
+
+type upstreamRatesClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewUpstreamRatesClient(cc grpc.ClientConnInterface) UpstreamRatesClient {
+	return &upstreamRatesClient{cc}
+}
+
+func (c *upstreamRatesClient) GiveWay(ctx context.Context, in *UpstreamGiveWay, opts ...grpc.CallOption) (*UpstreamAnswer, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(UpstreamAnswer)
+	err := c.cc.Invoke(ctx, UpstreamRates_GiveWay_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// UpstreamRatesServer is the server API for UpstreamRates service.
+// All implementations must embed UnimplementedUpstreamRatesServer
+// for forward compatibility.
+//
+// UpstreamRates has the nodes share an upstream's rate.
+type UpstreamRatesServer interface {
+	// A client's request has got 429, so the node's own requests to that upstream pause.
+	GiveWay(context.Context, *UpstreamGiveWay) (*UpstreamAnswer, error)
+	mustEmbedUnimplementedUpstreamRatesServer()
+}
+
+// UnimplementedUpstreamRatesServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedUpstreamRatesServer struct{}
+
+func (UnimplementedUpstreamRatesServer) GiveWay(context.Context, *UpstreamGiveWay) (*UpstreamAnswer, error) {
+	return nil, status.Error(codes.Unimplemented, "method GiveWay not implemented")
+}
+func (UnimplementedUpstreamRatesServer) mustEmbedUnimplementedUpstreamRatesServer() {}
+func (UnimplementedUpstreamRatesServer) testEmbeddedByValue()                       {}
+
+// UnsafeUpstreamRatesServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to UpstreamRatesServer will
+// result in compilation errors.
+type UnsafeUpstreamRatesServer interface {
+	mustEmbedUnimplementedUpstreamRatesServer()
+}
+
+func RegisterUpstreamRatesServer(s grpc.ServiceRegistrar, srv UpstreamRatesServer) {
+	// If the following call panics, it indicates UnimplementedUpstreamRatesServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&UpstreamRates_ServiceDesc, srv)
+}
+
+func _UpstreamRates_GiveWay_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UpstreamGiveWay)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(UpstreamRatesServer).GiveWay(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: UpstreamRates_GiveWay_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(UpstreamRatesServer).GiveWay(ctx, req.(*UpstreamGiveWay))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// UpstreamRates_ServiceDesc is the grpc.ServiceDesc for UpstreamRates service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var UpstreamRates_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "atoll.v1.UpstreamRates",
+	HandlerType: (*UpstreamRatesServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "GiveWay",
+			Handler:    _UpstreamRates_GiveWay_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
 	Metadata: "upstream.proto",
 }

@@ -56,8 +56,10 @@ func (u *Upstreams) claimRate(name string) {
 	request := &proto.UpstreamGiveWay{Name: name}
 	u.claims.Join(name, func(ctx context.Context) (any, error) {
 		_, err := service{u: u}.GiveWay(ctx, request)
-		for _, peer := range u.clients(u.others()) {
-			_, _ = peer.GiveWay(ctx, request) // One that misses it slows down at its own 429.
+		for _, id := range u.others() {
+			if conn, err := u.Peers.Conn(id); err == nil {
+				_, _ = proto.NewUpstreamRatesClient(conn).GiveWay(ctx, request) // One that misses it slows down at its own 429.
+			}
 		}
 		return nil, err
 	})
@@ -75,10 +77,12 @@ func (u *Upstreams) clients(ids []string) (clients []proto.UpstreamsClient) {
 // Register lets other nodes turn to this one.
 func (u *Upstreams) Register(registrar grpc.ServiceRegistrar) {
 	proto.RegisterUpstreamsServer(registrar, service{u: u})
+	proto.RegisterUpstreamRatesServer(registrar, service{u: u})
 }
 
 type service struct {
 	proto.UnimplementedUpstreamsServer
+	proto.UnimplementedUpstreamRatesServer
 	u *Upstreams
 }
 
