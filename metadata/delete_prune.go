@@ -57,7 +57,7 @@ func (c *commandTx) prune(command *proto.Prune) error {
 		}
 		if target.GetTag() != "" {
 			c.result.Tags++
-			return c.deleteAnyTag(repository, target.GetTag())
+			return c.pruneTag(judge, target)
 		}
 		c.result.Manifests++
 		manifest, live, err := c.anyManifest(repository, target.GetDigest())
@@ -69,6 +69,16 @@ func (c *commandTx) prune(command *proto.Prune) error {
 		}
 		return c.dropManifest(repository, &proto.DeletedManifest{Manifest: manifest, SinceUnixMs: c.now}, why)
 	})
+}
+
+func (c *commandTx) pruneTag(judge pruneJudge, target *proto.Target) error {
+	if err := c.deleteAnyTag(judge.GetRepository(), target.GetTag()); err != nil || c.level < familyLevel {
+		return err
+	}
+	if goes, err := judge.manifestGoes(target.GetDigest()); err != nil || !goes {
+		return err
+	}
+	return c.dropRunningSignature(judge.GetRepository(), target.GetTag(), target.GetDigest())
 }
 
 // checkBasis refuses what rules have decided that are no longer in force.

@@ -80,7 +80,6 @@ func (c *commandTx) deleteEach(b bucket, repository string, remove func(reposito
 	return nil
 }
 
-// deleteTagOfRepository takes a running image's signature along with its tag, so that history knows what it signs.
 func (c *commandTx) deleteTagOfRepository(repository, tag string) error {
 	digest, err := c.digestOf(repository, tag)
 	if err != nil {
@@ -89,6 +88,11 @@ func (c *commandTx) deleteTagOfRepository(repository, tag string) error {
 	if err := c.deleteAnyTag(repository, tag); err != nil || c.level < RunningLevel {
 		return err
 	}
+	return c.dropRunningSignature(repository, tag, digest)
+}
+
+// dropRunningSignature takes a running image's signature along with its deleted tag, so that history knows what it signs.
+func (c *commandTx) dropRunningSignature(repository, tag, digest string) error {
 	subject, subjectErr := c.tagSubject(repository, tag, digest)
 	runs, runsErr := c.subjectRuns(repository, subject)
 	if err := cmp.Or(subjectErr, runsErr); err != nil || !runs {

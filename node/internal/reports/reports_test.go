@@ -146,22 +146,34 @@ func TestSignatureInAnotherRepositoryIsHeld(t *testing.T) {
 	}
 }
 
-func TestHistoryOfARepositoryKeepsSignatureTags(t *testing.T) {
-	r := storetest.Open(t)
-	r.Must(r.Store.ChangeSettings(t.Context(), func(s *proto.Settings) { s.HistoryMs = new(time.Hour.Milliseconds()) }))
-	runs := r.Image("app", "runs").Digest.String()
-	tag := attachment.Tags(runs)[1]
-	r.Image("app", tag)
-	r.Image("app", "idle")
-	put(t, r, runs)
-	r.Must(r.Store.DeleteRepository(t.Context(), "app"))
-	if released, err := r.Store.GiveWay(t.Context(), "**", math.MaxInt32); err != nil || released == 0 {
-		t.Fatalf("the eviction has released %d bytes: %v", released, err)
+func TestHistoryKeepsSignatureTagsOfWhatRuns(t *testing.T) {
+	for _, deletes := range []string{"the repository", "the image"} {
+		t.Run(deletes, func(t *testing.T) {
+			r := storetest.Open(t)
+			r.Must(r.Store.ChangeSettings(t.Context(), func(s *proto.Settings) { s.HistoryMs = new(time.Hour.Milliseconds()) }))
+			runs := r.Image("app", "runs").Digest.String()
+			tag := attachment.Tags(runs)[1]
+			r.Image("app", tag)
+			idle := r.Image("app", "idle").Digest.String()
+			put(t, r, runs)
+			if deletes == "the repository" {
+				r.Must(r.Store.DeleteRepository(t.Context(), "app"))
+			} else {
+				r.Must(r.Store.DeleteManifest(t.Context(), "app", idle, nil))
+				spared, err := r.Store.Delete(t.Context(), metadata.Deletion{Repository: "app", Reference: runs})
+				if err != nil || len(spared) > 0 {
+					t.Fatalf("the deletion has spared %v: %v", spared, err)
+				}
+			}
+			if released, err := r.Store.GiveWay(t.Context(), "**", math.MaxInt32); err != nil || released == 0 {
+				t.Fatalf("the eviction has released %d bytes: %v", released, err)
+			}
+			_, err := r.Store.RestoreTag(t.Context(), metadata.TagRestore{Repository: "app", Digest: runs})
+			r.Must(err)
+			_, err = r.Store.ManifestByTag(t.Context(), "app", tag)
+			r.Must(err)
+		})
 	}
-	_, err := r.Store.RestoreTag(t.Context(), metadata.TagRestore{Repository: "app", Digest: runs})
-	r.Must(err)
-	_, err = r.Store.ManifestByTag(t.Context(), "app", tag)
-	r.Must(err)
 }
 
 func TestDigestOfATwinLeadsToTheImage(t *testing.T) {
