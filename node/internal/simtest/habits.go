@@ -77,7 +77,12 @@ func (s *step) replaceAtHub() {
 func (s *step) checkWithdrawals() error {
 	list, err := call(s.world, bySocket(s.node(s.primary)), upstreams.ListWithdrawn, upstreams.ListSightedInput{})
 	for _, image := range list.Items {
-		if _, wasHijacked := s.hijacked[image.Digest]; !wasHijacked && image.State != "never_served" && len(image.Tags) > 0 {
+		_, wasHijacked := s.hijacked[image.Digest]
+		switch {
+		case wasHijacked || len(image.Tags) == 0:
+		case image.State == "never_served":
+			continue // It waited under a tag that has vanished with a hijacked image.
+		default:
 			return fmt.Errorf("%s@%s is listed as withdrawn, although its tag has only moved forward", image.Repository, short(image.Digest))
 		}
 		_, name, _ := strings.Cut(image.Repository, "library/")
