@@ -1,5 +1,5 @@
 // Package dial connects to names that have several addresses. net.Dialer gives each a share of its whole timeout, so one machine that
-// is off holds up every connection.
+// is off holds up every connection. Each connection that it makes notices a peer that has gone silent.
 package dial
 
 import (
@@ -19,6 +19,8 @@ const (
 	// An address that has answered in place of another comes first for rememberFor. Then the order of DNS spreads the load again.
 	rememberFor     = time.Minute
 	rememberedNames = 1024
+	// longestSilence is how long a peer may acknowledge nothing before its connection fails.
+	longestSilence = time.Minute
 )
 
 // Func is like net.Dialer.DialContext, for the network tcp.

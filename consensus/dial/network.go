@@ -44,7 +44,7 @@ func (n Network) LookUp(ctx context.Context, host string) ([]netip.Addr, error) 
 
 // With returns a function that tries the addresses of a name with a dialer, whose timeout is for all of them together.
 func (n Network) With(dialer *net.Dialer) Func {
-	r := racer{timeout: dialer.Timeout, lookUp: dialer.Resolver.LookupNetIP, connect: dialer.DialContext}
+	r := racer{timeout: dialer.Timeout, lookUp: dialer.Resolver.LookupNetIP, connect: watched(dialer)}
 	if n.Resolver != nil {
 		r.lookUp = n.Resolver.LookupNetIP
 	}
@@ -56,6 +56,14 @@ func (n Network) With(dialer *net.Dialer) Func {
 
 // Within is With for a dialer that has only a timeout, which is 0 for none.
 func (n Network) Within(timeout time.Duration) Func { return n.With(&net.Dialer{Timeout: timeout}) }
+
+func watched(dialer *net.Dialer) Func {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dialer.DialContext(ctx, network, address)
+		BoundSilence(conn, longestSilence)
+		return conn, err
+	}
+}
 
 // onSockets asks the dialer's ControlContext before each connection, as the dialer itself would.
 func onSockets(sockets Sockets, dialer *net.Dialer) Func {

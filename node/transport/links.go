@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/node/identity"
 )
@@ -81,7 +82,7 @@ func joinLane(pacer *flow.Pacer, conn *flow.Conn, state tls.ConnectionState, sid
 func keepAlive(conn net.Conn) {
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		_ = tcp.SetKeepAliveConfig(linkKeepAlive) // on failure, a vanished peer is detected later
-		_ = boundUnanswered(tcp, keepaliveTime+keepaliveTimeout)
+		dial.BoundSilence(tcp, keepaliveTime+keepaliveTimeout)
 	}
 }
 

@@ -3,6 +3,7 @@ package auditexport
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -22,12 +23,33 @@ type flakyReceiver struct {
 func (*flakyReceiver) Connect(context.Context) error { return nil }
 func (*flakyReceiver) Close()                        {}
 
-func (r *flakyReceiver) Send(record string) error {
+func (r *flakyReceiver) Send(_ context.Context, records []string) (int, error) {
 	if r.down.Load() {
-		return errors.New("away")
+		return 0, errors.New("away")
 	}
-	r.got = append(r.got, record[:1])
-	return nil
+	for _, record := range records {
+		r.got = append(r.got, record[:1])
+	}
+	return len(records), nil
+}
+
+func TestRefusalsOfStrangersLeaveRoomForOtherRecords(t *testing.T) {
+	for _, refusal := range []string{
+		`{"event":"denied","result":"denied","reason":"%s"}`,
+		`{"event":"push","result":"denied","subject":"anonymous","reason":"%s"}`,
+		`{"event":"login","result":"denied","subject":"user:alice","reason":"%s"}`,
+	} {
+		q := NewQueue("audit.syslog", &flakyReceiver{})
+		for range 5 {
+			q.Add(fmt.Sprintf(refusal, strings.Repeat("x", maxStrangersBytes/4)))
+		}
+		for range 4 {
+			q.Add(strings.Repeat("a", maxQueuedBytes/4))
+		}
+		if dropped := q.Dropped.Load(); dropped != 1 || len(q.waiting) != 8 || q.waiting[7].line[0] != 'a' {
+			t.Errorf("after a flood of %s, %d records are dropped and %d wait", refusal, dropped, len(q.waiting))
+		}
+	}
 }
 
 func TestQueueKeepsTheFirstRecordsInOrder(t *testing.T) {
@@ -56,9 +78,9 @@ func TestQueueKeepsTheFirstRecordsInOrder(t *testing.T) {
 // slowReceiver takes one record each second.
 type slowReceiver struct{ flakyReceiver }
 
-func (*slowReceiver) Send(string) error {
+func (*slowReceiver) Send(context.Context, []string) (int, error) {
 	<-time.After(time.Second)
-	return nil
+	return 1, nil
 }
 
 func TestSlowReceiverIsAProblemWhileRecordsAreDropped(t *testing.T) {

@@ -21,9 +21,12 @@ const (
 	// refusalWait is how long a new connection stays unused. In TLS 1.3, a server refuses a client's certificate only after the
 	// client has finished its handshake, and whatever was sent until then would be lost.
 	refusalWait = time.Second
+	// longestSilence ends an idle connection whose server has vanished. askKernelEvery is how often a sender looks for acknowledgements.
+	longestSilence, askKernelEvery = 30 * time.Second, 10 * time.Millisecond
 )
 
-// Syslog is a server that takes messages of RFC 5424 by TLS, as in RFC 5425. That protocol acknowledges nothing.
+// Syslog is a server that takes messages of RFC 5424 by TLS, as in RFC 5425. That protocol acknowledges nothing,
+// so a record has arrived when TCP has acknowledged its bytes.
 type Syslog struct {
 	Address, Node string
 	// TLS is called for each connection, so that renewed files count.
@@ -51,6 +54,7 @@ func (s *Syslog) Connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	dial.BoundSilence(tcp, longestSilence)
 	conn, ended := tls.Client(tcp, config), make(chan error, 1)
 	if err := conn.HandshakeContext(ctx); err != nil {
 		tcp.Close()
@@ -70,16 +74,52 @@ func (s *Syslog) Connect(ctx context.Context) error {
 	}
 }
 
-// Send implements Receiver.
-func (s *Syslog) Send(record string) error {
+// Send implements Receiver. If it fails, some of the records may have arrived.
+func (s *Syslog) Send(ctx context.Context, records []string) (arrived int, err error) {
+	for _, record := range records {
+		if err = s.write(record); err != nil {
+			break
+		}
+	}
+	if err == nil {
+		err = s.awaitAcknowledgement(ctx)
+	}
+	if err != nil {
+		s.conn.NetConn().Close() // Closing TLS first would wait for the server once more.
+		s.conn = nil
+		return 0, err
+	}
+	return len(records), nil
+}
+
+func (s *Syslog) write(record string) error {
 	now := time.Now().UTC()
 	message := fmt.Sprintf("<%d>1 %s %s atoll - audit - %s", priority, now.Format("2006-01-02T15:04:05.000Z"), s.Node, record)
 	_ = s.conn.SetWriteDeadline(now.Add(outside.Patience)) // If it fails, so does the write.
 	_, err := fmt.Fprintf(s.conn, "%d %s", len(message), message)
-	if err != nil {
-		s.Close()
-	}
 	return err
+}
+
+func (s *Syslog) awaitAcknowledgement(ctx context.Context) error {
+	before, movedAt := 0, time.Now()
+	for {
+		missing, isOpen := dial.Unacknowledged(s.conn.NetConn())
+		switch {
+		case isOpen && missing == 0:
+			return nil
+		case missing != before:
+			before, movedAt = missing, time.Now()
+		case time.Since(movedAt) > outside.Patience:
+			return fmt.Errorf("%s has acknowledged nothing for %s", s.Address, outside.Patience)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case err := <-s.ended:
+			return fmt.Errorf("%s has hung up: %w", s.Address, err)
+		case <-time.After(askKernelEvery):
+		}
+	}
 }
 
 // Close implements Receiver.
@@ -102,10 +142,16 @@ func (*Journal) Connect(context.Context) error {
 }
 
 // Send implements Receiver.
-func (j *Journal) Send(record string) error {
-	return j.socket.Do(func() error {
-		return journal.Send(record, journal.PriInfo, map[string]string{"SYSLOG_IDENTIFIER": "atoll-audit"})
-	})
+func (j *Journal) Send(_ context.Context, records []string) (arrived int, err error) {
+	for i, record := range records {
+		err := j.socket.Do(func() error {
+			return journal.Send(record, journal.PriInfo, map[string]string{"SYSLOG_IDENTIFIER": "atoll-audit"})
+		})
+		if err != nil {
+			return i, err
+		}
+	}
+	return len(records), nil
 }
 
 // Close implements Receiver.

@@ -18,6 +18,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/gateway/textfile"
 )
 
@@ -119,7 +120,8 @@ func (l *list) askKubernetes(ctx context.Context, folder string) error {
 	if host == "" || tokenErr != nil || caErr != nil || !roots.AppendCertsFromPEM(ca) {
 		return errors.New("--from kubernetes works only in a pod with a service account's token: elsewhere, give the output of kubectl")
 	}
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}}}
+	transport := &http.Transport{DialContext: dial.Within(0), TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}}
+	client := &http.Client{Transport: transport}
 	defer client.CloseIdleConnections()
 	server := "https://" + net.JoinHostPort(host, os.Getenv("KUBERNETES_SERVICE_PORT"))
 	for _, resource := range listedResources {
