@@ -69,7 +69,12 @@ func (p *parts) openAuth() (*gateway.AuthConfig, error) {
 		}
 		auth.CheckCertificate = lists.Check
 		p.logins.revocations = lists
-		p.optionals.others = append(p.optionals.others, lists.Overdue)
+		p.optionals.others = append(p.optionals.others, lists.Overdue, func() string {
+			if err := lists.Misfit(); err != nil {
+				return err.Error()
+			}
+			return ""
+		})
 		p.followed["registry.tls.client-crl"] = lists
 	}
 	directory, err := cfg.LDAP.OpenOn(p.network, p.component("gateway"))

@@ -42,6 +42,9 @@ func (p *parts) clientTLS(logger zerolog.Logger) (_ *tls.Config, err error) {
 		}
 		p.followed["registry.tls.client-ca"] = p.clientAuthority
 	}
+	if lists := p.logins.revocations; lists != nil {
+		lists.Authority = p.clientAuthority
+	}
 	return certificate.TLSConfigFrom(settings.OldestVersion(), p.certificates, p.clientAuthority), nil
 }
 

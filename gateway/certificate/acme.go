@@ -72,6 +72,8 @@ type ACME struct {
 	now      func() time.Time
 	answers  chan struct{}
 	current  atomic.Pointer[tls.Certificate]
+	// hasOrdered says that this process has asked for a certificate.
+	hasOrdered atomic.Bool
 
 	mu       sync.Mutex // guards what follows
 	revision uint64     // revision of the record last read

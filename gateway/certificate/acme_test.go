@@ -290,6 +290,10 @@ func TestACMEFailures(t *testing.T) {
 	if !strings.Contains(c.log.String(), "port 443 of every domain") {
 		t.Errorf("the log does not say what is needed: %s", c.log.String())
 	}
+	first.hasOrdered.Store(false) // as after a restart
+	if got := attempts(first, firstOrderPause); got != 4 {
+		t.Errorf("%d attempts after a restart, want 4", got)
+	}
 	// Another authority starts afresh, with its own account.
 	before := string(c.shared.get().GetAccountKey())
 	reachable := acmetest.Start(t, c.port, 3600)
@@ -357,8 +361,13 @@ func TestOrderPause(t *testing.T) {
 	for failures, want := range map[uint32]time.Duration{
 		1: firstOrderPause, 2: 2 * firstOrderPause, 3: 4 * firstOrderPause, 20: lastOrderPause, 1 << 31: lastOrderPause,
 	} {
-		if got := orderPause(failures); got != want {
+		if got := orderPause(failures, 30*24*time.Hour); got != want {
 			t.Errorf("after %d failures: %s, want %s", failures, got, want)
+		}
+	}
+	for left, want := range map[time.Duration]time.Duration{4 * time.Hour: 2 * time.Hour, time.Minute: firstOrderPause, -time.Hour: uncertifiedOrderPause} {
+		if got := orderPause(20, left); got != want {
+			t.Errorf("with %s left: %s, want %s", left, got, want)
 		}
 	}
 }

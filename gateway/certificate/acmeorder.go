@@ -28,6 +28,8 @@ const (
 	// Let's Encrypt allows five failures per hour, name and account; this makes four in the first half hour.
 	firstOrderPause = 2 * time.Minute
 	lastOrderPause  = 6 * time.Hour
+	// uncertifiedOrderPause is the longest pause while there is no valid certificate.
+	uncertifiedOrderPause = 30 * time.Minute
 	// orderNoteTimeout limits recording the result of an attempt, even one that was cancelled.
 	orderNoteTimeout = 5 * time.Second
 )
@@ -48,8 +50,9 @@ func (a *ACME) keepOnce(ctx context.Context) {
 	defer cancel()
 	log := a.cfg.Logger.With().Strs("domains", a.cfg.Domains).Str("directory", a.cfg.Directory).Logger()
 	log.Info().Msg("requesting a certificate")
+	a.hasOrdered.Store(true)
 	if err := a.order(ctx, record); err != nil {
-		next := a.now().Add(orderPause(record.GetFailures()))
+		next := a.nextOrder(record)
 		log.Error().Err(err).Uint32("failures", record.GetFailures()).Time("next", next).Msg("cannot get a certificate: the CA must reach this cluster at port 443 of every domain, with no proxy that terminates TLS")
 		a.noteFailure(ctx, record, err)
 		return
@@ -62,7 +65,7 @@ func (a *ACME) keepOnce(ctx context.Context) {
 func (a *ACME) isDue(record *proto.RegistryCertificate) bool {
 	now := a.now()
 	sameDirectory := record.GetDirectory() == a.cfg.Directory
-	if begun := time.UnixMilli(record.GetAttemptedUnixMs()); sameDirectory && record.GetFailures() > 0 && now.Before(begun.Add(orderPause(record.GetFailures()))) {
+	if sameDirectory && record.GetFailures() > 0 && now.Before(a.nextOrder(record)) {
 		return false
 	}
 	pair, err := parsePair(record)
@@ -73,9 +76,23 @@ func (a *ACME) isDue(record *proto.RegistryCertificate) bool {
 	return now.After(pair.Leaf.NotAfter.Add(-life / 3))
 }
 
-// orderPause is the time from the start of the last of several consecutive failures to the next attempt.
-func orderPause(failures uint32) time.Duration {
-	return loop.Backoff{First: firstOrderPause, Max: lastOrderPause}.After(int(failures))
+// nextOrder returns when to try again after a failure. A process that has not tried yet may have corrected settings.
+func (a *ACME) nextOrder(record *proto.RegistryCertificate) time.Time {
+	begun := time.UnixMilli(record.GetAttemptedUnixMs())
+	if !a.hasOrdered.Load() {
+		return begun.Add(firstOrderPause)
+	}
+	return begun.Add(orderPause(record.GetFailures(), a.NotAfter().Sub(begun)))
+}
+
+// orderPause is the time from the start of the last of several consecutive failures to the next attempt. left is how long the
+// certificate was still valid then.
+func orderPause(failures uint32, left time.Duration) time.Duration {
+	longest := uncertifiedOrderPause
+	if left > 0 {
+		longest = min(max(left/2, firstOrderPause), lastOrderPause)
+	}
+	return loop.Backoff{First: firstOrderPause, Max: longest}.After(int(failures))
 }
 
 func verifyNames(leaf *x509.Certificate, domains []string) error {

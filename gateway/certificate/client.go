@@ -24,9 +24,31 @@ import (
 type ClientAuthority struct {
 	*follow.Files
 	file    string
-	current atomic.Pointer[x509.CertPool]
+	current atomic.Pointer[authorities]
 	// content is the content of the file in use.
 	content []byte
+}
+
+// authorities are the CAs of one version of the file. A verified chain may end at any of them.
+type authorities struct {
+	pool *x509.CertPool
+	all  []*x509.Certificate
+	// signers has for each of them, by its DER, those of the file that have signed it. A root has none.
+	signers map[string][]*x509.Certificate
+}
+
+func authoritiesOf(all []*x509.Certificate) *authorities {
+	a := &authorities{pool: x509.NewCertPool(), all: all, signers: map[string][]*x509.Certificate{}}
+	for _, ca := range all {
+		a.pool.AddCert(ca)
+		for _, signer := range all {
+			isOwnKey := bytes.Equal(ca.RawSubjectPublicKeyInfo, signer.RawSubjectPublicKeyInfo) && bytes.Equal(ca.RawSubject, ca.RawIssuer)
+			if !isOwnKey && bytes.Equal(ca.RawIssuer, signer.RawSubject) && ca.CheckSignatureFrom(signer) == nil {
+				a.signers[string(ca.Raw)] = append(a.signers[string(ca.Raw)], signer)
+			}
+		}
+	}
+	return a
 }
 
 // OpenClientAuthority reads the CA certificates (PEM) for client certificates. It fails if there are none, or if one is
@@ -36,7 +58,7 @@ func OpenClientAuthority(file string, logger zerolog.Logger) (*ClientAuthority, 
 	a.Files = follow.New("client CA", logger, a.load, func(e *zerolog.Event) {
 		e.Str("file", a.file)
 	})
-	a.current.Store(x509.NewCertPool()) // Nil would mean the system's CAs.
+	a.current.Store(authoritiesOf(nil))
 	return a, a.Open()
 }
 
@@ -48,23 +70,22 @@ func (a *ClientAuthority) load() (changed bool, err error) {
 	if a.content != nil && bytes.Equal(content, a.content) {
 		return false, nil
 	}
-	pool, err := parseAuthorities(content)
+	all, err := parseAuthorities(content)
 	if err != nil {
 		return false, fmt.Errorf("use client CA %s: %w", a.file, err)
 	}
 	a.content = content
-	a.current.Store(pool)
+	a.current.Store(authoritiesOf(all))
 	return true, nil
 }
 
 // parseAuthorities reads all certificates of a file and skips damaged blocks. One unusable certificate makes the file
 // unusable: it was meant to count.
-func parseAuthorities(content []byte) (*x509.CertPool, error) {
+func parseAuthorities(content []byte) (all []*x509.Certificate, _ error) {
 	content, damage := textfile.PEM(content) // damage is reported by the caller's check
 	if len(content) == 0 && damage != nil {
 		return nil, damage
 	}
-	pool, count := x509.NewCertPool(), 0
 	for {
 		var block *pem.Block
 		if block, content = pem.Decode(content); block == nil {
@@ -80,25 +101,24 @@ func parseAuthorities(content []byte) (*x509.CertPool, error) {
 		if !certificate.IsCA {
 			return nil, fmt.Errorf("certificate %q is not a CA certificate", certificate.Subject)
 		}
-		pool.AddCert(certificate)
-		count++
+		all = append(all, certificate)
 	}
-	if count == 0 {
+	if len(all) == 0 {
 		return nil, errors.New("it contains no PEM certificate")
 	}
-	return pool, nil
+	return all, nil
 }
 
 // requestFrom asks clients for certificates. Clients without one are served; one not signed by the CA for client use ends the
 // handshake. Sessions are not resumed, so that each connection is verified by the current CA.
 func (a *ClientAuthority) requestFrom(config *tls.Config) {
 	config.ClientAuth = tls.VerifyClientCertIfGiven
-	config.ClientCAs = a.current.Load()
+	config.ClientCAs = a.current.Load().pool
 	config.SessionTicketsDisabled = true
 	base := config.Clone()
 	config.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		current := base.Clone()
-		current.ClientCAs = a.current.Load()
+		current.ClientCAs = a.current.Load().pool
 		return current, nil
 	}
 }

@@ -3,11 +3,12 @@ package certificate
 import (
 	"crypto/fips140"
 	"crypto/sha256"
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,23 +26,32 @@ const maxRevocationBytes = 16 << 20
 // Revocations are the revocation lists for client certificates. Their file may be replaced while in use.
 type Revocations struct {
 	*follow.Files
+	// Authority has the CAs above the end of a verified chain. It is set before the first check.
+	Authority *ClientAuthority
+
 	file  string
 	sum   [sha256.Size]byte
 	lists atomic.Pointer[[]*revocationList]
+	// newest has the newest list of each series that this process has used.
+	newest map[string]*revocationList
+	// uncovered is the last chain that was refused for want of a list.
+	uncovered atomic.Pointer[[]*x509.Certificate]
 }
 
 type revocationList struct {
 	*x509.RevocationList
 	serials map[string]bool
 	scope   revocationScope
-	// signers says by a CA's public key whether it has signed the list.
+	// series is the same for lists that replace each other.
+	series string
+	// signers says by a CA's certificate whether it has signed the list.
 	signers sync.Map
 }
 
 // OpenRevocations reads one list in DER, or several in PEM. The result can be used despite an error: it refuses all certificates until
 // it has followed a sound file.
 func OpenRevocations(file string, logger zerolog.Logger) (*Revocations, error) {
-	r := &Revocations{file: file}
+	r := &Revocations{file: file, newest: map[string]*revocationList{}}
 	r.Files = follow.New("revocation list", logger, r.load, func(e *zerolog.Event) { e.Str("file", file) })
 	r.lists.Store(new([]*revocationList))
 	return r, r.Open()
@@ -57,9 +67,27 @@ func (r *Revocations) load() (changed bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("%s must have the CAs' whole revocation lists, one in DER or several in PEM: %w", r.file, err)
 	}
+	newest := map[string]*revocationList{}
+	for _, list := range slices.SortedFunc(slices.Values(lists), compareAge) {
+		newest[list.series] = list
+	}
+	for series, list := range newest {
+		if used := r.newest[series]; used != nil && compareAge(list, used) < 0 {
+			return false, fmt.Errorf("%s has an older list of %s than the one of %s, which could revive certificates: fetch it again",
+				r.file, list.Issuer, used.ThisUpdate.Format(time.DateTime))
+		}
+	}
+	maps.Copy(r.newest, newest)
 	r.sum = sum
 	r.lists.Store(&lists)
 	return true, nil
+}
+
+func compareAge(a, b *revocationList) int {
+	if !a.ThisUpdate.Equal(b.ThisUpdate) || a.Number == nil || b.Number == nil {
+		return a.ThisUpdate.Compare(b.ThisUpdate)
+	}
+	return a.Number.Cmp(b.Number)
 }
 
 func parseRevocations(content []byte) (lists []*revocationList, _ error) {
@@ -77,6 +105,7 @@ func parseRevocations(content []byte) (lists []*revocationList, _ error) {
 			return nil, fmt.Errorf("that of %s is signed with SHA-1, which GODEBUG=fips140=only refuses", parsed.Issuer)
 		}
 		list := &revocationList{RevocationList: parsed, serials: map[string]bool{}}
+		list.series = fmt.Sprintf("%x %x %x", parsed.RawIssuer, parsed.AuthorityKeyId, extensionValue(parsed.Extensions, issuingDistributionPoint))
 		if list.scope, err = scopeOf(parsed); err != nil {
 			return nil, fmt.Errorf("that of %s: %w", parsed.Issuer, err)
 		}
@@ -92,40 +121,12 @@ func parseRevocations(content []byte) (lists []*revocationList, _ error) {
 }
 
 func (l *revocationList) isFrom(ca *x509.Certificate) bool {
-	signed, known := l.signers.Load(string(ca.RawSubjectPublicKeyInfo))
+	signed, known := l.signers.Load(string(ca.Raw))
 	if !known {
-		signed = l.CheckSignatureFrom(ca) == nil
-		l.signers.Store(string(ca.RawSubjectPublicKeyInfo), signed)
+		signed = l.Issuer.String() == ca.Subject.String() && l.CheckSignatureFrom(ca) == nil
+		l.signers.Store(string(ca.Raw), signed)
 	}
 	return signed == true
-}
-
-// Check refuses a client if a certificate of its chains is revoked, or if the CA of its own certificate has no list. It is for each
-// request, so that a revocation also reaches open connections.
-func (r *Revocations) Check(connection *tls.ConnectionState) error {
-	for _, chain := range connection.VerifiedChains {
-		for i, ca := range chain[1:] {
-			listed, revoked := r.lookUp(chain[i], ca)
-			if revoked {
-				return fmt.Errorf("the certificate of %s is revoked: get a new one", chain[i].Subject)
-			}
-			if !listed && i == 0 {
-				return fmt.Errorf("the client certificate can't be checked: an operator must add the list of %s that covers it "+
-					"to registry.tls.client-crl, and that CA needs the key usage cRLSign", ca.Subject)
-			}
-		}
-	}
-	return nil
-}
-
-func (r *Revocations) lookUp(certificate, ca *x509.Certificate) (listed, revoked bool) {
-	for _, list := range *r.lists.Load() {
-		if list.isFrom(ca) {
-			listed = listed || list.scope.covers(certificate)
-			revoked = revoked || list.serials[certificate.SerialNumber.String()]
-		}
-	}
-	return listed, revoked
 }
 
 // Overdue returns a line for the status if a list should have been replaced by now. Such a list still counts.

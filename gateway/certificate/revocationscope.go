@@ -6,6 +6,7 @@ import (
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"errors"
+	"fmt"
 	"slices"
 )
 
@@ -32,18 +33,24 @@ func scopeOf(list *x509.RevocationList) (scope revocationScope, err error) {
 	if extensionValue(list.Extensions, deltaIndicator) != nil {
 		return scope, errors.New("it is a delta list")
 	}
+	for _, extension := range list.Extensions {
+		if extension.Critical && !extension.Id.Equal(issuingDistributionPoint) {
+			return scope, fmt.Errorf("it has the unknown critical extension %s", extension.Id)
+		}
+	}
 	if value := extensionValue(list.Extensions, issuingDistributionPoint); value != nil {
 		_, err = asn1.Unmarshal(value, &scope)
 	}
 	return scope, err
 }
 
-// covers reports whether the list would have a client's certificate, for whatever reason that was revoked.
-func (s revocationScope) covers(client *x509.Certificate) bool {
-	if s.OnlyCAs || s.OnlyAttributes || s.OnlyReasons.BitLength > 0 {
+// covers reports whether the list would have a certificate, for whatever reason that was revoked.
+func (s revocationScope) covers(certificate *x509.Certificate) bool {
+	isForOtherKind := s.OnlyAttributes || s.OnlyCAs && !certificate.IsCA || s.OnlyUsers && certificate.IsCA
+	if isForOtherKind || s.OnlyReasons.BitLength > 0 {
 		return false
 	}
-	points := extensionValue(client.Extensions, distributionPoints)
+	points := extensionValue(certificate.Extensions, distributionPoints)
 	return len(s.Point.Names) == 0 || slices.ContainsFunc(s.Point.Names, func(name asn1.RawValue) bool { return bytes.Contains(points, name.FullBytes) })
 }
 

@@ -57,12 +57,12 @@ func TestRevocationListsAndOldestTLS(t *testing.T) { nettest.Run(t, testRevocati
 func testRevocationListsAndOldestTLS(t *testing.T) {
 	root := certify(t, "root CA", 1, nil)
 	staff, namesake := certify(t, "staff CA", 2, root), certify(t, "staff CA", 2, nil)
-	list := func(ca *tls.Certificate, revoked int64) string {
-		return string(pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: overdueList(t, ca, revoked)}))
+	list := func(ca *tls.Certificate, revoked int64, extensions ...pkix.Extension) string {
+		return string(pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: overdueList(t, ca, revoked, extensions...)}))
 	}
 	authorities, lists := filepath.Join(t.TempDir(), "ca"), filepath.Join(t.TempDir(), "crl")
 	mustSucceed(t, os.WriteFile(authorities, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Leaf.Raw}), 0o600))
-	mustSucceed(t, os.WriteFile(lists, []byte(list(staff, 9)), 0o600))
+	mustSucceed(t, os.WriteFile(lists, []byte(list(staff, 9)+list(root, 9)), 0o600))
 	m := loggedIn(t, 1, issuing("registry.example"), func(cfg *node.Config) {
 		cfg.Registry.TLS.ClientCA, cfg.Registry.TLS.ClientCRL, cfg.Registry.TLS.MinVersion = authorities, lists, "1.3"
 	}).Members[0]
@@ -80,12 +80,13 @@ func testRevocationListsAndOldestTLS(t *testing.T) {
 		return string(answer)
 	}
 	scoped := func(der string) string {
-		return string(overdueList(t, staff, 9, pkix.Extension{Id: []int{2, 5, 29, 28}, Critical: true, Value: []byte(der)}))
+		return list(root, 9) + list(staff, 9, pkix.Extension{Id: []int{2, 5, 29, 28}, Critical: true, Value: []byte(der)})
 	}
 	const onlyCAs, partition = "\x30\x03\x82\x01\xff", "\x30\x09\xa0\x07\xa0\x05\x86\x03"
 	const accepted = `"method":"certificate"`
 	for i, step := range []struct{ file, want string }{
-		{list(staff, 9), accepted},
+		{list(staff, 9) + list(root, 9), accepted},
+		{list(staff, 9), "must add the list of CN=root CA"},
 		{string(overdueList(t, staff, 3)), "CN=root is revoked"},
 		{list(staff, 9) + list(staff, 3)[:100], "CN=root is revoked"}, // The last sound file counts.
 		{list(staff, 9) + list(root, 3), accepted},
@@ -93,14 +94,15 @@ func testRevocationListsAndOldestTLS(t *testing.T) {
 		{scoped(onlyCAs), "must add the list"},
 		{scoped(partition + "x:1"), accepted},
 		{scoped(partition + "x:2"), "must add the list"},
-		{list(namesake, 9), "must add the list of CN=staff CA"},
+		{list(namesake, 9) + list(root, 9), "must add the list of CN=staff CA"},
 	} {
 		mustSucceed(t, os.WriteFile(lists, []byte(step.file), 0o600))
 		if m.running().Reload(); !strings.Contains(ask(transport), step.want) {
 			t.Errorf("step %d: %s, want %s", i, ask(transport), step.want)
 		}
 	}
-	if status, err := m.Status(); err != nil || !strings.Contains(fmt.Sprint(status.Problems), "the list of CN=staff CA was due") {
+	if status, err := m.Status(); err != nil || !strings.Contains(fmt.Sprint(status.Problems), "the list of CN=staff CA was due") ||
+		!strings.Contains(fmt.Sprint(status.Problems), "must add the list of CN=staff CA") {
 		t.Errorf("the status is %+v: %v", status, err)
 	}
 

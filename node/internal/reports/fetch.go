@@ -22,6 +22,8 @@ var fetchPauses = loop.Backoff{First: time.Minute, Max: 6 * time.Hour}
 type attempts struct {
 	count int
 	next  time.Time
+	// revision is that of the upstream's settings. A change of those ends the pause.
+	revision uint64
 }
 
 // Fetch completes the running images of the upstreams that keep those, until ctx ends. It is a duty of the leader.
@@ -38,7 +40,7 @@ func (k *Keeper) Fetch(ctx context.Context) {
 			if err := k.Upstreams.FetchImage(outbound.InBackground(ctx), name.repository, name.reference); err != nil && ctx.Err() == nil {
 				k.Log.Warn().Err(err).Str("repository", name.repository).Str("reference", name.reference).Msg("a running image is not fetched yet")
 			}
-			lacking[name] = attempts{tried.count + 1, time.Now().Add(fetchPauses.After(tried.count + 1))}
+			lacking[name] = attempts{tried.count + 1, time.Now().Add(fetchPauses.After(tried.count + 1)), tried.revision}
 		}
 	}
 }
@@ -58,7 +60,10 @@ func (k *Keeper) findLacking(earlier map[imageName]attempts) map[imageName]attem
 			}
 			last = name
 			if stock, _ := k.Store.LocalStock(name.repository, name.reference); stock.Partial+stock.Absent > 0 {
-				lacking[name] = earlier[name]
+				lacking[name] = attempts{revision: source.GetRevision()}
+				if earlier[name].revision == source.GetRevision() {
+					lacking[name] = earlier[name]
+				}
 			}
 		}
 	}
