@@ -178,6 +178,7 @@ func (i *Issuer) redeem(r *http.Request) (int, any) {
 	}
 	now := time.Now()
 	claims := jwt.MapClaims{"iss": i.URL, "aud": ClientID, "azp": ClientID, "sub": "1", "nonce": asked.nonce, "iat": now.Unix(), "exp": now.Add(5 * time.Minute).Unix()}
+	claims["auth_time"] = now.Unix()
 	for name, value := range i.Told {
 		claims[name] = value
 	}

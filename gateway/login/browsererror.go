@@ -24,6 +24,8 @@ var (
 	errNoIDToken   = errors.New("the issuer has sent no ID token")
 	errNonce       = errors.New("the ID token is from another login")
 	errClocks      = errors.New("the ID token has expired, or is from the future")
+	errNoAuthTime  = errors.New("the ID token lacks auth_time")
+	errOldLogin    = errors.New("the issuer has not asked for credentials")
 )
 
 // explainBrowser finds the words for an error. An issuer's own description is only logged: anybody can put one into an address.
@@ -38,6 +40,11 @@ func explainBrowser(i *issuer, callback string, err error) *BrowserError {
 		return explainAnswer(i, callback, answered)
 	case errors.Is(err, errNonce), errors.Is(err, errOtherIssuer):
 		return say(http.StatusBadRequest, "This login got mixed up with another one. Log in again.")
+	case errors.Is(err, errOldLogin):
+		return say(http.StatusForbidden, "%s has not asked for your credentials, which this registry requires. Log out there, and log in again.", i.Name)
+	case errors.Is(err, errNoAuthTime):
+		return say(http.StatusBadGateway, "%s does not say when you logged in, which auth.session-idle requires. "+
+			"Ask an operator to add the claim auth_time to its ID tokens.", i.Name)
 	case errors.Is(err, errClocks):
 		return say(http.StatusBadGateway, "The clocks of %s and of this registry differ by more than %.0f minutes. Ask an operator to set them.", i.Name, issuerSkew.Minutes())
 	case errors.Is(err, errNoIDToken):

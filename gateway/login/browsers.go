@@ -24,7 +24,8 @@ type Browsers struct {
 	Log zerolog.Logger
 	// LogOutAtIssuer has a logout end the session at the issuer too.
 	LogOutAtIssuer bool
-	// AlwaysPrompt has the issuer ask for credentials at each login, so that its own session does not undo an idle time.
+	// AlwaysPrompt has the issuer ask for credentials at each login, so that its own session does not undo an idle time. The ID token
+	// must show that it has asked.
 	AlwaysPrompt bool
 	logins       *Logins // set by New
 }
@@ -107,6 +108,9 @@ func (b *Browsers) Begin(r *http.Request, from, callback, back string) (address 
 	if _, err := r.Cookie(loggedOutCookie); err == nil || b.AlwaysPrompt {
 		options = append(options, oauth2.SetAuthURLParam("prompt", "login"))
 	}
+	if b.AlwaysPrompt { // Then the ID token has auth_time (OpenID Connect Core, 3.1.2.1).
+		options = append(options, oauth2.SetAuthURLParam("max_age", "0"))
+	}
 	return i.oauth(found, callback, "").AuthCodeURL(issued.ID, options...), cookies, nil
 }
 
@@ -139,7 +143,7 @@ func EndBrowserLogin(name string) *http.Cookie {
 // Error: *BrowserError.
 func (b *Browsers) Finish(r *http.Request) (who Identity, back, cookie string, err error) {
 	answer := r.URL.Query()
-	began, cookie := b.began(r, answer.Get("state"))
+	began, beganAt, cookie := b.began(r, answer.Get("state"))
 	if began == nil {
 		return Identity{}, "", cookie, &BrowserError{http.StatusBadRequest, "This login is over, or another browser has begun it. Log in again."}
 	}
@@ -156,6 +160,9 @@ func (b *Browsers) Finish(r *http.Request) (who Identity, back, cookie string, e
 	ctx, cancel := context.WithTimeout(r.Context(), 2*issuerTimeout)
 	defer cancel()
 	found, err := i.redeem(ctx, began, answer.Get("code"))
+	if err == nil && b.AlwaysPrompt {
+		err = requireNewLogin(found.idToken, i.now().Sub(beganAt))
+	}
 	if err != nil {
 		return Identity{}, began.Back, cookie, b.refuse(i, began.Callback, err)
 	}
@@ -169,20 +176,20 @@ func (b *Browsers) Finish(r *http.Request) (who Identity, back, cookie string, e
 	return who, began.Back, cookie, nil
 }
 
-// began returns the login that a browser has begun with a state, nil for none, and the name of its cookie.
-func (b *Browsers) began(r *http.Request, state string) (began *BrowserLogin, name string) {
+// began returns the login that a browser has begun with a state, nil for none, its time, and the name of its cookie.
+func (b *Browsers) began(r *http.Request, state string) (began *BrowserLogin, at time.Time, name string) {
 	if b == nil || b.logins == nil || state == "" {
-		return nil, ""
+		return nil, at, ""
 	}
 	cookie, err := r.Cookie(beganCookie + state)
 	if err != nil {
-		return nil, ""
+		return nil, at, ""
 	}
 	claims, err := b.logins.Tokens.Verify(browserToken, cookie.Value)
 	if err != nil || claims.ID != state {
-		return nil, cookie.Name
+		return nil, at, cookie.Name
 	}
-	return claims.Browser, cookie.Name
+	return claims.Browser, claims.IssuedAt.Time, cookie.Name
 }
 
 // issuer returns an issuer where people can log in; nil for any other.

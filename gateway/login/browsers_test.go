@@ -42,6 +42,7 @@ type office struct {
 	issuer *issuertest.Issuer
 	server *httptest.Server
 	skew   atomic.Int64
+	nodes  []*Browsers
 	// log is what the nodes say.
 	log gatewaytest.Buffer
 }
@@ -66,6 +67,7 @@ func openOffice(t *testing.T) *office {
 		}, testMetrics(), testMetrics(), func() time.Time { return time.Now().Add(time.Duration(o.skew.Load())) })
 		nodes = append(nodes, browsers)
 	}
+	o.nodes = nodes
 	// Whoever begins at one node ends at the other.
 	mux := http.NewServeMux()
 	mux.HandleFunc("/ui/sso", func(w http.ResponseWriter, r *http.Request) {
@@ -305,6 +307,27 @@ func TestIssuerAsksAgainAfterALogout(t *testing.T) {
 		v.client.Jar.SetCookies(pages, []*http.Cookie{LoggedOut(marked)})
 		if address := v.begin(""); strings.Contains(address, "prompt=login") != marked {
 			t.Errorf("logged out %v: %s", marked, address)
+		}
+	}
+}
+
+func TestLoginMustBeNewIfSessionsEndWhenIdle(t *testing.T) {
+	o := openOffice(t)
+	for _, node := range o.nodes {
+		node.AlwaysPrompt = true
+	}
+	for want, forge := range map[string]func(jwt.MapClaims){
+		"user:sso:ann":                    func(jwt.MapClaims) {},
+		"has not asked":                   func(claims jwt.MapClaims) { claims["auth_time"] = time.Now().Add(-2 * time.Minute).Unix() },
+		"does not say when you logged in": func(claims jwt.MapClaims) { delete(claims, "auth_time") },
+	} {
+		o.issuer.Lock()
+		o.issuer.Forge = forge
+		o.issuer.Unlock()
+		v := o.visitor()
+		address := v.begin("")
+		if _, text, _ := v.get(v.answer(address, "yes")); !strings.Contains(text, want) || !strings.Contains(address, "max_age=0") {
+			t.Errorf("%s leads to %q, want %q", address, text, want)
 		}
 	}
 }

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
+	"github.com/golang-jwt/jwt/v5"
 	"golang.org/x/oauth2"
 )
 
@@ -70,6 +72,26 @@ func (i *issuer) redeem(ctx context.Context, began *BrowserLogin, code string) (
 	}
 	who.idToken = raw
 	return who, nil
+}
+
+// newLoginSlack covers rounded times, and the clocks of the nodes that begin and finish a login.
+const newLoginSlack = 30 * time.Second
+
+// requireNewLogin fails unless a verified ID token shows that its user has given credentials since the login began here. It compares
+// two times of the issuer, whose clock may differ from ours.
+func requireNewLogin(idToken string, sinceBegin time.Duration) error {
+	var claims struct {
+		jwt.RegisteredClaims
+		AuthTime *jwt.NumericDate `json:"auth_time"`
+	}
+	_, _, err := jwt.NewParser().ParseUnverified(idToken, &claims)
+	switch {
+	case err != nil || claims.AuthTime == nil || claims.IssuedAt == nil:
+		return errNoAuthTime
+	case claims.IssuedAt.Sub(claims.AuthTime.Time) > sinceBegin+newLoginSlack:
+		return errOldLogin
+	}
+	return nil
 }
 
 // identityError says why nobody can log in who is what an issuer says.

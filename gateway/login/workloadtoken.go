@@ -134,9 +134,9 @@ func (t *workloadToken) subjectAt(issuer *proto.Issuer) (none policy.Subject, er
 func (t *workloadToken) names(kind string) (name string, groups []string, err error) {
 	switch kind {
 	case GitHub:
-		return t.pipelineNames("repository", t.claim("ref"), slices.Contains(membersEvents, t.claim("event_name")))
+		return t.pipelineNames("repository", t.claim("ref"), t.claim("environment"), slices.Contains(membersEvents, t.claim("event_name")))
 	case GitLab:
-		return t.pipelineNames("project_path", t.gitLabRef(), !strings.Contains(t.claim("pipeline_source"), "_request_event"))
+		return t.pipelineNames("project_path", t.gitLabRef(), t.gitLabEnvironment(), t.isByGitLabMember())
 	}
 	name, isAccount := strings.CutPrefix(t.claim("sub"), "system:serviceaccount:")
 	if groups = podGroups(name); !isAccount || groups == nil {
@@ -174,7 +174,7 @@ func GroupsOfPod(store *metadata.Store, subject string) ([]string, error) {
 
 // pipelineNames makes a group of a pipeline's repository, of each path above it, and of the job's branch, its being for a tag, and its
 // environment. These come from fixed claims, since the form of sub depends on the repository's age and settings.
-func (t *workloadToken) pipelineNames(pathClaim, ref string, byMember bool) (name string, groups []string, err error) {
+func (t *workloadToken) pipelineNames(pathClaim, ref, environment string, byMember bool) (name string, groups []string, err error) {
 	name, path := t.claim("sub"), t.claim(pathClaim)
 	if name == "" || path == "" || len(path) > maxPathBytes {
 		return "", nil, fmt.Errorf("it lacks the claims sub and %s of a pipeline", pathClaim)
@@ -190,7 +190,7 @@ func (t *workloadToken) pipelineNames(pathClaim, ref string, byMember bool) (nam
 	} else if strings.HasPrefix(ref, "refs/tags/") {
 		groups = append(groups, path+":tags")
 	}
-	if environment := t.claim("environment"); environment != "" {
+	if environment != "" {
 		groups = append(groups, path+":environment:"+environment)
 	}
 	return name, groups, nil
@@ -206,4 +206,23 @@ func (t *workloadToken) gitLabRef() string {
 		return ""
 	}
 	return cmp.Or(t.claim("ref_path"), prefix+t.claim("ref"))
+}
+
+// gitLabEnvironment returns the one to which a job was allowed to deploy. GitLab asks for approval only for the action start, and
+// lets every developer's job name an environment that is not protected. Its free edition protects only branches and tags.
+func (t *workloadToken) gitLabEnvironment() string {
+	isProtected := t.claim("environment_protected") == "true" || t.claim("ref_protected") == "true"
+	if t.claim("environment_action") != "start" || !isProtected {
+		return ""
+	}
+	return t.claim("environment")
+}
+
+// isByGitLabMember is false for jobs that may run a merge request's code. A child pipeline does not say what has begun its parent.
+func (t *workloadToken) isByGitLabMember() bool {
+	source := t.claim("pipeline_source")
+	if source == "parent_pipeline" {
+		return t.claim("ref_protected") == "true"
+	}
+	return !strings.Contains(source, "_request_event")
 }
