@@ -176,6 +176,9 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Mirror.platforms":               3,
 	"atoll.v1.MirrorRun.paused_until_unix_ms": MirrorPauseLevel,
 
+	"atoll.v1.Settings.sealed":                sealedSettingsLevel,
+	"atoll.v1.RegistryCertificate.awaited_ca": AwaitedCALevel,
+
 	"atoll.v1.Upstream.bytes_per_second": 7,
 	"atoll.v1.Upstream.no_watch":         7,
 	"atoll.v1.Mirror.bytes_per_second":   7,

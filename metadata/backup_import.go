@@ -143,7 +143,9 @@ func (c *commandTx) importSettings(old *proto.Settings) error {
 	if len(settings.GetAdvisoriesEcosystems()) == 0 {
 		settings.AdvisoriesEcosystems = old.GetAdvisoriesEcosystems()
 	}
-	settings.AdvisoriesSource = cmp.Or(settings.GetAdvisoriesSource(), old.GetAdvisoriesSource())
+	if settings.GetAdvisoriesSource() == "" && settings.GetSealed() == nil {
+		settings.AdvisoriesSource, settings.Sealed = old.GetAdvisoriesSource(), old.GetSealed()
+	}
 	settings.AdvisoriesEveryMs = cmp.Or(settings.AdvisoriesEveryMs, old.AdvisoriesEveryMs)
 	settings.AdvisoriesMaxAgeMs = cmp.Or(settings.AdvisoriesMaxAgeMs, old.AdvisoriesMaxAgeMs)
 	if len(settings.GetUsageMetrics()) == 0 {

@@ -109,8 +109,20 @@ func (s *Store) changeSettings(ctx context.Context, edit func(*proto.Settings)) 
 	if err := s.CatchUp(ctx); err != nil {
 		return err
 	}
-	previous := s.LocalSettings()
-	next := pb.Clone(previous).(*proto.Settings)
+	stored, err := readLocal(s, view.settings)
+	if err != nil {
+		return err
+	}
+	next := opened(s.SealKeys(), pb.CloneOf(stored))
+	source := next.GetAdvisoriesSource()
 	edit(next)
-	return s.submit(ctx, &proto.PutSettings{Settings: next, Previous: previous})
+	if next.GetAdvisoriesSource() == source { // Apply can't open a secret, so one that is unchanged must keep its stored form.
+		next.AdvisoriesSource, next.Sealed = stored.GetAdvisoriesSource(), stored.GetSealed()
+	} else {
+		next.Sealed = nil
+		if err := s.SealKeys().SealFields(s.sealKeyOfSettings(), next); err != nil {
+			return invalidError{err}
+		}
+	}
+	return s.submit(ctx, &proto.PutSettings{Settings: next, Previous: stored})
 }

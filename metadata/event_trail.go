@@ -63,7 +63,7 @@ func changedSettings(old, next *proto.Settings) string {
 	note("projects.default-quota", old.GetSelfServiceQuotaBytes() != next.GetSelfServiceQuotaBytes())
 	note("auth.stale-as-anonymous", old.GetStaleAsAnonymous() != next.GetStaleAsAnonymous())
 	note("repair", old.GetRepairBytesPerSecond() != next.GetRepairBytesPerSecond() || old.GetRepairConcurrency() != next.GetRepairConcurrency())
-	note("advisories.source", old.GetAdvisoriesSource() != next.GetAdvisoriesSource())
+	note("advisories.source", old.GetAdvisoriesSource() != next.GetAdvisoriesSource() || !pb.Equal(old.GetSealed(), next.GetSealed()))
 	note("advisories.ecosystems", !slices.Equal(old.GetAdvisoriesEcosystems(), next.GetAdvisoriesEcosystems()))
 	note("advisories.every", old.GetAdvisoriesEveryMs() != next.GetAdvisoriesEveryMs())
 	note("advisories.max-age", old.GetAdvisoriesMaxAgeMs() != next.GetAdvisoriesMaxAgeMs())

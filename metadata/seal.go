@@ -19,6 +19,8 @@ import (
 const (
 	// SealLevel is the level from which secrets can be sealed.
 	SealLevel = 6
+	// sealedSettingsLevel is that from which the cluster's settings can be sealed too.
+	sealedSettingsLevel = 7
 	// sealingName is that of the only record in sealingTable.
 	sealingName = "own"
 )
@@ -112,10 +114,13 @@ func newSeed() []byte {
 // sealCommand returns a command as it may enter the log. It runs the checks that Apply can't make on sealed fields.
 func (s *Store) sealCommand(command *proto.Command) (*proto.Command, error) {
 	kind := kindOf(command)
-	if kind.field == nil || !seal.CanHold(kind.field.Message()) {
+	if kind.field == nil || !seal.CanHold(kind.field.Message()) || command.GetPutSettings() != nil { // changeSettings seals those.
 		return command, nil
 	}
 	id := cmp.Or(command.GetReseal().GetSealing().GetKeyId(), s.LocalSealing().GetKeyId())
+	if command.GetImport() != nil {
+		id = s.sealKeyOfSettings()
+	}
 	if id != "" && kind.precheck != nil {
 		if err := kind.precheck(command); err != nil {
 			return nil, asInvalid(err)
@@ -128,20 +133,37 @@ func (s *Store) sealCommand(command *proto.Command) (*proto.Command, error) {
 	return sealed, nil
 }
 
+// sealKeyOfSettings returns the id of the key that seals the cluster's settings; empty while they are stored in the clear.
+func (s *Store) sealKeyOfSettings() string {
+	if s.Level() < sealedSettingsLevel {
+		return ""
+	}
+	return s.LocalSealing().GetKeyId()
+}
+
 // SealKeys returns those of this node; nil for none.
 func (s *Store) SealKeys() *seal.Keys { return s.machine.cfg.SealKeys }
 
 // LocalSealing returns nil unless this node knows that the cluster seals its secrets. Callers must not change the record.
 func (s *Store) LocalSealing() *proto.Sealing { return sealingTable.localNamed(s.machine, sealingName) }
 
-// RequireSealKeys fails with seal.ErrNoKey if the node lacks the cluster's key, or in a rotation the one that still seals its own keys.
+// RequireSealKeys fails with seal.ErrNoKey if the node lacks one of NeededSealKeys.
 func (m *Machine) RequireSealKeys() error {
-	keys := m.cfg.SealKeys
-	err := keys.Require(sealingTable.localNamed(m, sealingName).GetKeyId())
-	for _, key := range *m.access.tokenKeys.Load() { // Of those, these are resealed last.
-		err = cmp.Or(err, keys.Require(key.GetSealed().GetKeyId()))
-	}
-	return err
+	ids, err := m.NeededSealKeys()
+	return cmp.Or(err, m.cfg.SealKeys.RequireAll(ids))
+}
+
+// NeededSealKeys returns the ids of those without which the node does not start: the cluster's key, and in a rotation the one that
+// still seals its own keys.
+func (m *Machine) NeededSealKeys() (ids []string, err error) {
+	err = m.view(func(v view) error {
+		tokenKeys, err := v.tokenKeys()
+		for _, key := range tokenKeys { // Of those, these are resealed last.
+			ids = append(ids, key.GetSealed().GetKeyId())
+		}
+		return err
+	})
+	return append(ids, sealingTable.localNamed(m, sealingName).GetKeyId()), err
 }
 
 // SealingChanged returns a channel that is closed when LocalSealing has changed.

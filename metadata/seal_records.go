@@ -30,6 +30,9 @@ func (v view) eachSecretRecord(visit func(place *proto.ResealedRecord, record pb
 	level, err := v.Level()
 	for _, kind := range RecordKinds() {
 		b := bucket(kind.Bucket)
+		if kind.Key == keySettings {
+			kind.Level = sealedSettingsLevel
+		}
 		if err != nil || kind.Level > level || !kind.holdsSecrets() || b == sealingTable.bucket {
 			continue
 		}

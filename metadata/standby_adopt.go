@@ -135,7 +135,11 @@ func (s *Store) sealFollowed(followed *proto.FollowedRecord) error {
 	}
 	s.SealKeys().OpenFields(own)
 	seal.FillIn(record, own)
-	if err := s.SealKeys().SealFields(s.LocalSealing().GetKeyId(), record); err != nil {
+	id := s.LocalSealing().GetKeyId()
+	if k.Key == keySettings {
+		id = s.sealKeyOfSettings()
+	}
+	if err := s.SealKeys().SealFields(id, record); err != nil {
 		return err
 	}
 	followed.Value, err = encode(record)

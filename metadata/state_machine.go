@@ -160,7 +160,7 @@ func (m *Machine) publish(w state.Writer, after *commandTx) error {
 			return err
 		}
 		m.level.Store(level)
-		m.settings.Store(settings)
+		m.settings.Store(opened(v.keys, settings))
 		m.clusterAuthority.Store(opened(v.keys, authority))
 		m.recoveries.Store(&recoveries)
 		m.nodes.Store(&nodes)

@@ -59,7 +59,9 @@ type Node struct {
 	// configFault says why the configuration file, changed since the start, can't be used.
 	configFault *operator.ConfigFault
 	// shown are the settings that it runs with, for operators.
-	shown       debug.Settings
+	shown debug.Settings
+	// nextConfig is what a restart would use, if the configuration was loaded again.
+	nextConfig  atomic.Pointer[Config]
 	layerReader layerReader
 	// joinToken reads the join token only once, since its file may be a pipe. token names it.
 	joinToken func() (*identity.Token, error)

@@ -91,6 +91,7 @@ type parts struct {
 	layerReader layerReader
 	configFault *operator.ConfigFault
 	shown       *debug.Settings
+	nextConfig  *atomic.Pointer[Config]
 
 	closers []func() error // in the order of opening
 }
@@ -118,7 +119,8 @@ func (n *Node) open(ctx context.Context) (p *parts, err error) {
 		clusterPort: clusterPort{published: make(chan struct{}, 1)},
 		began:       time.Now(), metrics: prometheus.NewRegistry(), followed: make(map[string]operator.Follower),
 		lifetime: n.lifetime, token: n.token, notes: n.notes, layerReader: n.layerReader, configFault: n.configFault, shown: &n.shown,
-		logQueue: n.logQueue, hostBook: n.hostBook,
+		nextConfig: &n.nextConfig,
+		logQueue:   n.logQueue, hostBook: n.hostBook,
 	}
 	defer func() {
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/follow"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/registryca"
 	"github.com/atollregistry/atoll/node/operator"
@@ -48,6 +49,9 @@ func registryCACapability(c *core, issuer *registryca.Issuer) capability {
 		if issuer == nil {
 			return nil
 		}
+		if backedUp.GetSealed() != nil && c.store.Level() >= metadata.AwaitedCALevel {
+			return issuer.Await(ctx, backedUp)
+		}
 		return issuer.Restore(ctx, backedUp)
 	}
 	restorers := map[string]restorer{metadata.DefinesRegistryCA: restoreWith(c.store, restore)}
@@ -62,8 +66,17 @@ func registryCACapability(c *core, issuer *registryca.Issuer) capability {
 		}
 		return 0
 	})
+	takeAwaited := func(ctx context.Context) {
+		isSealed := func() bool { return c.store.LocalSealing() != nil } // Until then, the CA's key would be stored in the clear.
+		for c.store.PollIf(ctx, follow.Interval, isSealed) == nil {
+			if err := issuer.TakeAwaited(ctx, c.store.SealKeys()); err != nil && ctx.Err() == nil {
+				issuer.Log.Warn().Err(err).Msg("could not take over the restored CA of the registry, trying again")
+			}
+		}
+	}
 	return capability{
 		routes:    routes,
+		lead:      []func(context.Context){takeAwaited},
 		restorers: restorers,
 		metrics:   []prometheus.Collector{expiry},
 		manual:    "docs/tls.md#a-certificate-from-the-cluster",

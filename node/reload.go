@@ -39,6 +39,9 @@ func (n *Node) Reload() {
 // itself keeps the old configuration, so 'atoll status' reports it.
 func (n *Node) ConfigUnusable(why error) { n.configFault.Set(why) }
 
+// WouldRestartWith records the valid configuration that has been loaded since the start, so that 'atoll upgrade check' judges its files.
+func (n *Node) WouldRestartWith(cfg Config) { n.nextConfig.Store(&cfg) }
+
 // ShowSettings records the settings that the node runs with, as 'atoll config show --running' tells them.
 func (n *Node) ShowSettings(shown []settings.Shown) { n.shown.Store(&shown) }
 

@@ -36,7 +36,7 @@ func (p *parts) run(ctx context.Context, listenOperator listenFunc) error {
 	if err != nil {
 		return fmt.Errorf("open operator's socket: %w", err)
 	}
-	admin := p.floating.Handler(debug.Handler(p.operations.Handler(), p.shown, p.metrics))
+	admin := p.floating.Handler(debug.Handler(p.withSealRoutes(p.operations.Handler()), p.shown, p.metrics))
 	adminServer := &http.Server{Handler: admin, ReadHeaderTimeout: headerTimeout, ConnContext: operatorContext}
 
 	group.Go(func() error { return p.peerAuth.Run(work) })

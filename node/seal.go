@@ -1,7 +1,9 @@
 package node
 
 import (
+	"cmp"
 	"context"
+	"net/http"
 	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -12,6 +14,7 @@ import (
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/internal/scrape"
 	"github.com/atollregistry/atoll/node/internal/sealing"
+	"github.com/atollregistry/atoll/node/operator/socket"
 )
 
 // checkSealKey keeps a member from starting without its cluster's key. A state that is still being filled may name an earlier one.
@@ -20,6 +23,32 @@ func (p *parts) checkSealKey() error {
 		return nil
 	}
 	return p.machine.RequireSealKeys()
+}
+
+// checkRestart returns why this node would not start with its files as they are now.
+func (p *parts) checkRestart() error {
+	needed, err := p.machine.NeededSealKeys()
+	return cmp.Or(err, cmp.Or(p.nextConfig.Load(), &p.cfg).CheckKeyFiles(needed))
+}
+
+// withSealRoutes adds to the operator's socket what the API must not offer.
+func (p *parts) withSealRoutes(next http.Handler) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("/", next)
+	mux.HandleFunc("GET "+socket.SealKeysPath, func(w http.ResponseWriter, _ *http.Request) {
+		needed, err := p.machine.NeededSealKeys()
+		socket.Answer(w, needed, err)
+	})
+	mux.HandleFunc("POST "+socket.SealKeysPath, func(w http.ResponseWriter, r *http.Request) {
+		id := p.store.LocalSealing().GetKeyId()
+		lines, err := p.store.SealKeys().Lines(id)
+		if err != nil {
+			err = socket.Refusal("this node has no key that seals the cluster's secrets: 'atoll cluster seal status' says whether they are sealed")
+		}
+		p.trail.RecordChange(r.Context(), "seal save", "seal key", id, err) // A failing audit log must not cost the last copy.
+		socket.Answer(w, lines, err)
+	})
+	return mux
 }
 
 func (p *parts) openSealer() {

@@ -111,7 +111,7 @@ type AdvisoryFeed struct {
 	// The time of its newest record.
 	DateUnixMs int64  `protobuf:"varint,2,opt,name=date_unix_ms,json=dateUnixMs,proto3" json:"date_unix_ms,omitempty"`
 	Records    uint64 `protobuf:"varint,3,opt,name=records,proto3" json:"records,omitempty"`
-	// The URL or image that it was loaded from.
+	// The URL or image that it was loaded from, without its secret part.
 	Source string `protobuf:"bytes,4,opt,name=source,proto3" json:"source,omitempty"`
 	// When and by whom it was activated, as in Command.account. Apply sets them, except in a restore.
 	LoadedUnixMs  int64  `protobuf:"varint,5,opt,name=loaded_unix_ms,json=loadedUnixMs,proto3" json:"loaded_unix_ms,omitempty"`
@@ -195,7 +195,7 @@ func (x *AdvisoryFeed) GetLoadedBy() string {
 // AdvisoryRefresh is how the last scheduled refresh has ended.
 type AdvisoryRefresh struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Settings.advisories_source at that time.
+	// Tells Settings.advisories_source at that time from others, without its secret part.
 	Source      string `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
 	EndedUnixMs int64  `protobuf:"varint,2,opt,name=ended_unix_ms,json=endedUnixMs,proto3" json:"ended_unix_ms,omitempty"`
 	// Empty after a success.

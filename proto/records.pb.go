@@ -2160,6 +2160,8 @@ type Settings struct {
 	UsageMetrics []string `protobuf:"bytes,18,rep,name=usage_metrics,json=usageMetrics,proto3" json:"usage_metrics,omitempty"`
 	// The failure that the layout of extents protects against. From level 3 on.
 	Redundancy Redundancy `protobuf:"varint,19,opt,name=redundancy,proto3,enum=atoll.v1.Redundancy" json:"redundancy,omitempty"`
+	// Has advisories_source. From level 7 on.
+	Sealed *Sealed `protobuf:"bytes,500,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	// The URL or image from which the feed of advisories is refreshed; empty for none. From level 3 on, as are the next three.
 	AdvisoriesSource string `protobuf:"bytes,210,opt,name=advisories_source,json=advisoriesSource,proto3" json:"advisories_source,omitempty"`
 	// The ecosystems that are fetched from a URL; empty for all.
@@ -2349,6 +2351,13 @@ func (x *Settings) GetRedundancy() Redundancy {
 		return x.Redundancy
 	}
 	return Redundancy_REDUNDANCY_UNSPECIFIED
+}
+
+func (x *Settings) GetSealed() *Sealed {
+	if x != nil {
+		return x.Sealed
+	}
+	return nil
 }
 
 func (x *Settings) GetAdvisoriesSource() string {
@@ -4692,10 +4701,12 @@ type RegistryCertificate struct {
 	// That CA as signed by its predecessor, X.509; empty for none. From level 4 on.
 	CaCrossCertificate []byte `protobuf:"bytes,312,opt,name=ca_cross_certificate,json=caCrossCertificate,proto3" json:"ca_cross_certificate,omitempty"`
 	// When account_key was stored; 0 if that was below level 4. Apply sets it.
-	AccountCreatedUnixMs int64   `protobuf:"varint,313,opt,name=account_created_unix_ms,json=accountCreatedUnixMs,proto3" json:"account_created_unix_ms,omitempty"`
-	Sealed               *Sealed `protobuf:"bytes,500,opt,name=sealed,proto3" json:"sealed,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	AccountCreatedUnixMs int64 `protobuf:"varint,313,opt,name=account_created_unix_ms,json=accountCreatedUnixMs,proto3" json:"account_created_unix_ms,omitempty"`
+	// The CA of a restored backup, while the cluster lacks its seal key. From level 7 on.
+	AwaitedCa     *RegistryCertificate `protobuf:"bytes,314,opt,name=awaited_ca,json=awaitedCa,proto3" json:"awaited_ca,omitempty"`
+	Sealed        *Sealed              `protobuf:"bytes,500,opt,name=sealed,proto3" json:"sealed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RegistryCertificate) Reset() {
@@ -4817,6 +4828,13 @@ func (x *RegistryCertificate) GetAccountCreatedUnixMs() int64 {
 		return x.AccountCreatedUnixMs
 	}
 	return 0
+}
+
+func (x *RegistryCertificate) GetAwaitedCa() *RegistryCertificate {
+	if x != nil {
+		return x.AwaitedCa
+	}
+	return nil
 }
 
 func (x *RegistryCertificate) GetSealed() *Sealed {
@@ -5053,7 +5071,7 @@ const file_records_proto_rawDesc = "" +
 	"\n" +
 	"user_agent\x18\x03 \x01(\tR\tuserAgent\x12\x18\n" +
 	"\aaddress\x18\x04 \x01(\tR\aaddress\x12\x1a\n" +
-	"\bregistry\x18\x05 \x01(\tR\bregistry\"\xe9\r\n" +
+	"\bregistry\x18\x05 \x01(\tR\bregistry\"\x94\x0e\n" +
 	"\bSettings\x125\n" +
 	"\x17repair_bytes_per_second\x18\x01 \x01(\x04R\x14repairBytesPerSecond\x12-\n" +
 	"\x12repair_concurrency\x18\x02 \x01(\rR\x11repairConcurrency\x12)\n" +
@@ -5077,7 +5095,8 @@ const file_records_proto_rawDesc = "" +
 	"\rusage_metrics\x18\x12 \x03(\tR\fusageMetrics\x124\n" +
 	"\n" +
 	"redundancy\x18\x13 \x01(\x0e2\x14.atoll.v1.RedundancyR\n" +
-	"redundancy\x12,\n" +
+	"redundancy\x12)\n" +
+	"\x06sealed\x18\xf4\x03 \x01(\v2\x10.atoll.v1.SealedR\x06sealed\x12,\n" +
 	"\x11advisories_source\x18\xd2\x01 \x01(\tR\x10advisoriesSource\x124\n" +
 	"\x15advisories_ecosystems\x18\xd3\x01 \x03(\tR\x14advisoriesEcosystems\x124\n" +
 	"\x13advisories_every_ms\x18\xd4\x01 \x01(\x03H\aR\x11advisoriesEveryMs\x88\x01\x01\x127\n" +
@@ -5302,7 +5321,7 @@ const file_records_proto_rawDesc = "" +
 	"\n" +
 	"key_sha256\x18\x03 \x01(\fR\tkeySha256\x12 \n" +
 	"\fused_unix_ms\x18\x04 \x01(\x03R\n" +
-	"usedUnixMs\"\xf2\x03\n" +
+	"usedUnixMs\"\xb1\x04\n" +
 	"\x13RegistryCertificate\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12\x1f\n" +
@@ -5319,7 +5338,9 @@ const file_records_proto_rawDesc = "" +
 	"\x02ca\x18\xb6\x02 \x01(\fR\x02ca\x12\x16\n" +
 	"\x06ca_key\x18\xb7\x02 \x01(\fR\x05caKey\x121\n" +
 	"\x14ca_cross_certificate\x18\xb8\x02 \x01(\fR\x12caCrossCertificate\x126\n" +
-	"\x17account_created_unix_ms\x18\xb9\x02 \x01(\x03R\x14accountCreatedUnixMs\x12)\n" +
+	"\x17account_created_unix_ms\x18\xb9\x02 \x01(\x03R\x14accountCreatedUnixMs\x12=\n" +
+	"\n" +
+	"awaited_ca\x18\xba\x02 \x01(\v2\x1d.atoll.v1.RegistryCertificateR\tawaitedCa\x12)\n" +
 	"\x06sealed\x18\xf4\x03 \x01(\v2\x10.atoll.v1.SealedR\x06sealed\"=\n" +
 	"\rACMEChallenge\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x14\n" +
@@ -5436,37 +5457,39 @@ var file_records_proto_depIdxs = []int32{
 	24, // 14: atoll.v1.Activity.pullers:type_name -> atoll.v1.Puller
 	29, // 15: atoll.v1.Settings.restore:type_name -> atoll.v1.Restore
 	2,  // 16: atoll.v1.Settings.redundancy:type_name -> atoll.v1.Redundancy
-	28, // 17: atoll.v1.Settings.max_repositories:type_name -> atoll.v1.ProjectLimit
-	28, // 18: atoll.v1.Settings.max_tags:type_name -> atoll.v1.ProjectLimit
-	28, // 19: atoll.v1.Settings.max_changes:type_name -> atoll.v1.ProjectLimit
-	57, // 20: atoll.v1.ProjectLimit.projects:type_name -> atoll.v1.ProjectLimit.ProjectsEntry
-	0,  // 21: atoll.v1.Node.state:type_name -> atoll.v1.NodeState
-	1,  // 22: atoll.v1.Node.liveness:type_name -> atoll.v1.Liveness
-	31, // 23: atoll.v1.Recoveries.recoveries:type_name -> atoll.v1.Recovery
-	58, // 24: atoll.v1.SigningKey.sealed:type_name -> atoll.v1.Sealed
-	3,  // 25: atoll.v1.Account.kind:type_name -> atoll.v1.AccountKind
-	37, // 26: atoll.v1.Account.secrets:type_name -> atoll.v1.AccountSecret
-	41, // 27: atoll.v1.Account.rules:type_name -> atoll.v1.PolicyRule
-	35, // 28: atoll.v1.Account.invitation:type_name -> atoll.v1.Invitation
-	41, // 29: atoll.v1.Policy.rules:type_name -> atoll.v1.PolicyRule
-	44, // 30: atoll.v1.Policy.immutable:type_name -> atoll.v1.ImmutableTags
-	45, // 31: atoll.v1.Policy.retention:type_name -> atoll.v1.RetentionRule
-	48, // 32: atoll.v1.Policy.quotas:type_name -> atoll.v1.Quota
-	42, // 33: atoll.v1.Policy.gates:type_name -> atoll.v1.Gate
-	43, // 34: atoll.v1.Gate.vulnerabilities:type_name -> atoll.v1.VulnerabilityLimit
-	46, // 35: atoll.v1.RetentionRule.keep:type_name -> atoll.v1.KeepTags
-	47, // 36: atoll.v1.KeepTags.newest_of:type_name -> atoll.v1.NewestOf
-	58, // 37: atoll.v1.TokenKey.sealed:type_name -> atoll.v1.Sealed
-	51, // 38: atoll.v1.ClusterAuthority.certificates:type_name -> atoll.v1.AuthorityCertificate
-	58, // 39: atoll.v1.AuthorityCertificate.sealed:type_name -> atoll.v1.Sealed
-	53, // 40: atoll.v1.JoinToken.used:type_name -> atoll.v1.JoinTokenUse
-	55, // 41: atoll.v1.RegistryCertificate.challenges:type_name -> atoll.v1.ACMEChallenge
-	58, // 42: atoll.v1.RegistryCertificate.sealed:type_name -> atoll.v1.Sealed
-	43, // [43:43] is the sub-list for method output_type
-	43, // [43:43] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	58, // 17: atoll.v1.Settings.sealed:type_name -> atoll.v1.Sealed
+	28, // 18: atoll.v1.Settings.max_repositories:type_name -> atoll.v1.ProjectLimit
+	28, // 19: atoll.v1.Settings.max_tags:type_name -> atoll.v1.ProjectLimit
+	28, // 20: atoll.v1.Settings.max_changes:type_name -> atoll.v1.ProjectLimit
+	57, // 21: atoll.v1.ProjectLimit.projects:type_name -> atoll.v1.ProjectLimit.ProjectsEntry
+	0,  // 22: atoll.v1.Node.state:type_name -> atoll.v1.NodeState
+	1,  // 23: atoll.v1.Node.liveness:type_name -> atoll.v1.Liveness
+	31, // 24: atoll.v1.Recoveries.recoveries:type_name -> atoll.v1.Recovery
+	58, // 25: atoll.v1.SigningKey.sealed:type_name -> atoll.v1.Sealed
+	3,  // 26: atoll.v1.Account.kind:type_name -> atoll.v1.AccountKind
+	37, // 27: atoll.v1.Account.secrets:type_name -> atoll.v1.AccountSecret
+	41, // 28: atoll.v1.Account.rules:type_name -> atoll.v1.PolicyRule
+	35, // 29: atoll.v1.Account.invitation:type_name -> atoll.v1.Invitation
+	41, // 30: atoll.v1.Policy.rules:type_name -> atoll.v1.PolicyRule
+	44, // 31: atoll.v1.Policy.immutable:type_name -> atoll.v1.ImmutableTags
+	45, // 32: atoll.v1.Policy.retention:type_name -> atoll.v1.RetentionRule
+	48, // 33: atoll.v1.Policy.quotas:type_name -> atoll.v1.Quota
+	42, // 34: atoll.v1.Policy.gates:type_name -> atoll.v1.Gate
+	43, // 35: atoll.v1.Gate.vulnerabilities:type_name -> atoll.v1.VulnerabilityLimit
+	46, // 36: atoll.v1.RetentionRule.keep:type_name -> atoll.v1.KeepTags
+	47, // 37: atoll.v1.KeepTags.newest_of:type_name -> atoll.v1.NewestOf
+	58, // 38: atoll.v1.TokenKey.sealed:type_name -> atoll.v1.Sealed
+	51, // 39: atoll.v1.ClusterAuthority.certificates:type_name -> atoll.v1.AuthorityCertificate
+	58, // 40: atoll.v1.AuthorityCertificate.sealed:type_name -> atoll.v1.Sealed
+	53, // 41: atoll.v1.JoinToken.used:type_name -> atoll.v1.JoinTokenUse
+	55, // 42: atoll.v1.RegistryCertificate.challenges:type_name -> atoll.v1.ACMEChallenge
+	54, // 43: atoll.v1.RegistryCertificate.awaited_ca:type_name -> atoll.v1.RegistryCertificate
+	58, // 44: atoll.v1.RegistryCertificate.sealed:type_name -> atoll.v1.Sealed
+	45, // [45:45] is the sub-list for method output_type
+	45, // [45:45] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_records_proto_init() }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/metadata/seal"
 )
 
 const (
@@ -18,6 +19,8 @@ const (
 	// DefaultMaxAge is the age from which a feed counts as old.
 	DefaultMaxAge = 7 * 24 * time.Hour
 
+	// publicExport is where OSV offers its export to everybody.
+	publicExport = "https://storage.googleapis.com/osv-vulnerabilities"
 	// maxSourceBytes bounds a source, which the state keeps.
 	maxSourceBytes = 1024
 )
@@ -39,6 +42,9 @@ func ParseSource(text string) (Source, error) {
 		u, err := url.Parse(text)
 		if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" || u.User != nil || strings.ContainsAny(text, " ?#") {
 			return Source{}, errors.New("the URL is not valid: give one like https://storage.googleapis.com/osv-vulnerabilities, without a login or a query")
+		}
+		if strings.Contains(text, seal.HiddenPath) {
+			return Source{}, errors.New("the path of the URL is hidden: give the whole URL")
 		}
 		return Source{URL: strings.TrimRight(text, "/")}, nil
 	}
@@ -64,4 +70,12 @@ func (s Source) String() string {
 		return s.Repository + "@" + s.Reference
 	}
 	return s.Repository + ":" + s.Reference
+}
+
+// ShownSource returns what people and logs get of a source. The path of a URL may have a token.
+func ShownSource(text string) string {
+	if !strings.Contains(text, "://") || text == publicExport {
+		return text
+	}
+	return seal.ShownURL(text)
 }

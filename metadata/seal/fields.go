@@ -27,11 +27,22 @@ var holders = map[protoreflect.Name]struct {
 	"Mirror":               {"name", fieldNames{"password"}},
 	"RegistryCertificate":  {"", fieldNames{"account_key", "key", "ca_key"}},
 	"Sealing":              {"", fieldNames{"exposed"}},
+	"Settings":             {"", fieldNames{"advisories_source"}},
 	"SigningKey":           {"id", fieldNames{"secret"}},
 	"SitePartner":          {"", fieldNames{"token"}},
 	"TokenKey":             {"id", fieldNames{"seed"}},
 	"Upstream":             {"name", fieldNames{"password"}},
 	"Webhook":              {"name", fieldNames{"url", "headers", "secret"}},
+}
+
+// SecretFields returns the names of all fields that are secrets, like Webhook.url.
+func SecretFields() (names []string) {
+	for message, holder := range holders {
+		for _, field := range holder.secrets {
+			names = append(names, fmt.Sprintf("%s.%s", message, field))
+		}
+	}
+	return names
 }
 
 // Holder is a message with secret fields.

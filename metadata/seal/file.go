@@ -35,7 +35,11 @@ func idOf(key []byte) string {
 // NewKeyLine returns the line of a new key.
 func NewKeyLine() (id, line string) {
 	key := newKey()
-	return idOf(key), fmt.Sprintln(keyWord, idOf(key), base64.StdEncoding.EncodeToString(key))
+	return idOf(key), lineOf(key)
+}
+
+func lineOf(key []byte) string {
+	return fmt.Sprintln(keyWord, idOf(key), base64.StdEncoding.EncodeToString(key))
 }
 
 // LostLine returns the line that gives keys up, and brings the CA by which the nodes trust each other again.

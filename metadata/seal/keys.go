@@ -2,12 +2,14 @@
 package seal
 
 import (
+	"cmp"
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -69,7 +71,7 @@ func (k *Keys) key(id string) ([]byte, error) {
 			return key.([]byte), nil
 		}
 	}
-	return nil, fmt.Errorf("%w %s: set seal-key-file to a file that has it, or see docs/seal.md#if-the-key-is-lost", ErrNoKey, id)
+	return nil, fmt.Errorf("%w %s: set seal-key-file to a file that has it, or, before you stop any other node, see docs/seal.md#if-the-key-is-lost", ErrNoKey, id)
 }
 
 // IsLost reports whether the node lacks a key, and its file says that nobody has it any more.
@@ -85,6 +87,30 @@ func (k *Keys) Require(id string) error {
 	}
 	_, err := k.key(id)
 	return err
+}
+
+// RequireAll is Require for several keys.
+func (k *Keys) RequireAll(ids []string) (err error) {
+	for _, id := range ids {
+		err = cmp.Or(err, k.Require(id))
+	}
+	return err
+}
+
+// Lines returns the text of a file with every key that was ever loaded. The one with the id newest comes last.
+func (k *Keys) Lines(newest string) (string, error) {
+	last, err := k.key(newest)
+	if err != nil {
+		return "", err
+	}
+	var others []string
+	for id, key := range k.known.Range {
+		if id != newest {
+			others = append(others, lineOf(key.([]byte)))
+		}
+	}
+	slices.Sort(others)
+	return strings.Join(others, "") + lineOf(last), nil
 }
 
 // Authority returns the nodes' CA that takes the place of one whose key is lost. Callers must not change it.

@@ -53,6 +53,8 @@ type BackupSummary struct {
 	Faults     []string `json:"faults,omitempty"`
 	// Incomplete says that the cluster was a standby that lacked part of its primary. That is also the first of the faults.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// SealKeys has the ids of the seal keys that the backups in the folder need, by the names of their metadata files.
+	SealKeys map[string][]string `json:"seal_keys,omitempty"`
 }
 
 // incompleteFault counts as one fault wherever such a backup is made or read, so that it never passes for a whole one.

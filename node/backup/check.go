@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/atollregistry/atoll/gateway/api/keys"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/place"
 	"github.com/atollregistry/atoll/node/verify"
@@ -32,6 +33,8 @@ type CheckSummary struct {
 	Faults     []string `json:"faults,omitempty"`
 	// LostTags lists the first thousand tags that need one of them.
 	LostTags []string `json:"lost_tags,omitempty"`
+	// Sealed lists the secrets that come back only if the new cluster has their seal key.
+	Sealed []keys.SealedSecret `json:"sealed,omitempty"`
 	// Notes say why this backup was taken, if another might be expected.
 	Notes []string `json:"notes,omitempty"`
 }
@@ -50,7 +53,10 @@ func (l Location) Check(ctx context.Context) (*CheckSummary, error) {
 		c.fault(o.name, errors.New(incompleteFault))
 	}
 	c.summary.Projects = uint64(o.archive.LocalPolicy().Projects().Len())
-	if err = eachBlobInParallel(ctx, c.archive, c.blob); err == nil {
+	if c.summary.Sealed, err = sealedIn(o.archive.Store); err == nil {
+		err = eachBlobInParallel(ctx, c.archive, c.blob)
+	}
+	if err == nil {
 		err = eachRepository(ctx, o.archive.Store, func(repository string) error { return c.repository(ctx, repository) })
 	}
 	if err != nil {

@@ -10,7 +10,6 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/consensus/brief"
-	"github.com/atollregistry/atoll/gateway/api/keys"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/operator"
@@ -86,15 +85,6 @@ func (r *restore) access(ctx context.Context) error {
 		}
 	}
 	return r.definitions(ctx, definitions[projects:], owners)
-}
-
-// nameLostSecrets warns of those that the cluster can't open.
-func (r *restore) nameLostSecrets(ctx context.Context) {
-	var sealing keys.Sealing
-	_ = r.get(ctx, keys.GetSealing.Path, &sealing) // A release without that route has no sealed backups.
-	for _, lost := range sealing.Lost {
-		r.warn(fmt.Sprintf("%s needs the seal key %s: add that to seal-key-file on all nodes, or run '%s'", lost, lost.SealKey, lost.Replace))
-	}
 }
 
 // definitions restores projects, upstreams, mirrors, webhooks and the like. They come before all images, which may be private, and since

@@ -114,6 +114,9 @@ func (b *backup) writeSummary(ctx context.Context) error {
 	if hides, err := b.mayHideBetter(ctx); err != nil || hides {
 		return err
 	}
+	if err := b.noteSealKeys(ctx); err != nil {
+		return err
+	}
 	encoded, err := encodeSummary(b.summary)
 	if err != nil {
 		return err

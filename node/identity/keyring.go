@@ -73,7 +73,7 @@ func readCredentialsFile(folder *datafolder.Folder) (savedIdentity, error) {
 	path := filepath.Join(folder.Path, credentialsFile)
 	content, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return savedIdentity{Format: credentialsFormat, sealKey: folder.SealKeys.Newest()}, nil
+		return newIdentity(folder), nil
 	}
 	if err != nil {
 		return savedIdentity{}, fmt.Errorf("read %s: %w", path, err)
@@ -87,6 +87,10 @@ func readCredentialsFile(folder *datafolder.Folder) (savedIdentity, error) {
 		return savedIdentity{}, fmt.Errorf("%s has format %d, this atoll knows format %d: use the version that wrote it", path, c.Format, sealedFormat)
 	}
 	return c, nil
+}
+
+func newIdentity(folder *datafolder.Folder) savedIdentity {
+	return savedIdentity{Format: credentialsFormat, sealKey: folder.SealKeys.Newest()}
 }
 
 // HasIssued reports whether the folder has a certificate that the cluster issued.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/node/datafolder"
 )
 
@@ -40,6 +41,10 @@ type KeyringOpener struct {
 // certificate with its join token, which may take until ctx ends.
 func (o *KeyringOpener) Open(ctx context.Context) (*Keyring, error) {
 	saved, err := readCredentials(o.Folder)
+	if errors.Is(err, seal.ErrNoKey) && o.hasFailedToJoin() {
+		o.Log.Warn().Err(err).Msg("an earlier attempt to join has used another seal key: asking for a new certificate")
+		saved, err = newIdentity(o.Folder), nil
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -55,6 +60,12 @@ func (o *KeyringOpener) Open(ctx context.Context) (*Keyring, error) {
 		return nil, err
 	}
 	return openKeyring(o.Folder, saved)
+}
+
+// hasFailedToJoin reports whether the node was never a member, and has what it takes to try again.
+func (o *KeyringOpener) hasFailedToJoin() bool {
+	token, _ := o.Token()
+	return token != nil && o.Folder.Identity.ClusterID == "" && o.Folder.SealKeys != nil
 }
 
 // ErrNoCredentials says that a node has no certificate and no way to get one.

@@ -57,14 +57,22 @@ func (m *Member) plantSecrets(t *testing.T) {
 			Name: "deploy", Url: nowhere + "/" + plantedSecret, Secret: plantedSecret, Headers: map[string]string{"Key": plantedSecret}, Paused: true,
 		}}),
 		store.PutEdgeGroup(ctx, metadata.NewEdgeGroup("shops")),
+		store.ChangeSettings(ctx, func(s *atoll.Settings) { s.AdvisoriesSource = nowhere + "/" + plantedSecret }),
 		store.CatchUp(ctx),
 	))
+}
+
+// checkWithoutAdvisories checks the cluster once the planted source, which can't be reached, no longer degrades it.
+func (m *Member) checkWithoutAdvisories(t *testing.T) {
+	mustSucceed(t, m.running().Metadata().ChangeSettings(t.Context(), func(s *atoll.Settings) { s.AdvisoriesSource = "" }))
+	m.cluster.Check()
 }
 
 // openSecrets returns the records with secrets as the member's features get them.
 func (m *Member) openSecrets() string {
 	store := m.running().Metadata()
-	return fmt.Sprint(store.LocalUpstreams(), store.LocalMirrors(), store.LocalIssuers(), store.LocalWebhooks(), store.LocalEdgeGroups())
+	return fmt.Sprint(store.LocalUpstreams(), store.LocalMirrors(), store.LocalIssuers(), store.LocalWebhooks(), store.LocalEdgeGroups(),
+		store.LocalSettings().GetAdvisoriesSource())
 }
 
 // awaitSealing waits for a status whose text has some words.
@@ -189,7 +197,7 @@ func crashAtEachStep(t *testing.T, after bool) {
 		m.WaitReady()
 	}
 	crashTwice()
-	first.awaitSealing("Settled:true", "Exposed:[node-ca edge-group shops issuer prod mirror west redirect token upstream hub.example webhook deploy]")
+	first.awaitSealing("Settled:true", "Exposed:[node-ca setting advisories.source edge-group shops issuer prod mirror west redirect token upstream hub.example webhook deploy]")
 	if len(first.inTheClear(t, first.Config.Home())) == 0 {
 		t.Error("the search finds none of the old copies")
 	}
@@ -218,7 +226,7 @@ func crashAtEachStep(t *testing.T, after bool) {
 			t.Errorf("%s has %s, want %s", m.Config.Name, m.openSecrets(), planted)
 		}
 	}
-	c.Check()
+	first.checkWithoutAdvisories(t)
 }
 
 func TestLostSealKey(t *testing.T) {
@@ -269,7 +277,7 @@ func loseSealKey(t *testing.T, fromFiles bool) {
 	first.awaitSealing("Settled:true", "Lost:[]")
 	c.restartWith(givenUp, newKey)
 	first.rotateSealKey(t)
-	first.awaitSealing("Settled:true", "Lost:[issuer prod mirror west upstream hub.example webhook deploy]")
+	first.awaitSealing("Settled:true", "Lost:[setting advisories.source issuer prod mirror west upstream hub.example webhook deploy]")
 
 	c.restartWith(newKey)
 	for _, m := range c.Members {
@@ -280,7 +288,7 @@ func loseSealKey(t *testing.T, fromFiles bool) {
 	entered := pb.CloneOf(store.LocalUpstream("hub.example"))
 	entered.Password = "entered again"
 	mustSucceed(t, store.PutUpstream(t.Context(), entered))
-	first.awaitSealing("Lost:[issuer prod mirror west webhook deploy]")
+	first.awaitSealing("Lost:[setting advisories.source issuer prod mirror west webhook deploy]")
 
 	for _, m := range c.Members {
 		m.giveKeys(lostKey, newKey)
@@ -289,7 +297,7 @@ func loseSealKey(t *testing.T, fromFiles bool) {
 	if store.LocalIssuer("prod").GetToken() != plantedSecret || store.LocalUpstream("hub.example").GetPassword() != "entered again" {
 		t.Errorf("with the key that was found, the secrets are %s", first.openSecrets())
 	}
-	c.Check()
+	first.checkWithoutAdvisories(t)
 }
 
 func TestNoNodeJoinsWithoutTheSealKey(t *testing.T) {
@@ -325,7 +333,7 @@ func testSealedSecretsTravel(t *testing.T) {
 	mustSucceed(t, err)
 
 	with, without := site(key, ownKey), site(ownKey)
-	for m, wantOpen := range map[*Member]int{with: 6, without: 0} {
+	for m, wantOpen := range map[*Member]int{with: 7, without: 0} {
 		warnings := ""
 		_, err := to.Restore(ctx, m.Config.Home(), backup.RestoreOptions{Warn: func(warning string) { warnings += warning }})
 		mustSucceed(t, err)

@@ -17,6 +17,7 @@ func init() {
 		{"GET /standby/mark", "/standby/mark", "", operators, ""},
 		{"POST /standby/tokens", "/standby/tokens", "{}", operators, ""},
 		{"DELETE /standby/tokens/{name}", "/standby/tokens/none", "", operators, ""},
+		{"POST /standby/follow/warnings", "/standby/follow/warnings", "{}", operators, ""},
 		{"POST /standby/follow", "/standby/follow", "{}", operators, ""},
 		{"POST /standby/promote", "/standby/promote", "{}", operators, ""},
 		{"POST /standby/rescue", "/standby/rescue", "{}", operators, ""},

@@ -70,6 +70,8 @@ type Operations struct {
 	Warnings func() []error
 	// ConfigFault is set while the configuration file, changed since the start, can't be used.
 	ConfigFault *ConfigFault
+	// CheckRestart returns why the node would not start with its files as they are now. It may be nil.
+	CheckRestart func() error
 	// Join is the setting: the addresses of the nodes that this one is meant to be with.
 	Join []string
 	// DownAfter is how long a node may be unreachable before its shards are rebuilt elsewhere.

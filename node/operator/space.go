@@ -23,7 +23,7 @@ type OfSetting struct {
 
 func (o *Operations) set(ctx context.Context, name, value string) (space.Setting, error) {
 	setting, err := o.Space.Set(ctx, name, value)
-	api.Record(ctx, name, value, err)
+	api.Record(ctx, name, space.Shown(name, value), err)
 	return setting, err
 }
 

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	"github.com/atollregistry/atoll/node/peers"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -46,6 +47,9 @@ func (o *Operations) CheckStop(ctx context.Context) (*StopCheck, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := o.whyNoRestart(); err != nil {
+		check.Reasons = append(check.Reasons, "this node would not start again: "+brief.OneLine(err.Error()))
+	}
 	if len(check.Reasons) == 0 && o.Replica.IsLeader() {
 		ctx, cancel := context.WithTimeout(ctx, HandOverTimeout)
 		defer cancel()
@@ -55,6 +59,16 @@ func (o *Operations) CheckStop(ctx context.Context) (*StopCheck, error) {
 	}
 	check.Ready = len(check.Reasons) == 0
 	return check, nil
+}
+
+func (o *Operations) whyNoRestart() error {
+	if o.ConfigFault == nil || o.CheckRestart == nil {
+		return nil
+	}
+	if why := o.ConfigFault.text.Load(); why != nil {
+		return fmt.Errorf("correct its configuration, and send SIGHUP: %s", *why)
+	}
+	return o.CheckRestart()
 }
 
 // checkAbsence finds the reasons why the others can't do without a member.

@@ -1,11 +1,13 @@
 package settings
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net"
+	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -18,6 +20,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/linux"
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/certificate"
+	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/operator/socket"
@@ -33,7 +36,7 @@ func (c *Config) Check(ctx context.Context) error {
 	if err := c.SilentFiles(); err != nil {
 		return err // The other checks would hang.
 	}
-	return errors.Join(c.checkFiles(), c.Auth.checkIssuers(ctx), c.checkFolders(), c.checkIdentity(), c.checkPorts(ctx),
+	return errors.Join(c.checkFiles(), c.Auth.checkIssuers(ctx), c.checkFolders(), c.checkIdentity(ctx), c.checkPorts(ctx),
 		c.checkNames(ctx, net.DefaultResolver))
 }
 
@@ -55,13 +58,14 @@ func (c *Config) checkFiles() error {
 			fault("registry.tls.cert", fmt.Errorf("clients reject %s: %s", files.Cert, certificate.Fault()))
 		}
 	}
-	if file := c.Registry.TLS.ClientCA; file != "" {
-		_, err := gateway.OpenClientAuthority(file, zerolog.Nop())
+	if files := c.Registry.TLS; files.ClientCA != "" {
+		authority, err := gateway.OpenClientAuthority(files.ClientCA, zerolog.Nop())
 		fault("registry.tls.client-ca", err)
-	}
-	if file := c.Registry.TLS.ClientCRL; file != "" {
-		_, err := certificate.OpenRevocations(file, zerolog.Nop())
-		fault("registry.tls.client-crl", err)
+		if files.ClientCRL != "" {
+			lists, err := certificate.OpenRevocations(files.ClientCRL, zerolog.Nop())
+			lists.Authority = authority
+			fault("registry.tls.client-crl", cmp.Or(err, lists.Misfit()))
+		}
 	}
 	if file := c.Registry.TLS.ACME.EABKeyFile; file != "" {
 		fault("registry.tls.acme.eab-key-file", hasBindingKey(file))
@@ -151,26 +155,15 @@ func isFolder(path string) bool {
 
 // checkIdentity checks that the data folder is this node's, and that the node has a
 // certificate for the cluster port, or what it takes to get one.
-func (c *Config) checkIdentity() error {
+func (c *Config) checkIdentity(ctx context.Context) error {
 	if c.Home() == "" {
 		return nil // Validate reports it
 	}
-	folder := &datafolder.Folder{Path: c.Home()}
-	if err := folder.ReadIdentity(c.Name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("data: %w", err)
-	}
-	if _, err := c.SealKeys(); err != nil {
-		return err
-	}
-	if c.Cluster.FromFiles() {
-		_, err := identity.LoadFiles(c.Cluster.Files(), c.Name)
-		return err
-	}
-	made, err := identity.HasIssued(folder)
-	if made && c.SealKeyFile != "" { // Without the setting, the key may be a credential that only the service gets.
-		_, err = c.LoadIdentity(folder)
-	}
-	if err != nil || made {
+	var needed []string
+	ctx, cancel := context.WithTimeout(ctx, socket.AnswerTimeout)
+	defer cancel()
+	_ = socket.Ask(ctx, c.Home(), http.MethodGet, socket.SealKeysPath, nil, &needed) // Only a node that runs can tell.
+	if certified, err := c.checkOwnKeys(needed); err != nil || certified {
 		return err
 	}
 	token, err := c.JoinToken()
@@ -178,6 +171,44 @@ func (c *Config) checkIdentity() error {
 		return identity.ErrNoCredentials
 	}
 	return err
+}
+
+// CheckKeyFiles opens the keys and certificates without which a member does not start, as its start does. neededSealKeys are those
+// that its state names.
+func (c *Config) CheckKeyFiles(neededSealKeys []string) error {
+	if err := c.SilentFiles(); err != nil {
+		return err
+	}
+	_, err := c.checkOwnKeys(neededSealKeys)
+	if files := c.Registry.TLS; err == nil && files.Cert != "" && !c.Witness && !c.Registry.PlainHTTP {
+		_, err = gateway.OpenCertificate(files.Cert, files.Key, zerolog.Nop())
+	}
+	return err
+}
+
+// checkOwnKeys opens the seal keys and the certificate for the cluster port, and reports whether the node has one.
+func (c *Config) checkOwnKeys(neededSealKeys []string) (certified bool, _ error) {
+	folder := &datafolder.Folder{Path: c.Home()}
+	if err := folder.ReadIdentity(c.Name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return false, fmt.Errorf("data: %w", err)
+	}
+	keys, err := c.SealKeys()
+	if err == nil && keys != nil { // Without the setting, the key may be a credential that only the service gets.
+		err = keys.RequireAll(neededSealKeys)
+	}
+	if err != nil {
+		return false, err
+	}
+	if !c.Cluster.FromFiles() {
+		if certified, err = identity.HasIssued(folder); !certified || keys == nil {
+			return certified, err
+		}
+	}
+	_, err = c.LoadIdentity(folder)
+	if errors.Is(err, seal.ErrNoKey) && folder.Identity.ClusterID == "" {
+		return false, nil // A first join has failed, and begins anew.
+	}
+	return true, err
 }
 
 // checkPorts opens the ports for a moment. If the node runs, it has them open itself.

@@ -40,6 +40,8 @@ func (c *Config) Shortfalls() (found []error) {
 	require(port.ClientCA == "" || port.ClientCRL != "", "registry.tls.client-crl: revoked client certificates are accepted: name the CAs' lists")
 	require(auth.Enabled, "auth.enabled: everybody may do everything: set it to true")
 	require(!auth.OperatesByPassword(), "auth.refuse-passwords: operators need no second factor: set operators or everybody")
+	require(auth.RefusePasswords != RefuseEverybody || len(BrowserIssuers(*auth)) > 0 || port.ClientCA != "",
+		"auth.refuse-passwords: people have no way to log in: add auth.issuers with a client-id, or registry.tls.client-ca")
 	require(auth.MinPasswordLength >= strictPasswordLength || auth.RefusePasswords == RefuseEverybody,
 		"auth.min-password-length: passwords may be short: set %d or more", strictPasswordLength)
 	require(auth.SessionLife <= DefaultSessionLife, "auth.session-life: sessions last long: set %s or less", policy.FormatAge(DefaultSessionLife))

@@ -7,9 +7,22 @@ import (
 	"github.com/atollregistry/atoll/gateway/advisory"
 )
 
+const sourceSetting = "advisories.source"
+
+// Shown returns what people, dumps and logs get of a setting's value.
+func Shown(name, value string) string {
+	if name == sourceSetting {
+		return advisory.ShownSource(value)
+	}
+	return value
+}
+
 func feedSource(source *string) field {
 	const about = "URL of OSV's export, or image, from which the advisories are refreshed; empty for no refresh"
-	return field{newSetting("advisories.source", *source, *source != "", about), func(text string) error {
+	return field{newSetting(sourceSetting, *source, *source != "", about), func(text string) error {
+		if text == advisory.ShownSource(*source) {
+			return nil
+		}
 		if *source = ""; text == "" {
 			return nil
 		}

@@ -197,6 +197,7 @@ func (k *Keeper) Settings(ctx context.Context) (settings []Setting, err error) {
 		return nil, err
 	}
 	for _, f := range k.fields(k.store.LocalSettings()) {
+		f.Value = Shown(f.Name, f.Value)
 		settings = append(settings, f.Setting)
 	}
 	return settings, nil
@@ -204,7 +205,7 @@ func (k *Keeper) Settings(ctx context.Context) (settings []Setting, err error) {
 
 // Set changes a setting, or unsets it by an empty value, and returns what is in force then.
 func (k *Keeper) Set(ctx context.Context, name, value string) (Setting, error) {
-	alone := &proto.Settings{}
+	alone := &proto.Settings{AdvisoriesSource: k.store.LocalSettings().GetAdvisoriesSource()} // Its shown form leaves it as it is.
 	trial := k.fields(alone)
 	i := slices.IndexFunc(trial, func(f field) bool { return f.Name == name })
 	if i < 0 {

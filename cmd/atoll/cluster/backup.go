@@ -168,6 +168,9 @@ func printCheck(w io.Writer, s *backups.CheckSummary) error {
 		fmt.Fprintf(w, "it has %s, so it requires a cluster of level 3 or higher\n", cli.Count(s.Projects, "project"))
 	}
 	fmt.Fprintf(w, "read %s, %s\n", cli.Count(s.Blobs, "whole blob"), input.FormatBytes(s.BlobBytes))
+	for _, secret := range s.Sealed {
+		fmt.Fprintf(w, "the secret of %s comes back only if seal-key-file has the key %s\n", cli.OneLine(secret.String()), cli.OneLine(secret.SealKey))
+	}
 	if s.Restorable {
 		fmt.Fprintln(w, "a restore would succeed")
 		return nil

@@ -52,6 +52,9 @@ An incomplete backup is of a standby that had not copied everything from its pri
 					if one.Current {
 						one.Kind += ", current"
 					}
+					if len(one.SealKeys) > 0 {
+						one.Kind += ", needs the seal key " + cli.OneLine(strings.Join(one.SealKeys, " and "))
+					}
 					fmt.Fprintf(table, "%s\t%s\t%s\n", one.Time.Format(backupTime), one.Kind, cli.OneLine(one.Metadata))
 				}
 				return table.Flush()

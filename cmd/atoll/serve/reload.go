@@ -53,6 +53,7 @@ func (r *reloader) reload() {
 		checked := next // Validate fills in what follows from other settings.
 		if err = checked.Validate(); err == nil {
 			checked.LogWarnings(r.log)
+			r.node.WouldRestartWith(checked)
 		}
 	}
 	r.node.ConfigUnusable(err)

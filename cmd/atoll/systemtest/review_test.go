@@ -159,6 +159,7 @@ func TestSecurityReview(t *testing.T) {
 		atoll user add ann --group admins --password-stdin <secret
 		atoll upstream add hub.example https://127.0.0.1:1 --user ann --password-file secret
 		atoll webhook add deploy https://127.0.0.1:1/planted-secret --secret-file secret --header Key=planted-secret
+		atoll cluster settings set advisories.source https://127.0.0.1:1/planted-secret/osv
 		! atoll webhook change deploy --secret-file short`, "too short")
 	if out := s.sh("atoll user list --unused 1ms; atoll user list --unused 90d"); strings.Count(out, "ann") != 1 {
 		t.Errorf("the unused users are %s", out)
@@ -170,6 +171,7 @@ func TestSecurityReview(t *testing.T) {
 	token := s.issuer.Sign(map[string]any{"iss": s.issuer.URL, "aud": "atoll", "sub": "bob", "exp": time.Now().Add(time.Hour).Unix()})
 	s.sh("curl -sS --cacert ca.crt -u _oidc:"+token+" https://"+s.address("n2")+"/api/v1/me", "sso:bob")
 	s.await("atoll webhook show deploy | grep refused") // An event was signed and sent.
+	s.await("atoll status | grep 'of the advisories ha.* failed'")
 	s.await("atoll status | grep \"can't send audit records\"")
 	s.start("rsyslog", "rsyslogd -n -i NONE -M /usr/local/lib/rsyslog:$(echo /usr/lib/*/rsyslog) -f rsyslog.conf")
 	for _, name := range all {
@@ -179,6 +181,7 @@ func TestSecurityReview(t *testing.T) {
 	s3 := s3test.Start(t)
 	bucket := " s3://" + s3test.Bucket + "/review --s3-endpoint " + s3.Endpoint + " --s3-ca " + s3.CA + " --s3-credentials-file " + s3.CredentialsFile
 	s.sh("atoll backup --blobs --to" + bucket + "; atoll cluster debug --config atoll.yaml --log n1.log --to debug.tar.gz; gunzip debug.tar.gz")
+	s.sh("atoll cluster dump >n1.dump; atoll cluster apply n1.dump >n1.applied 2>&1; atoll log >n1.changes")
 	s.sh(`found() { LC_ALL=C grep -rlaP -D skip 'planted-secret|PRIVATE KEY|\x30\x81\x87\x02\x01\x00\x30\x13|atoll-seal-key' "$@"; }
 		found secret; found tls.key; found n? n?.* syslog debug.tar ` + s3.Folder + ` && exit 1; [ $? = 1 ]`)
 	s.serve("--bootstrap", "restored")
@@ -199,21 +202,29 @@ func TestSecurityReview(t *testing.T) {
 func (s *reviewSite) loseTheKey(all []string) {
 	const configured = "atoll cluster dump | sed '/^webhooks:/,/^$/d; /password/d'"
 	before := s.sh(configured)
-	s.kill(all...)
-	refusal := s.sh("rm seal.key; sed -i.kept /seal-key/d atoll.yaml; ! atoll serve"+s.flags("n1")+"; mv atoll.yaml.kept atoll.yaml", "lacks the seal key")
-	id := regexp.MustCompile(`seal key (\w+)`).FindStringSubmatch(refusal)[1]
 	page, err := os.ReadFile("../../../docs/seal.md")
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	_, section, _ := strings.Cut(string(page), "## If the key is lost")
-	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, 2)
-	s.sh(regexp.MustCompile(`[0-9a-f]{12}`).ReplaceAllString(blocks[0][1], id))
+	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, 3)
+
+	s.kill("n3")
+	s.sh("rm seal.key; ! atoll upgrade check", "would not start again")
+	s.sh(blocks[0][1], "has the cluster's key")
+	s.serve("", "n3")
+	s.awaitReady(all...)
+
+	s.kill(all...)
+	refusal := s.sh("rm seal.key; sed -i.kept /seal-key/d atoll.yaml; ! atoll serve"+s.flags("n1")+"; mv atoll.yaml.kept atoll.yaml", "lacks the seal key")
+	id := regexp.MustCompile(`seal key (\w+)`).FindStringSubmatch(refusal)[1]
+	s.sh(regexp.MustCompile(`[0-9a-f]{12}`).ReplaceAllString(blocks[1][1], id))
 	s.serve("", all...)
 	s.await("atoll status | grep 'is lost'")
 	s.awaitReady(all...)
-	s.sh(blocks[1][1], "atoll upstream change hub.example --password-file", "atoll webhook change deploy --url")
+	s.sh(blocks[2][1], "atoll upstream change hub.example --password-file", "atoll webhook change deploy --url")
 	s.sh("atoll upstream change hub.example --password-file secret; atoll webhook change deploy --url https://127.0.0.1:1/new")
+	s.sh("atoll cluster settings set advisories.source https://127.0.0.1:1/new")
 	if after := s.sh(configured); after != before || strings.Contains(s.sh("atoll cluster seal status"), "can't be opened") {
 		s.t.Errorf("the configuration was\n%s\nand is\n%s", before, after)
 	}

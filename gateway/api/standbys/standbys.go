@@ -122,6 +122,8 @@ var (
 		Needs: api.NeedsOperate, Audit: "standby remove", Summary: "Revoke a token and forget its standby, or forget one cluster by its id."}
 	Follow = api.Op[struct{ Body PrimaryToFollow }, SiteStatus]{ID: "followPrimary", Method: "POST", Path: "/standby/follow",
 		Needs: api.NeedsOperate, Audit: "standby follow", Summary: "Make this cluster a standby, or change how it follows."}
+	WarnOfFollowing = api.Op[struct{ Body PrimaryToFollow }, api.List[string]]{ID: "warnOfFollowing", Method: "POST", Path: "/standby/follow/warnings",
+		Needs: api.NeedsOperate, Audit: api.NoAudit, Summary: "What to know before this cluster follows a primary. It changes nothing."}
 	Promote = api.Op[struct{ Body Promotion }, SiteStatus]{ID: "promoteStandby", Method: "POST", Path: "/standby/promote",
 		Needs: api.NeedsOperate, Audit: "standby promote", Summary: "Make this standby the primary."}
 )

@@ -11,7 +11,7 @@ var kinds = []struct {
 	plan func(*plan)
 	dump func(*dumper)
 }{
-	{(*plan).planSettings, func(d *dumper) { d.file.Settings = d.Space.SetIn(d.settings) }},
+	{(*plan).planSettings, (*dumper).dumpSettings},
 	{(*plan).planSigners, func(d *dumper) { d.file.Signers = objectsOf(d.Store.LocalSigners(), signerOf) }},
 	{(*plan).planIssuers, func(d *dumper) { d.file.Issuers = objectsOf(d.Store.LocalIssuers(), issuerOf) }},
 	{(*plan).planPolicy, func(d *dumper) { d.file.Policy = policyText(d.policy) }},

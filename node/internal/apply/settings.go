@@ -11,7 +11,9 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/space"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -28,6 +30,10 @@ func (p *plan) planSettings() {
 	}
 	for _, name := range names(p.in.Settings) {
 		trial, at := pb.CloneOf(next), pathOf(kindSetting, name)
+		if given := p.in.Settings[name]; strings.HasSuffix(given, seal.HiddenPath) && given != space.Shown(name, was[name]) {
+			p.warn("the setting %s stays as it is, since the path of its URL is hidden: give the whole URL", name)
+			continue
+		}
 		if !p.in.Refuse(at, p.Space.Edit(trial, name, p.in.Settings[name])) &&
 			(pb.Equal(trial, next) || p.allows(at, &proto.Command{Body: &proto.Command_PutSettings{PutSettings: &proto.PutSettings{Settings: trial}}})) {
 			next = trial
@@ -44,7 +50,8 @@ func (p *plan) planSettings() {
 		if warning := p.Space.WarningIn(next, name); warning != "" {
 			p.warnings = append(p.warnings, warning)
 		}
-		p.note(configfile.Change, kindSetting, name, []string{fmt.Sprintf("%s (was %s)", cmp.Or(is[name], "unset"), cmp.Or(was[name], "unset"))})
+		shown := fmt.Sprintf("%s (was %s)", cmp.Or(space.Shown(name, is[name]), "unset"), cmp.Or(space.Shown(name, was[name]), "unset"))
+		p.note(configfile.Change, kindSetting, name, []string{shown})
 		if strings.HasPrefix(name, "retention.") || name == "collect.untagged" {
 			p.warn("this changes what the cluster deletes by itself, or when: %s", name)
 		}
@@ -57,6 +64,13 @@ func (p *plan) planSettings() {
 	p.steps[stageSettings] = []step{{all, func(ctx context.Context) error { return p.writeSettings(ctx, changed) }}}
 }
 
+func (d *dumper) dumpSettings() {
+	d.file.Settings = d.Space.SetIn(d.settings)
+	for name, value := range d.file.Settings {
+		d.file.Settings[name] = space.Shown(name, value)
+	}
+}
+
 func (p *plan) writeSettings(ctx context.Context, changed map[string]string) error {
 	if err := p.CheckAudit(); err != nil {
 		return err
@@ -67,7 +81,7 @@ func (p *plan) writeSettings(ctx context.Context, changed map[string]string) err
 		}
 	})
 	for _, name := range names(changed) {
-		p.RecordChange(ctx, "settings change", name, changed[name], err)
+		p.RecordChange(ctx, "settings change", name, space.Shown(name, changed[name]), err)
 	}
 	return err
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -13,14 +12,12 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/webhooks"
 	"github.com/atollregistry/atoll/gateway/webhook"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/proto"
 )
 
 // A dump has configfile.Hidden in the place of each secret. A cluster that has the object keeps its secret. Any other stores that
 // word, and pauses the webhook or mirror until a file brings the real one.
-
-// hiddenPath ends a URL of which a dump shows only the host. Many receivers take their secret in the path or query.
-const hiddenPath = "/" + configfile.Hidden
 
 // lacksSecrets is the warning for such objects.
 const lacksSecrets = "the real secrets of %s are missing: put them in the place of " + configfile.Hidden + ", and apply again; webhooks and mirrors are paused until then"
@@ -40,22 +37,10 @@ func webhookOf(record *proto.Webhook) configfile.Webhook {
 	return hook
 }
 
-func hideURL(text string) string {
-	u, err := url.Parse(text)
-	if err != nil || u.Host == "" {
-		return configfile.Hidden
-	}
-	host := u.Scheme + "://" + u.Host
-	if text == host || text == host+"/" {
-		return text
-	}
-	return host + hiddenPath
-}
-
 // dumpWebhook hides the URL and the headers. A configfile.Secret is never written.
 func dumpWebhook(record *proto.Webhook) configfile.Webhook {
 	hook := webhookOf(record)
-	hook.URL.Text = hideURL(record.GetUrl())
+	hook.URL.Text = seal.ShownURL(record.GetUrl())
 	for name := range hook.Headers {
 		hook.Headers[name] = configfile.Value{Text: configfile.Hidden}
 	}
@@ -63,7 +48,7 @@ func dumpWebhook(record *proto.Webhook) configfile.Webhook {
 }
 
 func webhookLacksSecrets(hook *proto.Webhook) bool {
-	return strings.HasSuffix(hook.GetUrl(), hiddenPath) || hook.GetSecret() == configfile.Hidden ||
+	return strings.HasSuffix(hook.GetUrl(), seal.HiddenPath) || hook.GetSecret() == configfile.Hidden ||
 		slices.Contains(slices.Collect(maps.Values(hook.GetHeaders())), configfile.Hidden)
 }
 
@@ -107,9 +92,9 @@ func (p *plan) wantedWebhook(e edit[*proto.Webhook, configfile.Webhook]) *proto.
 		URL: strings.TrimSpace(e.given.URL.Text), Repositories: e.given.Repositories, Actions: e.given.Actions, Format: e.given.Format,
 		Secret: p.keep(e.at.To("secret"), e.old != nil, e.given.Secret.Text, e.old.GetSecret()), CA: e.given.CA.Text,
 	}
-	if e.old != nil && (settings.URL == configfile.Hidden || settings.URL == hideURL(e.old.GetUrl())) {
+	if e.old != nil && (settings.URL == configfile.Hidden || settings.URL == seal.ShownURL(e.old.GetUrl())) {
 		settings.URL = ""
-	} else if e.old != nil && strings.HasSuffix(settings.URL, hiddenPath) {
+	} else if e.old != nil && strings.HasSuffix(settings.URL, seal.HiddenPath) {
 		p.in.Refusef(e.at.To("url"), "the URL that the cluster keeps has another host: give the whole URL")
 	}
 	next := &proto.Webhook{Name: e.name, Revision: e.old.GetRevision(), Url: e.old.GetUrl()}

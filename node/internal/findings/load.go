@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/gateway/transfer/live"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -104,14 +106,23 @@ func (l load) failure(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("load advisories from %s: %w", l.source, oneLineError{err})
+	text := strings.ReplaceAll(err.Error(), "\n", "; ")
+	if u, err := url.Parse(l.source.URL); err == nil && l.shownSource() != l.source.String() {
+		text = strings.NewReplacer(u.EscapedPath(), seal.HiddenPath, u.Path, seal.HiddenPath).Replace(text)
+	}
+	return fmt.Errorf("load advisories from %s: %w", l.shownSource(), shownError{text, err})
 }
 
-// oneLineError has joined errors in the form that the status and tasks need.
-type oneLineError struct{ joined error }
+func (l load) shownSource() string { return advisory.ShownSource(l.source.String()) }
 
-func (e oneLineError) Error() string { return strings.ReplaceAll(e.joined.Error(), "\n", "; ") }
-func (e oneLineError) Unwrap() error { return e.joined }
+// shownError has errors in the form that the status and tasks need: on one line, and without the path of the source.
+type shownError struct {
+	text  string
+	cause error
+}
+
+func (e shownError) Error() string { return e.text }
+func (e shownError) Unwrap() error { return e.cause }
 
 func (l load) resolve(ctx context.Context, repository, reference string) (string, error) {
 	records, _, err := l.Store.ImageRecords(ctx, repository, reference)
@@ -181,7 +192,7 @@ func (l load) activate(ctx context.Context, cluster *live.Registry, digest, acti
 	}
 	if active != digest {
 		err := l.Store.ActivateFeed(ctx, &proto.ActivateFeed{Previous: active, Feed: &proto.AdvisoryFeed{
-			Digest: digest, DateUnixMs: config.Date.UnixMilli(), Records: config.Records, Source: l.source.String(),
+			Digest: digest, DateUnixMs: config.Date.UnixMilli(), Records: config.Records, Source: l.shownSource(),
 		}})
 		if err != nil {
 			return err

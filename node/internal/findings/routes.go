@@ -109,7 +109,7 @@ func (r routes) startLoad(ctx context.Context, in *struct{ Body vulnerabilities.
 		return nil, err
 	}
 	asker := context.WithoutCancel(ctx)
-	return r.operations.StartTask(ctx, operator.TaskAdvisories, "load advisories from "+l.source.String(), func(ctx context.Context, t *task.Task) error {
+	return r.operations.StartTask(ctx, operator.TaskAdvisories, "load advisories from "+l.shownSource(), func(ctx context.Context, t *task.Task) error {
 		var files, total uint64
 		l.progress = func(bytes int64) {
 			files, total = files+1, total+uint64(bytes)
@@ -119,7 +119,7 @@ func (r routes) startLoad(ctx context.Context, in *struct{ Body vulnerabilities.
 		if l.force {
 			digest += " (forced)"
 		}
-		r.operations.RecordChange(asker, "advisories load", l.source.String(), strings.TrimSpace(digest), err)
+		r.operations.RecordChange(asker, "advisories load", l.shownSource(), strings.TrimSpace(digest), err)
 		if scheduled := r.Store.LocalSettings().GetAdvisoriesSource(); err == nil && scheduled == l.source.String() {
 			return r.noteRefresh(ctx, scheduled, nil)
 		}
@@ -130,7 +130,10 @@ func (r routes) startLoad(ctx context.Context, in *struct{ Body vulnerabilities.
 func (r routes) newLoad(ctx context.Context, asked vulnerabilities.Load) (l load, err error) {
 	settings := r.Store.LocalSettings()
 	l = load{Finder: r.Finder, force: asked.Force}
-	text := cmp.Or(strings.TrimSpace(asked.Source), settings.GetAdvisoriesSource())
+	text := strings.TrimSpace(asked.Source)
+	if text == "" || text == advisory.ShownSource(settings.GetAdvisoriesSource()) {
+		text = settings.GetAdvisoriesSource()
+	}
 	if text == "" {
 		return l, api.Invalid("the setting advisories.source is not set: say what to load")
 	}

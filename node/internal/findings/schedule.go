@@ -2,6 +2,9 @@ package findings
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/brief"
@@ -27,16 +30,20 @@ var refreshPauses = loop.Backoff{First: 5 * time.Minute, Max: 4 * time.Hour}
 
 // Refresh loads the feed from the source in the settings whenever that is due. It is a duty of the leader.
 func (f *Finder) Refresh(ctx context.Context) {
-	var settings *proto.Settings
+	var settings, tried *proto.Settings
 	hasSource := func() bool {
 		settings = f.Store.LocalSettings()
 		return settings.GetAdvisoriesSource() != "" && f.Store.UnfinishedRestore() == nil
 	}
 	for pause := lookPause; f.Store.PollIf(ctx, pause, hasSource) == nil; {
 		pause = lookPause
-		if state, err := f.Store.LocalAdvisories(); err != nil || f.Now().Before(nextRefresh(settings, state.GetRefresh())) {
+		state, err := f.Store.LocalAdvisories()
+		isNew := tried == nil || !slices.Equal(settings.GetAdvisoriesEcosystems(), tried.GetAdvisoriesEcosystems())
+		mayBeMended := isNew && state.GetRefresh().GetFailures() > 0 // by other settings or another leader
+		if err != nil || !mayBeMended && f.Now().Before(nextRefresh(settings, state.GetRefresh())) {
 			continue
 		}
+		tried = settings
 		if err := f.refresh(ctx, settings); err != nil && ctx.Err() == nil {
 			f.Log.Warn().Err(err).Msg("the refresh of the advisories was not recorded")
 			pause = time.Minute
@@ -61,7 +68,7 @@ func (f *Finder) refresh(ctx context.Context, settings *proto.Settings) error {
 }
 
 func (f *Finder) noteRefresh(ctx context.Context, source string, fault error) error {
-	refresh := &proto.AdvisoryRefresh{Source: source, EndedUnixMs: f.Now().UnixMilli()}
+	refresh := &proto.AdvisoryRefresh{Source: markOf(source), EndedUnixMs: f.Now().UnixMilli()}
 	if fault != nil {
 		state, err := f.Store.LocalAdvisories()
 		if err != nil {
@@ -69,7 +76,7 @@ func (f *Finder) noteRefresh(ctx context.Context, source string, fault error) er
 		}
 		text := fault.Error()
 		refresh.Error, refresh.Failures = brief.Cut(text, maxErrorBytes), 1
-		if state.GetRefresh().GetSource() == source {
+		if state.GetRefresh().GetSource() == markOf(source) {
 			refresh.Failures += state.GetRefresh().GetFailures()
 		}
 	}
@@ -77,6 +84,14 @@ func (f *Finder) noteRefresh(ctx context.Context, source string, fault error) er
 		return err
 	}
 	return f.Store.CatchUp(ctx)
+}
+
+// markOf tells sources apart in a record that is not sealed. Its hash is too short to confirm a guess at a token.
+func markOf(source string) string {
+	if shown := advisory.ShownSource(source); shown != source {
+		return fmt.Sprintf("%s %.2x", shown, sha256.Sum256([]byte(source)))
+	}
+	return source
 }
 
 func every(settings *proto.Settings) time.Duration {
@@ -88,7 +103,7 @@ func every(settings *proto.Settings) time.Duration {
 
 // nextRefresh returns the zero time for a source that has not been tried.
 func nextRefresh(settings *proto.Settings, last *proto.AdvisoryRefresh) time.Time {
-	if last.GetSource() != settings.GetAdvisoriesSource() {
+	if last.GetSource() != markOf(settings.GetAdvisoriesSource()) {
 		return time.Time{}
 	}
 	pause := every(settings)

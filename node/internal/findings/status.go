@@ -29,7 +29,9 @@ func (f *Finder) status(ctx context.Context) (*vulnerabilities.Status, error) {
 	status := &vulnerabilities.Status{Tables: []vulnerabilities.Table{}, Announcing: state.GetAnnouncing() != "", Problems: []string{}}
 	settings := f.Store.LocalSettings()
 	if source := settings.GetAdvisoriesSource(); source != "" {
-		status.Schedule = &vulnerabilities.Schedule{Source: source, Every: policy.FormatAge(every(settings)), Next: nextRefresh(settings, state.GetRefresh())}
+		status.Schedule = &vulnerabilities.Schedule{
+			Source: advisory.ShownSource(source), Every: policy.FormatAge(every(settings)), Next: nextRefresh(settings, state.GetRefresh()),
+		}
 		if last := f.lastRefresh(state); last != nil {
 			status.Schedule.Last, status.Schedule.Error, status.Schedule.Failures = time.UnixMilli(last.GetEndedUnixMs()).UTC(), last.GetError(), last.GetFailures()
 		}
@@ -42,7 +44,7 @@ func (f *Finder) status(ctx context.Context) (*vulnerabilities.Status, error) {
 	}
 	date := time.UnixMilli(active.GetDateUnixMs()).UTC()
 	status.Feed, status.Image = &vulnerabilities.Feed{Digest: active.GetDigest(), Date: date, Old: f.isOld(date)}, metadata.FeedRepository+"@"+active.GetDigest()
-	status.Source, status.Records = active.GetSource(), active.GetRecords()
+	status.Source, status.Records = advisory.ShownSource(active.GetSource()), active.GetRecords()
 	status.Loaded, status.LoadedBy = time.UnixMilli(active.GetLoadedUnixMs()).UTC(), active.GetLoadedBy()
 	by, err := f.feed(ctx, active.GetDigest())
 	if err != nil {
@@ -67,7 +69,7 @@ func unreadable(err error) string {
 
 // lastRefresh returns nil unless the source in the settings has been tried.
 func (f *Finder) lastRefresh(state *proto.Advisories) *proto.AdvisoryRefresh {
-	if source := f.Store.LocalSettings().GetAdvisoriesSource(); source == "" || source != state.GetRefresh().GetSource() {
+	if source := f.Store.LocalSettings().GetAdvisoriesSource(); source == "" || markOf(source) != state.GetRefresh().GetSource() {
 		return nil
 	}
 	return state.GetRefresh()

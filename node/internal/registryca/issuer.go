@@ -138,6 +138,7 @@ func (i *Issuer) create(ctx context.Context, replace bool) error {
 	if err != nil {
 		return fmt.Errorf("sign the registry's new CA with the old one: %w", err)
 	}
+	record.AwaitedCa = nil
 	record.Ca = ca
 	record.CaKey = key
 	if err := i.Records.PutRegistryCertificate(ctx, record); err != nil {

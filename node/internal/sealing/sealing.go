@@ -161,7 +161,7 @@ func (s *Sealer) obstacles(key string, members []*proto.Node) (found []string) {
 	for _, member := range members {
 		switch report, answers := s.reportOf(member); {
 		case !answers:
-			found = append(found, fmt.Sprintf("node %s does not answer: start it or remove it", member.GetName()))
+			found = append(found, fmt.Sprintf("node %s does not answer: start it or remove it; 'atoll cluster seal save FILE' has a key that it lacks", member.GetName()))
 		case !slices.Contains(report.GetKeyIds(), key):
 			found = append(found, fmt.Sprintf("node %s lacks the key %s: put it into its seal-key-file", member.GetName(), key))
 		}

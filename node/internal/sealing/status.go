@@ -1,6 +1,7 @@
 package sealing
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -10,9 +11,11 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/gateway/advisory"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/keys"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -80,11 +83,14 @@ func (s *Sealer) status() (keys.Sealing, error) {
 			status.Waiting = append(status.Waiting, fmt.Sprintf("node %s has not confirmed that its disk has the last change", member.GetName()))
 		}
 	}
-	if status.Sealed {
-		s.judge(secrets, &status)
+	s.judge(secrets, &status)
+	certificate, certificateErr := s.Store.RegistryCertificate()
+	if awaited := certificate.GetAwaitedCa(); awaited != nil {
+		shown, _ := Describe(metadata.StoredSecret{Holder: awaited, KeyID: awaited.GetSealed().GetKeyId()})
+		status.Lost = append(status.Lost, shown)
 	}
 	status.Settled = status.Sealed && status.NextKey == "" && len(status.Waiting) == 0
-	return status, err
+	return status, cmp.Or(err, certificateErr)
 }
 
 // judge adds the secrets that wait for the leader or for an operator.
@@ -96,14 +102,15 @@ func (s *Sealer) judge(secrets []metadata.StoredSecret, status *keys.Sealing) {
 	status.Waiting = append(status.Waiting, lacking(status)...)
 	due := 0
 	for _, secret := range secrets {
-		shown, isOwn := describe(secret)
+		shown, isOwn := Describe(secret)
 		isOpen := secret.Holder.GetSealed() == nil
 		switch {
+		case isOpen && !status.Sealed:
 		case secret.KeyID != status.Key && (isOpen || isOwn && s.Store.SealKeys().IsLost(secret.KeyID)):
 			due++
 		case !isOpen:
 			status.Lost = append(status.Lost, shown)
-		case secret.Exposed:
+		case secret.Exposed && !isPublic(secret.Holder):
 			status.Exposed = append(status.Exposed, shown)
 		}
 	}
@@ -114,12 +121,18 @@ func (s *Sealer) judge(secrets []metadata.StoredSecret, status *keys.Sealing) {
 	}
 }
 
+// isPublic is true for settings whose source of advisories can have no token.
+func isPublic(holder seal.Holder) bool {
+	settings, is := holder.(*proto.Settings)
+	return is && advisory.ShownSource(settings.GetAdvisoriesSource()) == settings.GetAdvisoriesSource()
+}
+
 func lostKey(id string) string {
 	return fmt.Sprintf("the seal key %s is lost, so clients can't log in: once all nodes run, 'atoll cluster seal rotate' replaces it", id)
 }
 
-// describe names a secret for operators, and says whether the cluster has made it.
-func describe(secret metadata.StoredSecret) (_ keys.SealedSecret, isOwn bool) {
+// Describe names a secret for operators, and says whether the cluster has made it.
+func Describe(secret metadata.StoredSecret) (_ keys.SealedSecret, isOwn bool) {
 	named := func(kind, name, replace string) keys.SealedSecret {
 		return keys.SealedSecret{Kind: kind, Name: name, SealKey: secret.KeyID, Replace: "atoll " + strings.Replace(replace, "NAME", name, 1)}
 	}
@@ -145,6 +158,8 @@ func describe(secret metadata.StoredSecret) (_ keys.SealedSecret, isOwn bool) {
 		return named("issuer", holder.GetName(), "issuer change NAME --token-file FILE"), false
 	case *proto.Webhook:
 		return named("webhook", holder.GetName(), "webhook change NAME --url URL --secret-file FILE --header KEY=VALUE"), false
+	case *proto.Settings:
+		return named("setting", "advisories.source", "cluster settings set NAME URL"), false
 	case *proto.SitePartner:
 		return named("standby", holder.GetUrl(), "standby follow NAME --token-file FILE"), false
 	}
@@ -173,7 +188,8 @@ func (s *Sealer) Problems(context.Context) (problems, notes []string, _ error) {
 func lacking(status *keys.Sealing) (lines []string) {
 	for _, node := range status.Nodes {
 		if status.Sealed && node.Answers && !slices.Contains(node.Keys, status.Key) {
-			lines = append(lines, fmt.Sprintf("node %s would not start again, since its seal-key-file lacks the key %s: put that back", node.Name, status.Key))
+			lines = append(lines, fmt.Sprintf("node %s would not start again, since its seal-key-file lacks the key %s: put that back, "+
+				"or get it from the node's memory with 'atoll cluster seal save FILE'", node.Name, status.Key))
 		}
 	}
 	return lines

@@ -65,6 +65,23 @@ func (s *Site) follow(ctx context.Context, in standbys.PrimaryToFollow) (*listin
 	return found, s.beginAnew(ctx, next, primary, found)
 }
 
+func (s *Site) warnOfFollowing(ctx context.Context, in standbys.PrimaryToFollow) ([]string, error) {
+	old, err := s.currentSite(ctx)
+	if err := cmp.Or(checkURL(in.URL), err); err != nil || s.Store.LocalSealing() != nil {
+		return nil, err
+	}
+	next, err := s.standbyOf(old, in)
+	if err != nil {
+		return nil, err
+	}
+	primary, err := s.greetPrimary(ctx, next.GetPartner())
+	if err != nil || !primary.GetSeals() {
+		return nil, err
+	}
+	return []string{"the primary seals its secrets, and this cluster would store them in the clear: set seal-key-file on its nodes first, " +
+		"or replace those secrets later (docs/seal.md#backups-and-standbys)"}, nil
+}
+
 func (s *Site) greetPrimary(ctx context.Context, to *proto.SitePartner) (*proto.SiteGreeting, error) {
 	own := s.greeting(nil) // Without an epoch, so that asking fences nobody.
 	answer, err := s.askOnce(ctx, to, &proto.SiteRequest{From: own})

@@ -81,6 +81,10 @@ func (s *Site) Register(g api.Group) {
 		status, err := s.conclude(ctx, in.Body.URL, in.Body.Force, err)
 		return withListing(status, found), err
 	})
+	standbys.WarnOfFollowing.Handle(g, func(ctx context.Context, in *struct{ Body standbys.PrimaryToFollow }) (api.List[string], error) {
+		warnings, err := s.warnOfFollowing(ctx, in.Body)
+		return api.List[string]{Items: append([]string{}, warnings...)}, err
+	})
 	standbys.Promote.Handle(g, func(ctx context.Context, in *struct{ Body standbys.Promotion }) (standbys.SiteStatus, error) {
 		warnings, err := s.warnOfPromotion(ctx, in.Body)
 		var status standbys.SiteStatus

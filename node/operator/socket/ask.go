@@ -56,6 +56,9 @@ func Ask(ctx context.Context, dataDir, method, path string, body, into any) erro
 	return Node(dataDir).Call(ctx, method, path, body, into)
 }
 
+// SealKeysPath answers GET with the ids of the seal keys that the node needs to start, and POST with the keys in its memory.
+const SealKeysPath = "/seal-keys"
+
 // Open sends a request to the node with this data folder and returns the body of its answer.
 func Open(ctx context.Context, dataDir, method, path string, body io.Reader) (io.ReadCloser, error) {
 	response, err := Node(dataDir).Open(ctx, method, path, body)

@@ -20,7 +20,7 @@ const pollInterval = 500 * time.Millisecond
 
 // NewCommand returns the command 'atoll cluster seal'.
 func NewCommand() *cobra.Command {
-	return cli.NewGroup("seal", "Encrypt the secrets that nodes store", "", newKeygenCommand(), newStatusCommand(), newRotateCommand())
+	return cli.NewGroup("seal", "Encrypt the secrets that nodes store", "", newKeygenCommand(), newStatusCommand(), newRotateCommand(), newSaveCommand())
 }
 
 func newStatusCommand() *cobra.Command {

@@ -160,6 +160,8 @@ func (j *joiner) prepare(ctx context.Context) error {
 	}
 	if keys, _ := j.cfg.SealKeys(); keys != nil && keys.Require(cluster.SealKeyId) != nil {
 		j.report(failed, "%s lacks the cluster's seal key %s: copy the file of a member", j.cfg.SealKeyFile, cluster.SealKeyId)
+	} else if keys == nil && cluster.SealKeyId != "" {
+		j.report(warning, "the cluster admits no node without its seal key %s: add --seal-key-file, unless the service gets it from systemd", cluster.SealKeyId)
 	}
 	if err := j.withOpenPorts(func(addresses []string) error { return j.checkCallBack(ctx, addresses) }); err != nil {
 		return err

@@ -2,6 +2,7 @@
 package standbys
 
 import (
+	"errors"
 	"fmt"
 	"io"
 
@@ -9,6 +10,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/tty"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/standbys"
 	"github.com/atollregistry/atoll/gateway/textfile"
@@ -69,6 +71,13 @@ not the one that moves between the sites. A standby keeps the flags that you lea
 					return fmt.Errorf("--limit: %w", err)
 				}
 				primary.BytesPerSecond = new(uint64(bytes))
+			}
+			// Older nodes lack that route, and the request itself reports all other failures.
+			if warnings, err := cli.Run(cmd, standbys.WarnOfFollowing, api.WithBody(primary)); err == nil && len(warnings.Items) > 0 {
+				cli.PrintWarnings(cmd.ErrOrStderr(), warnings.Items)
+				if !primary.DryRun && tty.CanAsk(cmd) && !tty.Confirms(cmd, "follow all the same? [y/N] ") {
+					return errors.New(nothingChanged)
+				}
 			}
 			status, err := cli.RunLong(cmd, standbys.Follow, api.WithBody(primary))
 			if err != nil {

@@ -1,0 +1,52 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/atollregistry/atoll/gateway/api/keys"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/internal/sealing"
+)
+
+// sealedIn returns the secrets of a backup that only their seal key brings back.
+func sealedIn(archive *metadata.Store) (sealed []keys.SealedSecret, _ error) {
+	secrets, err := archive.LocalSecrets()
+	for _, secret := range secrets {
+		if shown, _ := sealing.Describe(secret); secret.KeyID != "" && shown.Kind != "standby" { // No restore has a standby's token.
+			sealed = append(sealed, shown)
+		}
+	}
+	return sealed, err
+}
+
+// noteSealKeys adds this backup's to those that the place has noted for its other backups.
+func (b *backup) noteSealKeys(ctx context.Context) error {
+	all, _, err := list(ctx, b.place)
+	if err != nil {
+		return err
+	}
+	b.summary.SealKeys = map[string][]string{}
+	for _, one := range all {
+		if len(one.SealKeys) > 0 && one.Metadata != b.summary.Metadata {
+			b.summary.SealKeys[one.Metadata] = one.SealKeys
+		}
+	}
+	sealed, err := sealedIn(b.archive.Store)
+	for _, secret := range sealed {
+		if ids := b.summary.SealKeys[b.summary.Metadata]; !slices.Contains(ids, secret.SealKey) {
+			b.summary.SealKeys[b.summary.Metadata] = append(ids, secret.SealKey)
+		}
+	}
+	return err
+}
+
+// nameLostSecrets warns of those that the cluster can't open.
+func (r *restore) nameLostSecrets(ctx context.Context) {
+	var sealing keys.Sealing
+	_ = r.get(ctx, keys.GetSealing.Path, &sealing) // A release without that route has no sealed backups.
+	for _, lost := range sealing.Lost {
+		r.warn(fmt.Sprintf("%s needs the seal key %s: add that to seal-key-file on all nodes, or run '%s'", lost, lost.SealKey, lost.Replace))
+	}
+}
