@@ -9,7 +9,7 @@ import (
 )
 
 var standbyKinds = []kind{
-	{name: "set up a standby", weight: 6, take: (*step).setUpStandby, routes: []string{standbys.Follow.ID}},
+	{name: "set up a standby", weight: 6, take: (*step).setUpStandby, routes: []string{standbys.WarnOfFollowing.ID, standbys.Follow.ID}},
 	{name: "use a standby token", weight: 4, take: (*step).useStandbyToken, routes: []string{standbys.AddToken.ID, standbys.Remove.ID}},
 	{name: "push to the standby", weight: 1, take: (*step).pushToStandby},
 	{name: "switch as planned", weight: 2, take: func(s *step) { s.promote(false) }, routes: []string{standbys.Promote.ID}},
@@ -57,8 +57,10 @@ func (s *step) newPairToken() error {
 
 func (s *step) follow(force bool) error {
 	in := standbys.PrimaryToFollow{URL: s.primary.url(), Token: s.pair.token, CA: s.ca, OwnURL: s.standby.url(), Force: force}
+	c := bySocket(s.node(s.standby))
+	s.tell("%s asks what speaks against following: %s", c, told(request(s, c, standbys.WarnOfFollowing, api.WithBody(in))()))
 	s.standby.forgetSnapshots()
-	err := request(s, bySocket(s.node(s.standby)), standbys.Follow, api.WithBody(in))()
+	err := request(s, c, standbys.Follow, api.WithBody(in))()
 	s.standby.forgetSnapshots()
 	s.pair.follows = err == nil
 	return err
