@@ -19,6 +19,8 @@ const (
 	maxQueuedBytes, maxStrangersBytes = 16 << 20, 4 << 20
 	// batchBytes is how much is sent before the receiver must have acknowledged it.
 	batchBytes = 256 << 10
+	// maxHalvings leaves one record in a batch.
+	maxHalvings = 10
 	// connectPause is the time between two attempts to connect, and lastWords how long a node that stops goes on sending.
 	connectPause, lastWords = 5 * time.Second, 2 * time.Second
 )
@@ -43,6 +45,9 @@ type Queue struct {
 	fault    atomic.Pointer[error]
 	// droppedEarlier is what Dropped was when the queue last ran empty.
 	droppedEarlier atomic.Uint64
+
+	// halvings shrinks the batches for a receiver that breaks off, so that it still gets ahead. Only Run uses it.
+	halvings int
 
 	mu      sync.Mutex
 	waiting []waitingRecord
@@ -95,12 +100,20 @@ func refusesStranger(line string) bool {
 func (q *Queue) oldest() (lines []string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for size := 0; size < batchBytes && len(lines) < len(q.waiting); {
+	for size := 0; size < batchBytes>>q.halvings && len(lines) < len(q.waiting); {
 		line := q.waiting[len(lines)].line
 		lines = append(lines, line)
 		size += len(line)
 	}
 	return lines
+}
+
+func (q *Queue) resizeBatches(lastSend error) {
+	if lastSend != nil {
+		q.halvings = min(q.halvings+1, maxHalvings)
+	} else {
+		q.halvings = max(q.halvings-1, 0)
+	}
 }
 
 func (q *Queue) forgetOldest(count int) {
@@ -109,6 +122,7 @@ func (q *Queue) forgetOldest(count int) {
 	for _, record := range q.waiting[:count] {
 		*record.room += len(record.line)
 	}
+	clear(q.waiting[:count])
 	q.waiting = q.waiting[count:]
 }
 
@@ -144,6 +158,7 @@ func (q *Queue) sendAll(ctx context.Context) error {
 		batch, arrived := q.oldest(), 0
 		if err == nil && len(batch) > 0 {
 			arrived, err = q.receiver.Send(ctx, batch)
+			q.resizeBatches(err)
 		}
 		q.forgetOldest(arrived)
 		if q.fault.Store(&err); err != nil {

@@ -101,3 +101,32 @@ func TestSlowReceiverIsAProblemWhileRecordsAreDropped(t *testing.T) {
 		}
 	})
 }
+
+// impatientReceiver hangs up on a batch of more than ten records.
+type impatientReceiver struct {
+	flakyReceiver
+	hangUps int
+}
+
+func (r *impatientReceiver) Send(ctx context.Context, records []string) (int, error) {
+	if len(records) > 10 {
+		r.hangUps++
+		return 0, errors.New("hung up")
+	}
+	return r.flakyReceiver.Send(ctx, records)
+}
+
+func TestReceiverThatBreaksOffStillGetsAllRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		receiver := &impatientReceiver{}
+		q := NewQueue("audit.syslog", receiver)
+		for range 100 {
+			q.Add(strings.Repeat("a", 400))
+		}
+		stop := loop.Start(t.Context(), func(ctx context.Context) { q.Run(ctx, zerolog.Nop()) })
+		<-time.After(5 * time.Minute)
+		if stop(); len(receiver.got) != 100 || receiver.hangUps == 0 {
+			t.Errorf("after %d hang-ups, the receiver has %d records of 100", receiver.hangUps, len(receiver.got))
+		}
+	})
+}
