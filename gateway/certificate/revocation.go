@@ -83,8 +83,9 @@ func (r *Revocations) load() (changed bool, err error) {
 	return true, nil
 }
 
+// compareAge goes by the lists' numbers (RFC 5280, 5.2.3), so that one from a clock that was ahead does not outrank all later ones.
 func compareAge(a, b *revocationList) int {
-	if !a.ThisUpdate.Equal(b.ThisUpdate) || a.Number == nil || b.Number == nil {
+	if a.Number == nil || b.Number == nil || a.Number.Cmp(b.Number) == 0 {
 		return a.ThisUpdate.Compare(b.ThisUpdate)
 	}
 	return a.Number.Cmp(b.Number)

@@ -198,3 +198,11 @@ func TestCAsThatHaveSignedEachOther(t *testing.T) {
 		}
 	}
 }
+
+func TestListWithAHigherNumberIsNewerWhateverItsDate(t *testing.T) {
+	ahead := &revocationList{RevocationList: &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now().AddDate(1, 0, 0)}}
+	next := &revocationList{RevocationList: &x509.RevocationList{Number: big.NewInt(2), ThisUpdate: time.Now()}}
+	if compareAge(next, ahead) <= 0 {
+		t.Error("a list from a wrong clock keeps the next one out")
+	}
+}
