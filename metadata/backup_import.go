@@ -63,6 +63,10 @@ func (s *Store) Import(ctx context.Context, part *proto.Import) error {
 			return fmt.Errorf("%w: the backup has the setting auth.stale-as-anonymous, which requires level 4: "+
 				"finish the cluster's upgrade first; 'atoll upgrade' shows what it is waiting for", ErrInvalid)
 		}
+		if errors.Is(err, ErrLevel) && part.GetSettings().GetSealed() != nil {
+			return fmt.Errorf("%w: the backup has sealed the setting advisories.source, which requires level 7: "+
+				"finish the cluster's upgrade first; 'atoll upgrade' shows what it is waiting for", ErrInvalid)
+		}
 		if errors.Is(err, ErrLevel) && len(part.GetDescriptions()) > 0 {
 			return fmt.Errorf("%w: the backup has descriptions of repositories, which require level 3: "+
 				"finish the cluster's upgrade first; 'atoll upgrade' shows what it is waiting for", ErrInvalid)

@@ -55,6 +55,8 @@ type savedIdentity struct {
 	Sealed *atoll.Sealed `json:"sealed,omitempty"`
 	// sealKey is the id of the key that seals them; empty for none.
 	sealKey string
+	// tentative says that the file has keys which can't be opened. They may be a member's, so only a new certificate replaces them.
+	tentative bool
 }
 
 // readCredentials reads certificate.json and opens its keys; empty if there is none yet.

@@ -44,6 +44,7 @@ func (o *KeyringOpener) Open(ctx context.Context) (*Keyring, error) {
 	if errors.Is(err, seal.ErrNoKey) && o.hasFailedToJoin() {
 		o.Log.Warn().Err(err).Msg("an earlier attempt to join has used another seal key: asking for a new certificate")
 		saved, err = newIdentity(o.Folder), nil
+		saved.tentative = true
 	}
 	if err != nil {
 		return nil, err
@@ -62,7 +63,7 @@ func (o *KeyringOpener) Open(ctx context.Context) (*Keyring, error) {
 	return openKeyring(o.Folder, saved)
 }
 
-// hasFailedToJoin reports whether the node was never a member, and has what it takes to try again.
+// hasFailedToJoin reports whether the node has never finished joining, and has what it takes to try again.
 func (o *KeyringOpener) hasFailedToJoin() bool {
 	token, _ := o.Token()
 	return token != nil && o.Folder.Identity.ClusterID == "" && o.Folder.SealKeys != nil
@@ -166,7 +167,10 @@ func (o *KeyringOpener) enroll(ctx context.Context, saved savedIdentity, token T
 			return saved, err
 		}
 		saved.RequestedKey = string(encoded)
-		if err := saved.write(o.Folder); err != nil {
+		if !saved.tentative {
+			err = saved.write(o.Folder)
+		}
+		if err != nil {
 			return saved, err
 		}
 	}

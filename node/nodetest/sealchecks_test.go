@@ -57,6 +57,11 @@ func saveKeyFromMemory(t *testing.T, fromFiles bool) {
 	if err := first.Config.Check(t.Context()); !errors.Is(err, seal.ErrNoKey) {
 		t.Errorf("the check of the configuration says %v", err)
 	}
+	withoutSetting := first.Config
+	withoutSetting.SealKeyFile = ""
+	if err := withoutSetting.CheckKeyFiles([]string{id}); !errors.Is(err, seal.ErrNoKey) {
+		t.Errorf("without the setting, the check before a restart says %v", err)
+	}
 	first.awaitSealing("'atoll cluster seal save FILE'")
 	for _, m := range c.Members[1:] {
 		m.Stop()
@@ -134,8 +139,17 @@ func TestFirstJoinWithAWrongSealKeyCanBeRepeated(t *testing.T) {
 		late.Config.Token = c.Token(1)
 		late.giveKeys(wrongKey)
 		refusesToStart(t, late, "node n2 lacks the key "+id)
+		credentials := func() string {
+			content, err := os.ReadFile(filepath.Join(late.Config.Home(), "certificate.json"))
+			mustSucceed(t, err)
+			return string(content)
+		}
+		before := credentials()
 		late.giveKeys(key)
 		refusesToStart(t, late, "create a new one with 'atoll node token create'")
+		if credentials() != before {
+			t.Error("an attempt that was refused has replaced the node's keys")
+		}
 		late.Config.Token = c.Token(1)
 		c.Add(late)
 	})

@@ -1,7 +1,6 @@
 package settings
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,7 +63,10 @@ func (c *Config) checkFiles() error {
 		if files.ClientCRL != "" {
 			lists, err := certificate.OpenRevocations(files.ClientCRL, zerolog.Nop())
 			lists.Authority = authority
-			fault("registry.tls.client-crl", cmp.Or(err, lists.Misfit()))
+			if err == nil {
+				err = lists.Misfit()
+			}
+			fault("registry.tls.client-crl", err)
 		}
 	}
 	if file := c.Registry.TLS.ACME.EABKeyFile; file != "" {
@@ -179,7 +181,17 @@ func (c *Config) CheckKeyFiles(neededSealKeys []string) error {
 	if err := c.SilentFiles(); err != nil {
 		return err
 	}
-	_, err := c.checkOwnKeys(neededSealKeys)
+	keys, err := c.SealKeys()
+	if err == nil {
+		err = keys.RequireAll(neededSealKeys)
+	}
+	if err != nil {
+		return err
+	}
+	certified, err := c.checkOwnKeys(nil)
+	if err == nil && !certified && c.Token == "" && c.TokenFile == "" {
+		err = errors.New("its certificate for the cluster is missing from its data folder: put the file certificate.json back, or set a token from 'atoll node token create --member'")
+	}
 	if files := c.Registry.TLS; err == nil && files.Cert != "" && !c.Witness && !c.Registry.PlainHTTP {
 		_, err = gateway.OpenCertificate(files.Cert, files.Key, zerolog.Nop())
 	}
