@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
@@ -63,7 +64,7 @@ func (p *parts) openAuth() (*gateway.AuthConfig, error) {
 		p.followed["auth.htpasswd"] = users
 	}
 	if file := p.cfg.Registry.TLS.ClientCRL; file != "" {
-		lists, err := certificate.OpenRevocations(file, p.component("gateway"))
+		lists, err := certificate.OpenRecordedRevocations(file, filepath.Join(p.cfg.Home(), certificate.RevocationRecord), p.component("gateway"))
 		if p.unlessMember(err) != nil {
 			return nil, fmt.Errorf("registry.tls.client-crl: %w", err)
 		}

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/durable"
 	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/gateway/follow"
 	"github.com/atollregistry/atoll/gateway/textfile"
@@ -22,6 +24,9 @@ import (
 
 // maxRevocationBytes bounds the file. That is room for some 300,000 entries.
 const maxRevocationBytes = 16 << 20
+
+// RevocationRecord is the name of the file in which a node keeps the newest lists that it has used.
+const RevocationRecord = "revocations.pem"
 
 // Revocations are the revocation lists for client certificates. Their file may be replaced while in use.
 type Revocations struct {
@@ -32,11 +37,17 @@ type Revocations struct {
 	file  string
 	sum   [sha256.Size]byte
 	lists atomic.Pointer[[]*revocationList]
-	// newest has the newest list of each series that this process has used.
-	newest map[string]*revocationList
+	// newest has the newest list of each series that was used, behind a pointer to keep Revocations comparable.
+	// record is the file that keeps them over a restart; empty for none.
+	newest *listsBySeries
+	record string
 	// uncovered is the last chain that was refused for want of a list.
 	uncovered atomic.Pointer[[]*x509.Certificate]
 }
+
+var errRevives = errors.New("which could revive certificates")
+
+type listsBySeries map[string]*revocationList
 
 type revocationList struct {
 	*x509.RevocationList
@@ -51,10 +62,21 @@ type revocationList struct {
 // OpenRevocations reads one list in DER, or several in PEM. The result can be used despite an error: it refuses all certificates until
 // it has followed a sound file.
 func OpenRevocations(file string, logger zerolog.Logger) (*Revocations, error) {
-	r := &Revocations{file: file, newest: map[string]*revocationList{}}
+	return OpenRecordedRevocations(file, "", logger)
+}
+
+// OpenRecordedRevocations is OpenRevocations that keeps the newest lists in a file of its own, so that it takes no older ones after a restart.
+func OpenRecordedRevocations(file, record string, logger zerolog.Logger) (*Revocations, error) {
+	recorded, _ := os.ReadFile(record)       // A first start has none,
+	earlier, _ := parseRevocations(recorded) // and a damaged one must not lock everybody out.
+	r := &Revocations{file: file, newest: new(newestOf(earlier)), record: record}
 	r.Files = follow.New("revocation list", logger, r.load, func(e *zerolog.Event) { e.Str("file", file) })
 	r.lists.Store(new([]*revocationList))
-	return r, r.Open()
+	err := r.Open()
+	if errors.Is(err, errRevives) { // As before the restart, the newer lists stay in use.
+		r.lists.Store(&earlier)
+	}
+	return r, err
 }
 
 func (r *Revocations) load() (changed bool, err error) {
@@ -67,20 +89,40 @@ func (r *Revocations) load() (changed bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("%s must have the CAs' whole revocation lists, one in DER or several in PEM: %w", r.file, err)
 	}
-	newest := map[string]*revocationList{}
+	newest := newestOf(lists)
+	for series, list := range newest {
+		if used := (*r.newest)[series]; used != nil && compareAge(list, used) < 0 {
+			return false, fmt.Errorf("%s has an older list of %s than the one of %s, %w: "+
+				"fetch it again or, if the CA has begun to count anew, delete %s in the data folder and restart",
+				r.file, list.Issuer, used.ThisUpdate.Format(time.DateTime), errRevives, RevocationRecord)
+		}
+	}
+	maps.Copy(*r.newest, newest)
+	r.lists.Store(&lists)
+	if err := r.writeRecord(); err != nil { // The lists count all the same, and the next load tries again.
+		return true, fmt.Errorf("its lists are in use, but can't be recorded in the data folder: %w", err)
+	}
+	r.sum = sum
+	return true, nil
+}
+
+func newestOf(lists []*revocationList) listsBySeries {
+	newest := listsBySeries{}
 	for _, list := range slices.SortedFunc(slices.Values(lists), compareAge) {
 		newest[list.series] = list
 	}
-	for series, list := range newest {
-		if used := r.newest[series]; used != nil && compareAge(list, used) < 0 {
-			return false, fmt.Errorf("%s has an older list of %s than the one of %s, which could revive certificates: fetch it again",
-				r.file, list.Issuer, used.ThisUpdate.Format(time.DateTime))
-		}
+	return newest
+}
+
+func (r *Revocations) writeRecord() error {
+	if r.record == "" {
+		return nil
 	}
-	maps.Copy(r.newest, newest)
-	r.sum = sum
-	r.lists.Store(&lists)
-	return true, nil
+	var content []byte
+	for _, list := range *r.newest {
+		content = append(content, pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: list.Raw})...)
+	}
+	return durable.Publish(r.record, content, 0o600, os.Rename)
 }
 
 // compareAge goes by the lists' numbers (RFC 5280, 5.2.3), so that one from a clock that was ahead does not outrank all later ones.

@@ -186,6 +186,19 @@ func TestOlderListRevivesNobody(t *testing.T) {
 	}
 }
 
+func TestOlderListRevivesNobodyAfterARestart(t *testing.T) {
+	root, record := issue(t, "root CA", nil), filepath.Join(t.TempDir(), RevocationRecord)
+	for _, start := range []struct {
+		number  int64
+		refused bool
+	}{{2, false}, {1, true}, {2, false}, {3, false}, {2, true}} {
+		lists, err := OpenRecordedRevocations(fileWith(t, revocationListOf(t, root, start.number, "")), record, zerolog.Nop())
+		if (err != nil) != start.refused || start.refused && (*lists.lists.Load())[0].Number.Int64() != start.number+1 {
+			t.Fatalf("a start with list %d: %v", start.number, err)
+		}
+	}
+}
+
 func TestCAsThatHaveSignedEachOther(t *testing.T) {
 	old, young := issue(t, "old CA", nil), issue(t, "young CA", nil)
 	oldByYoung, youngByOld := issueFor(t, old.key, "old CA", young), issueFor(t, young.key, "young CA", old)
