@@ -40,7 +40,11 @@ func (p *parts) withSealRoutes(next http.Handler) http.Handler {
 		socket.Answer(w, needed, err)
 	})
 	mux.HandleFunc("POST "+socket.SealKeysPath, func(w http.ResponseWriter, r *http.Request) {
-		id := p.store.LocalSealing().GetKeyId()
+		state := p.store.LocalSealing()
+		id := cmp.Or(state.GetNextKeyId(), state.GetKeyId()) // A rotation that waits ends with its key.
+		if p.store.SealKeys().Require(id) != nil {
+			id = state.GetKeyId()
+		}
 		lines, err := p.store.SealKeys().Lines(id)
 		if err != nil {
 			err = socket.Refusal("this node has no key that seals the cluster's secrets: 'atoll cluster seal status' says whether they are sealed")

@@ -44,8 +44,8 @@ type Listed struct {
 	Current bool `json:"current"`
 	// Incomplete marks that of a standby that lacked part of its primary.
 	Incomplete bool `json:"incomplete,omitempty"`
-	// SealKeys are the ids of those that its secrets need, if backup.json has them. A check always tells.
-	SealKeys []string `json:"seal_keys,omitempty"`
+	// SealKeys has the ids of those that its secrets need, with commas, if backup.json has them. A check always tells.
+	SealKeys string `json:"seal_keys,omitempty"`
 	// recovery tells backups from before and after each recovery of the cluster apart.
 	recovery string
 }
@@ -80,7 +80,7 @@ func list(ctx context.Context, p *place.Place) ([]Listed, BackupSummary, error) 
 			continue
 		}
 		one := readName(file.Name)
-		one.SealKeys = current.SealKeys[file.Name]
+		one.SealKeys = strings.Join(current.SealKeys[file.Name], ", ")
 		if one.Current = one.Metadata == current.Metadata; one.Kind == KindManual {
 			one.Time = file.Modified.UTC()
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api/keys"
 	"github.com/atollregistry/atoll/metadata"
@@ -29,8 +30,8 @@ func (b *backup) noteSealKeys(ctx context.Context) error {
 	}
 	b.summary.SealKeys = map[string][]string{}
 	for _, one := range all {
-		if len(one.SealKeys) > 0 && one.Metadata != b.summary.Metadata {
-			b.summary.SealKeys[one.Metadata] = one.SealKeys
+		if one.SealKeys != "" && one.Metadata != b.summary.Metadata {
+			b.summary.SealKeys[one.Metadata] = strings.Split(one.SealKeys, ", ")
 		}
 	}
 	sealed, err := sealedIn(b.archive.Store)

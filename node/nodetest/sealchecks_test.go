@@ -101,7 +101,7 @@ func TestSealKeyThatComesAfterARestoreOpensEverything(t *testing.T) {
 		_, err := to.Backup(t.Context(), old.Config.Home(), true, false)
 		mustSucceed(t, err)
 
-		if listed, err := to.List(t.Context()); err != nil || len(listed) != 1 || !slices.Equal(listed[0].SealKeys, []string{id}) {
+		if listed, err := to.List(t.Context()); err != nil || len(listed) != 1 || listed[0].SealKeys != id {
 			t.Errorf("the list is %+v: %v", listed, err)
 		}
 		checked, err := to.Check(t.Context())

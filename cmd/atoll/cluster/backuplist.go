@@ -52,8 +52,8 @@ An incomplete backup is of a standby that had not copied everything from its pri
 					if one.Current {
 						one.Kind += ", current"
 					}
-					if len(one.SealKeys) > 0 {
-						one.Kind += ", needs the seal key " + cli.OneLine(strings.Join(one.SealKeys, " and "))
+					if one.SealKeys != "" {
+						one.Kind += ", needs the seal key " + cli.OneLine(one.SealKeys)
 					}
 					fmt.Fprintf(table, "%s\t%s\t%s\n", one.Time.Format(backupTime), one.Kind, cli.OneLine(one.Metadata))
 				}

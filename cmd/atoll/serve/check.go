@@ -14,6 +14,8 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/gateway/textfile"
+	"github.com/atollregistry/atoll/metadata/seal"
+	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -59,6 +61,9 @@ there are errors. Without any file, variable or flag, /etc/atoll.yaml is checked
 			}
 			if loadErr != nil {
 				return loadErr
+			}
+			if _, err := cfg.LoadIdentity(&datafolder.Folder{Path: cfg.Home()}); errors.Is(err, seal.ErrNoKey) && cfg.SealKeyFile == "" {
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning: the data folder is sealed, and seal-key-file is not set: the node starts only if systemd gives it the key")
 			}
 			if !reload {
 				for _, outage := range cfg.Auth.IssuerOutages(cmd.Context()) {
