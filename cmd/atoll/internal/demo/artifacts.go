@@ -28,7 +28,7 @@ const anyFile = ocispec.MediaTypeImageLayer
 func (f *filler) pushArtifacts(ctx context.Context) error {
 	const plain = "application/vnd.unknown.artifact.v1"
 	embeddings := []blob{titled("model.onnx", anyFile, noise("embeddings", 4300)), titled("vocabulary.txt", anyFile, []byte("[PAD]\n[UNK]\nshirt\nshoe\n"))}
-	till := []blob{titled("till.cdx.json", "application/vnd.cyclonedx+json", encode(cycloneDX("till", f.now, slices.Concat(debian.packages, webModules))))}
+	till := []blob{titled("till.cdx.json", "application/vnd.cyclonedx+json", encode(cycloneDX("till", f.now, slices.Concat(debian.packages, webPackages))))}
 	for _, a := range []artifact{
 		{"chen", "ml/product-embeddings", "Finds similar products by their descriptions", plain, noConfig, embeddings, []string{"2026.11", "latest"}},
 		assistant(),

@@ -21,6 +21,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/signers"
+	"github.com/atollregistry/atoll/proto"
 )
 
 //go:embed texts
@@ -59,7 +60,9 @@ type filler struct {
 	// holders has a repository for each blob that was pushed, and tagged the manifest of each REPOSITORY:TAG.
 	holders map[digest.Digest]string
 	tagged  map[string]ocispec.Descriptor
-	now     time.Time
+	// pushes has the made-up times of tags and manifests.
+	pushes []*proto.ImportedRecord
+	now    time.Time
 }
 
 // The robots that push, and the one that pulls.

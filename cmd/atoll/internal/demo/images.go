@@ -16,7 +16,7 @@ import (
 type program struct {
 	repository, description string
 	base                    system
-	modules                 []software
+	added                   []software
 	// kib is its size, and port where it listens; 0 for a base image, or no port.
 	kib, port     int
 	architectures []string
@@ -32,7 +32,7 @@ var (
 	cards      = program{"payments/gateway", "Talks to the card networks", alpine, nil, 2500, 8443, onlyAMD}
 	worker     = program{"shop/worker", "Sends order mails and builds invoices", alpine, nil, 1800, 0, onlyAMD}
 	shopAPI    = program{"shop/api", "Catalogue, cart and orders", alpine, nil, 1400, 8080, both}
-	web        = program{"shop/web", "The storefront that customers see", alpine, webModules, 700, 3000, both}
+	web        = program{"shop/web", "The storefront that customers see", alpine, webPackages, 700, 3000, both}
 )
 
 // on returns the program as it is built on another base.
@@ -60,24 +60,26 @@ type build struct {
 	proof proof
 	// tags begin with the version.
 	tags []string
+	// hoursAgo is when it seems to have happened.
+	hoursAgo int
 }
 
 // builds are in the order in which they happen.
 var builds = []build{
-	{baseDebian, platformCI, signed, []string{"99", "stable"}},
-	{baseAlpine, platformCI, signed, []string{"3.99", "latest"}},
-	{postgres, "ann", signedByTag, []string{"17.2", "17"}},
-	{ledger, paymentsCI, signed, []string{"3.1.4"}},
-	{cards, "dana", unsigned, []string{"1.0.7", "latest"}},
-	{ledger, paymentsCI, attested, []string{"3.2.0", "latest"}},
-	{web.on(oldAlpine), shopCI, signed, []string{"2.3.5", "2.3"}},
-	{worker, shopCI, unsigned, []string{"0.9.12", "latest"}},
-	{shopAPI.on(oldAlpine), shopCI, signed, []string{"1.9.2", "1.9", "latest"}},
-	{web.on(oldAlpine), shopCI, signed, []string{"2.4.0", "2.4", "latest"}},
-	{web, "ben", unsigned, []string{"new-checkout"}},
-	{shopAPI, shopCI, attested, []string{"1.9.3", "1.9", "latest"}},
-	{web, shopCI, unsigned, []string{"main-9fceb02"}},
-	{web, shopCI, attested, []string{"2.4.1", "2.4", "latest"}},
+	{baseDebian, platformCI, signed, []string{"99", "stable"}, 2050},
+	{baseAlpine, platformCI, signed, []string{"3.99", "latest"}, 1700},
+	{postgres, "ann", signedByTag, []string{"17.2", "17"}, 1490},
+	{ledger, paymentsCI, signed, []string{"3.1.4"}, 1180},
+	{cards, "dana", unsigned, []string{"1.0.7", "latest"}, 910},
+	{ledger, paymentsCI, attested, []string{"3.2.0", "latest"}, 650},
+	{web.on(oldAlpine), shopCI, signed, []string{"2.3.5", "2.3"}, 530},
+	{worker, shopCI, unsigned, []string{"0.9.12", "latest"}, 410},
+	{shopAPI.on(oldAlpine), shopCI, signed, []string{"1.9.2", "1.9", "latest"}, 290},
+	{web.on(oldAlpine), shopCI, signed, []string{"2.4.0", "2.4", "latest"}, 190},
+	{web, "ben", unsigned, []string{"new-checkout"}, 98},
+	{shopAPI, shopCI, attested, []string{"1.9.3", "1.9", "latest"}, 52},
+	{web, shopCI, unsigned, []string{"main-9fceb02"}, 27},
+	{web, shopCI, attested, []string{"2.4.1", "2.4", "latest"}, 3},
 }
 
 func (f *filler) pushImages(ctx context.Context) error {
@@ -93,17 +95,21 @@ func (f *filler) pushImage(ctx context.Context, b build) error {
 	to := f.repository(b.who, b.repository)
 	index := ocispec.Index{Versioned: schema, MediaType: ocispec.MediaTypeImageIndex, Annotations: map[string]string{ocispec.AnnotationDescription: b.description}}
 	for _, architecture := range b.architectures {
-		config, layers := b.image(architecture, f.now)
+		config, layers := b.image(architecture, f.timeOf(b))
 		image, err := f.push(ctx, to, ocispec.Manifest{}, newBlob(ocispec.MediaTypeImageConfig, encode(config)), layers)
 		if err != nil {
 			return err
 		}
+		f.backdate(b, image.Digest, "")
 		image.Platform = &config.Platform
 		index.Manifests = append(index.Manifests, image)
 	}
 	image, err := f.pushManifest(ctx, to, newBlob(index.MediaType, encode(index)), b.tags)
 	if err != nil {
 		return err
+	}
+	for _, tag := range append([]string{""}, b.tags...) {
+		f.backdate(b, image.Digest, tag)
 	}
 	switch b.proof {
 	case signedByTag:
@@ -113,7 +119,7 @@ func (f *filler) pushImage(ctx context.Context, b build) error {
 	case attested:
 		err = f.attest(ctx, to, image, signaturePredicate, object{})
 		if err == nil {
-			err = f.attest(ctx, to, image, "https://spdx.dev/Document", spdx(b.repository, f.now, slices.Concat(b.base.packages, b.modules)))
+			err = f.attest(ctx, to, image, "https://spdx.dev/Document", spdx(b.repository, f.now, slices.Concat(b.base.packages, b.added)))
 		}
 		if err == nil {
 			err = f.attest(ctx, to, image, "https://slsa.dev/provenance/v1", b.provenance())
@@ -152,9 +158,9 @@ func (b build) image(architecture string, now time.Time) (config ocispec.Image, 
 		config.Config.Cmd = []string{"/bin/sh"}
 		return config, layers
 	}
-	if len(b.modules) > 0 {
-		add("RUN apk add "+webLibrary.name, b.base.with(webLibrary).database(architecture))
-		add("RUN npm ci --omit=dev", append(moduleFiles(b.modules), file{"srv/node_modules/.cache/bundle", noise("modules", 2600)})...)
+	if len(b.added) > 0 {
+		add("RUN apk add nginx libwebp", b.base.with(b.added...).database(architecture))
+		add("COPY assets/ /srv/", file{"srv/assets/bundle", noise("assets", 2600)})
 	}
 	add("COPY build/"+name+" /usr/local/bin/", file{"usr/local/bin/" + name, noise(b.revision()+architecture, b.kib)})
 	config.Config.Entrypoint, config.Config.User, config.Config.WorkingDir = []string{"/usr/local/bin/" + name}, "10001", "/srv"

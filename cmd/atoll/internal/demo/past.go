@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/opencontainers/go-digest"
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/gateway/api/contents"
@@ -62,7 +63,19 @@ func pastOf(repository string, today time.Time) (days past) {
 	return days
 }
 
-// importPast gives everything 90 days of sizes and pulls, in the way in which the restore of a backup brings them.
+func (f *filler) timeOf(b build) time.Time { return f.now.Add(-time.Duration(b.hoursAgo) * time.Hour) }
+
+// backdate notes that a build has pushed a tag, or without one a manifest.
+func (f *filler) backdate(b build, pushed digest.Digest, tag string) {
+	account := "user:" + b.who
+	if _, isRobot := f.robotSecrets[b.who]; isRobot {
+		account = "robot:" + b.who
+	}
+	target := &proto.Target{Digest: pushed.String(), Tag: tag, PushedUnixMs: f.timeOf(b).UnixMilli()}
+	f.pushes = append(f.pushes, &proto.ImportedRecord{Repository: b.repository, Target: target, Account: account})
+}
+
+// importPast gives everything 90 days of pushes, sizes and pulls, in the way in which the restore of a backup brings them.
 func (f *filler) importPast(ctx context.Context) error {
 	repositories, err := contents.ListRepositories.Call(ctx, f.operate, contents.ListRepositoriesInput{})
 	if err != nil {
@@ -91,7 +104,7 @@ func (f *filler) importPast(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return f.importPart(ctx, &proto.Import{Records: f.pushes})
 }
 
 // pullsOfImages divides the pulls of a repository among its images, in the proportions of today's.
@@ -123,6 +136,10 @@ func (f *filler) importDays(ctx context.Context, scope string, days *past, whole
 		})
 	}
 	part.Records = f.pullsOfImages(scope, total.Usage.Pulls)
+	return f.importPart(ctx, part)
+}
+
+func (f *filler) importPart(ctx context.Context, part *proto.Import) error {
 	encoded, err := pb.Marshal(part)
 	if err != nil {
 		return err

@@ -25,7 +25,6 @@ type system struct {
 const (
 	apk = "apk/alpine"
 	deb = "deb/debian"
-	npm = "npm"
 )
 
 var (
@@ -41,19 +40,19 @@ var (
 	}}
 	// oldAlpine lacks some fixes.
 	oldAlpine = alpine.with(software{apk, "libssl3", "3.3.2-r1", "Apache-2.0"})
-	// webLibrary is what the shop's pages install beside their modules.
-	webLibrary = software{apk, "libwebp", "1.4.0-r0", "BSD-3-Clause"}
-	// webModules are those of the shop's pages.
-	webModules = []software{
-		{npm, "cookie", "0.7.1", "MIT"}, {npm, "express", "4.21.2", "MIT"}, {npm, "lodash", "4.17.21", "MIT"}, {npm, "pino", "9.5.0", "MIT"},
-		{npm, "qs", "6.13.0", "BSD-3-Clause"}, {npm, "react", "19.0.0", "MIT"}, {npm, "react-dom", "19.0.0", "MIT"},
+	// webPackages are what the shop's pages install. They have no modules of a language, for which the demo has no advisories.
+	webPackages = []software{
+		{apk, "libwebp", "1.4.0-r0", "BSD-3-Clause"}, {apk, "libpng", "1.6.44-r0", "Libpng"}, {apk, "nginx", "1.26.2-r4", "BSD-2-Clause"},
+		{apk, "pcre2", "10.43-r0", "BSD-3-Clause"}, {apk, "brotli-libs", "1.1.0-r2", "MIT"},
 	}
 )
 
-// with returns the system with another package, or with another version of one.
-func (s system) with(added software) system {
-	others := slices.DeleteFunc(slices.Clone(s.packages), func(p software) bool { return p.name == added.name })
-	s.packages = append(others, added)
+// with returns the system with more packages, or with other versions of some.
+func (s system) with(added ...software) system {
+	isReplaced := func(p software) bool {
+		return slices.ContainsFunc(added, func(a software) bool { return a.name == p.name })
+	}
+	s.packages = append(slices.DeleteFunc(slices.Clone(s.packages), isReplaced), added...)
 	return s
 }
 
@@ -80,12 +79,4 @@ func (s system) files(architecture string) []file {
 		s.database(architecture),
 		{"usr/lib/libraries", noise(s.id+architecture, s.kib)},
 	}
-}
-
-// moduleFiles are the files by which npm knows what is installed.
-func moduleFiles(modules []software) (files []file) {
-	for _, m := range modules {
-		files = append(files, file{"srv/node_modules/" + m.name + "/package.json", encode(object{"name": m.name, "version": m.version, "license": m.license})})
-	}
-	return files
 }
