@@ -7,6 +7,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/audit"
 	"github.com/atollregistry/atoll/gateway/errcode"
+	"github.com/atollregistry/atoll/gateway/inprocess"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/redirect"
 	"github.com/atollregistry/atoll/gateway/reference"
@@ -36,7 +37,7 @@ func (g *gateway) checkAudit(x *exchange) error {
 // audit records the request. Reads are recorded only if the operator wants that, and requests without credentials
 // never: most clients begin with one to get the challenge.
 func (g *gateway) audit(x *exchange, status int, err error) {
-	if g.cfg.Audit == nil {
+	if g.cfg.Audit == nil || inprocess.IsTrial(x.r) {
 		return
 	}
 	event := x.auditEvent(status, err, g.cfg.AuditPulls)

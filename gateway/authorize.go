@@ -41,7 +41,7 @@ var neededRights = map[operation]map[string]policy.Rights{
 func (g *gateway) authorize(ctx context.Context, x *exchange) (context.Context, error) {
 	switch {
 	case isInside(x.r):
-		return ctx, g.permitInside(x)
+		return ctx, g.permitInside(ctx, x)
 	case g.auth == nil:
 		return ctx, nil
 	case x.operation == opRoot:
@@ -59,12 +59,16 @@ func (g *gateway) authorize(ctx context.Context, x *exchange) (context.Context, 
 }
 
 // permitInside checks the rights for a request that the node makes itself, on behalf of somebody who has logged in.
-func (g *gateway) permitInside(x *exchange) error {
+func (g *gateway) permitInside(ctx context.Context, x *exchange) error {
 	x.who, _ = inprocess.Sender(x.r)
 	if g.auth == nil || isOperator(x.r) || x.operation == opBase || x.operation == opCatalog {
 		return nil // The catalog lists only what the sender may pull.
 	}
-	return g.checkRights(x.who, x.repository, neededRights[x.operation][x.r.Method])
+	needed := neededRights[x.operation][x.r.Method]
+	if inprocess.IsTrial(x.r) {
+		return g.permitRepository(ctx, x, needed)
+	}
+	return g.checkRights(x.who, x.repository, needed)
 }
 
 // permit is authorize without the challenge.

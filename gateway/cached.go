@@ -126,7 +126,7 @@ func (g *gateway) takeShort(ctx context.Context, x *exchange) bool {
 }
 
 // copies reports whether the client must not take what an upstream has for this registry's content.
-func (x *exchange) copies() bool { return isInside(x.r) || upstream.IsCopy(x.r.UserAgent()) }
+func (x *exchange) copies() bool { return isOwnWork(x.r) || upstream.IsCopy(x.r.UserAgent()) }
 
 // mayBePushing reports whether the client may be asking what its first push to a repository can leave out.
 func (x *exchange) mayBePushing() bool {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/atollregistry/atoll/gateway/inprocess"
 	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -62,7 +63,7 @@ func (g *gateway) checkHeld(ctx context.Context, x *exchange, c *gate.Case, mani
 	}
 	loggedIn := g.auth != nil && x.who.Subject.Kind != policy.Anonymous
 	// The first pusher may read the image to sign it, but may not have the node copy it elsewhere.
-	maySign := !banned && g.auth != nil && !isInside(x.r) && g.mayPush(x)
+	maySign := !banned && g.auth != nil && !isOwnWork(x.r) && g.mayPush(x)
 	if loggedIn && maySign {
 		pusher, err := g.cfg.Gates.FirstPusher(x.repository, manifest)
 		if err != nil {
@@ -105,7 +106,7 @@ func (g *gateway) exempt(ctx context.Context, x *exchange, c *gate.Case, byRight
 			return fmt.Errorf("%w: %w", refusal.ErrAudit, err)
 		}
 	}
-	if !cutOff || g.cfg.Audit == nil {
+	if (!cutOff || g.cfg.Audit == nil) && !inprocess.IsTrial(x.r) {
 		if err := g.cfg.Gates.Exempt(ctx, c, x.who.Name(), byRight); err != nil {
 			return fmt.Errorf("record the read of %s: %w", c.Digest, err)
 		}

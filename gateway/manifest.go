@@ -15,6 +15,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/gateway/errcode"
 	"github.com/atollregistry/atoll/gateway/headers"
+	"github.com/atollregistry/atoll/gateway/inprocess"
 	"github.com/atollregistry/atoll/gateway/internal/bodies"
 	"github.com/atollregistry/atoll/gateway/manifests"
 	"github.com/atollregistry/atoll/gateway/reference"
@@ -40,6 +41,9 @@ func (g *gateway) getManifest(ctx context.Context, x *exchange) error {
 	gated, err := g.checkGates(ctx, x, manifest, stale.Happened())
 	if err != nil {
 		return err
+	}
+	if inprocess.IsTrial(x.r) {
+		return g.endTrialOfPull(x, manifest)
 	}
 	digest := manifest.GetDigest()
 	if err := g.tellImported(ctx, x, digest); err != nil {
@@ -110,6 +114,9 @@ func (g *gateway) lookUpManifest(ctx context.Context, x *exchange) (*proto.Manif
 
 // putManifest answers PUT of a manifest by tag or digest. By digest, tag parameters name tags to move in the same step.
 func (g *gateway) putManifest(ctx context.Context, x *exchange) error {
+	if inprocess.IsTrial(x.r) {
+		return g.unlessCached(g.endTrialOfPush)(ctx, x)
+	}
 	tags, err := x.tagsToMove()
 	if err != nil {
 		return err

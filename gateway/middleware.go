@@ -19,6 +19,8 @@ import (
 	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/connection"
+	"github.com/atollregistry/atoll/gateway/inprocess"
+	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/metadata"
 )
@@ -44,6 +46,9 @@ func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 
 	err := g.run(r.Context(), x)
+	if inprocess.IsTrial(r) {
+		x.who = login.Identity{} // Nobody has logged in, and neither the log nor the account may say so.
+	}
 	g.auth.NoteUse(&x.who)
 	if bodyErr := x.body.failed(); bodyErr != nil && !x.w.started() {
 		// The missing body is the cause, whatever else failed.

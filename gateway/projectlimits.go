@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/atollregistry/atoll/gateway/inprocess"
 	"github.com/atollregistry/atoll/gateway/internal/budget"
 	"github.com/atollregistry/atoll/gateway/push"
 )
@@ -19,7 +20,7 @@ type Room budget.Room
 
 // isLimited leaves out restores, imports and mirrors, which operators have asked for.
 func (g *gateway) isLimited(x *exchange) bool {
-	return g.cfg.ProjectLimits != nil && !isOperator(x.r)
+	return g.cfg.ProjectLimits != nil && !isOperator(x.r) && !inprocess.IsTrial(x.r)
 }
 
 // paced holds back the requests of a project that makes too many changes, before their bodies are read. A blob is one change, and

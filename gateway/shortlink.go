@@ -18,6 +18,9 @@ func (g *gateway) wantsPage(x *exchange) bool {
 // serveUnknownPath leads a browser from a name like /shop/web to its page, and refuses all else. It looks nothing up, so that
 // the answer does not tell whether a private repository exists.
 func (g *gateway) serveUnknownPath(x *exchange) error {
+	if x.r.URL.Path == "/metrics" && !g.wantsPage(x) {
+		return refusal.New(refusal.ErrRouteUnknown, "no such endpoint: each node has its metrics at its own port, operations.listen (docs/monitoring.md)", nil)
+	}
 	if !g.wantsPage(x) || !isReading(x.r.Method) {
 		return refusal.ErrRouteUnknown
 	}

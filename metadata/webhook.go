@@ -78,9 +78,20 @@ func (c *commandTx) putWebhook(command *proto.PutWebhook) error {
 	return webhookTable.put(c, next)
 }
 
-// webhookLevel returns the level that a webhook's actions require: older releases would not send their events.
+const (
+	// TopicProblem is the action of webhooks for the problems in the status.
+	TopicProblem = "problem"
+	// WebhookFormatChat is the format of webhooks that send a line of text.
+	WebhookFormatChat = "chat"
+	// chatLevel is the level from which a webhook can have either.
+	chatLevel = 7
+)
+
+// webhookLevel returns the level that a webhook's actions and format require: older releases would not send their events.
 func webhookLevel(command *proto.Command) uint32 {
 	switch actions := command.GetPutWebhook().GetWebhook().GetActions(); {
+	case slices.Contains(actions, TopicProblem), command.GetPutWebhook().GetWebhook().GetFormat() == WebhookFormatChat:
+		return chatLevel
 	case slices.Contains(actions, TopicWithdrawal):
 		return SightingsLevel
 	case slices.Contains(actions, TopicBan), slices.Contains(actions, TopicException), slices.Contains(actions, TopicSigner):

@@ -19,7 +19,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		return nil, err
 	}
 	feed, eventCapability := openEvents(c, a)
-	hooks, webhookCapability := openWebhooks(c, feed, public)
+	hooks, webhookCapability := openWebhooks(c, feed, public, p.operations)
 	space, retentionCapability := openRetention(c)
 	verifier := trust.New(c.store, c.blobs)
 	inventory, inventoryCapability := openInventory(c, p.layerReader)

@@ -24,6 +24,7 @@ func (p *parts) newOperations() *operator.Operations {
 	return &operator.Operations{
 		Access: access.Access{
 			Trail: p.trail, Store: p.store, External: access.ExternalIdentitiesOf(p.cfg.Auth), Now: p.peers.Now, Workloads: &p.logins.workloads,
+			Gateway:  &p.untraced,
 			Recorder: p.logins.recorder, Directory: p.logins.directory, Htpasswd: p.logins.htpasswd, Guesses: &p.logins.guesses, Address: p.registryAddress,
 			SessionLife: p.cfg.Auth.SessionLife, SessionIdle: p.cfg.Auth.SessionIdle,
 			NoPasswords: p.cfg.Auth.RefusePasswords == settings.RefuseEverybody, MinPasswordLength: p.cfg.Auth.MinPasswordLength,

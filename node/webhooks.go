@@ -16,7 +16,7 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-func openWebhooks(c *core, feed *events.Events, public *url.URL) (*webhook.Webhooks, capability) {
+func openWebhooks(c *core, feed *events.Events, public *url.URL, status webhook.ProblemSource) (*webhook.Webhooks, capability) {
 	cfg := webhook.Config{Store: c.store, Changes: feed.Changes, Registry: c.self.RegistryUrl, Log: c.component("webhook")}
 	if public != nil {
 		cfg.Registry = public.String()
@@ -32,7 +32,11 @@ func openWebhooks(c *core, feed *events.Events, public *url.URL) (*webhook.Webho
 		problems: func(context.Context) (problems, notes []string, err error) {
 			return webhook.Problems(c.store, time.Now())
 		},
-		serve:     hooks.SendPulls,
+		serve: hooks.SendPulls,
+		work: func(ctx context.Context) error {
+			hooks.SendProblems(ctx, status)
+			return nil
+		},
 		lead:      []func(context.Context){while(c.hasOwnEvents, c.store.SiteChanged, hooks.Lead)},
 		restorers: map[string]restorer{metadata.DefinesWebhook: restoreWith(c.store, restoreWebhook)},
 	}

@@ -139,7 +139,7 @@ func TestDumpAndApply(t *testing.T) {
 	s.apply("projects: {base: }", "--prune", "project payments: it is not in the files, but has repositories")
 	s.apply("projects: {}\nusers: {}", "--prune", "the files name no setting")
 	s.atoll("project member add payments user:max --role reader")
-	s.apply("projects: {payments: }\nusers: {lea: }\nrobots: {robot$payments+ci: {secret: {file: new}}}\nupstreams: {}\nsettings: {}", "--prune",
+	s.apply("projects: {payments: }\nusers: {lea: }\nrobots: {robot$payments+ci: {secret: {file: new}}}\nupstreams: {}\nsettings: {}", "--prune --force",
 		"remove project base", "remove user max", "- user:max", "!- group:payments", "quota none", "- secret", "remove upstream cache", "unset (was 14d)", "!mirror", "changes made")
 	s.as("robot$payments+ci", oldSecret)
 	s.http(401, "GET", "/v2/", "")
@@ -282,7 +282,7 @@ projects: {closes: , opens: {visibility: internal}}`, "")
 	s.has("the dump", s.dump(), "bob")
 
 	s.http(200, "POST", "/api/v1/accounts", `{"name":"made","kind":"robot"}`, "Content-Type", "application/json")
-	s.apply("robots: {root: {disabled: true}}", "", "have seen the secrets of made:", "1 change made")
+	s.apply("robots: {root: {disabled: true}}", "--force", "have seen the secrets of made:", "1 change made")
 }
 
 func TestTwoClustersShareAFile(t *testing.T) {

@@ -25,12 +25,14 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/pull"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/refuse"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/reporter"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/rules"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/sealkeys"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/signers"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/standbys"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/topics"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/trust"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/uploads"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/why"
 	"github.com/atollregistry/atoll/cmd/atoll/manual"
 	"github.com/atollregistry/atoll/cmd/atoll/mirrors"
 	"github.com/atollregistry/atoll/cmd/atoll/moving"
@@ -91,7 +93,7 @@ func imageSection(short *shortNames) cli.Section {
 	return cli.Section{Title: "Work with images", Commands: []*cobra.Command{
 		short.into(contents.NewRepositoryCommand(), contents.NewUsageCommand, uploads.NewCommand, access.NewAccessCommand, events.NewCommand),
 		short.into(image, contents.NewCopyCommand, moving.NewImportCommand, moving.NewExportCommand, pull.NewCommand),
-		contents.NewTagCommand(), contents.NewSearchCommand(), contents.NewDeleteCommand(), reporter.NewCommand(), events.NewLogCommand(),
+		contents.NewTagCommand(), contents.NewSearchCommand(), contents.NewDeleteCommand(), reporter.NewCommand(), events.NewLogCommand(), why.NewCommand(),
 	}}
 }
 
@@ -101,7 +103,7 @@ func teamSection(short *shortNames) cli.Section {
 		projects.NewCommand(), access.NewUserCommand(), access.NewRobotCommand(), issuers.NewCommand(),
 		short.into(access.NewPolicyCommand(), access.NewGroupCommand),
 		short.into(security, contents.NewFindCommand, advisories.NewCommand, contents.NewInventoryCommand, signers.NewCommand),
-		gates.NewCommand(), cluster.NewRetentionCommand(), events.NewWebhookCommand(),
+		gates.NewCommand(), cluster.NewRetentionCommand(), rules.NewImmutableCommand(), events.NewWebhookCommand(),
 	}}
 }
 
@@ -133,6 +135,10 @@ func clusterSection(short *shortNames) cli.Section {
 	whole.AddCommand(sealkeys.NewCommand())
 	short.into(whole, cluster.NewRestoreCommand, newRecoverCommand, cluster.NewContinueCommand, refuse.NewCommand)
 	short.into(whole, cluster.NewTaskCommand, debug.NewCommand, benchmark.NewCommand)
+	cli.Divide(whole, "Daily work", "settings dump apply address gc task")
+	cli.Divide(whole, "Check and tune", "verify scrub repair rebalance bench debug")
+	cli.Divide(whole, "Keys and certificates", "ca certs keys seal")
+	cli.Divide(whole, "After a disaster (read 'atoll help recover' first)", "freeze unfreeze refill restore recover continue refuse")
 
 	return cli.Section{Title: "Look after a cluster", Commands: []*cobra.Command{
 		cluster.NewStatusCommand(), node, whole, cluster.NewBackupCommand(), cluster.NewUpgradeCommand(),

@@ -72,7 +72,7 @@ func TestCopiesByANode(t *testing.T) {
 
 	source.On("/tags/list", registrytest.Hang())
 	s.submit(200, "import", "do=save&user=ann&password=s3cret&url="+source.URL)
-	s.atoll("robot disable ci")
+	s.atoll("robot disable ci --force")
 	s.awaitOutput("task list --json", "disabled or removed")
 	s.atoll("robot enable ci")
 

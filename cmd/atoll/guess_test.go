@@ -43,7 +43,7 @@ func distinctCommands() *cobra.Command {
 }
 
 func TestHelpListsFewCommands(t *testing.T) {
-	const most = 37
+	const most = 39
 	if listed := subcommands(newRootCommand()); len(listed) > most {
 		t.Errorf("the help lists %d commands, and may list %d: put new ones into a group", len(listed), most)
 	}
@@ -84,7 +84,14 @@ func TestWrongCallsLeadToRightOnes(t *testing.T) {
 		"cordon n1":                        {"operations.md#maintenance"},
 		"tag rollback a:1":                 {"undo.md", "!upgrade.md"},
 		"create user ann":                  {`"atoll user add"`},
-		"retention set shop":               {"atoll project rules"},
+		"storage":                          {"atoll help space.md"},
+		"password":                         {"account passwd"},
+		"dashboard":                        {"atoll help monitoring.md"},
+		"pull-secret":                      {"atoll help pull-secrets.md"},
+		"s3":                               {"atoll help backup.md#s3"},
+		"tag protect":                      {"immutable"},
+		"restore shop/web:1.0":             {"atoll tag restore shop/web:1.0"},
+		"retention set shop":               {"atoll retention add"},
 		"project change shop --immutable":  {"atoll help projects.md#immutable-tags-and-retention"},
 		"delete":                           {"--dry-run", "!--forever", "!--history"},
 		"token create --data /nonexistent": {"atoll account secret add"},

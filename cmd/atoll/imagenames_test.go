@@ -34,6 +34,10 @@ var namingCommands = []namedUse{
 	{"log", "--repository NAME", "REPO"}, {"events", "--repository NAME", "REPO"},
 	{"retention plan", "NAME --json", "LISTED"}, {"retention run", "NAME --json", `"manifests": COUNT`},
 	{"upload list", "NAME", "LISTED"}, {"upload cancel", "NAME", "cancelled COUNT"},
+	{"why", "NAME:v1 --json", "REPO:v1"},
+	{"retention add", "NAME --keep-newest 9 --dry-run", "REPO"}, {"immutable add", "NAME --tags v9 --dry-run", "REPO"},
+	{"gate add", "NAME --signed-by release --dry-run", "REPO"},
+	{"retention remove", "NAME", "for REPO, so"}, {"immutable remove", "NAME", "for REPO, so"}, {"gate remove", "NAME", "for REPO, so"},
 	{"gate check", "NAME:v1", "REPO@sha256:DIGEST"}, {"gate report", "NAME", "REPO:v1"},
 	{"gate ban", "NAME:v1 --reason test --dry-run --json", "DIGEST"}, {"gate except", "NAME:v1 --reason test --ttl 1h --dry-run --json", "DIGEST"},
 	{"warm", "NAME:v1 --group hosts", "REPO:v1"}, {"warm stop", "NAME:v1 --group hosts", "REPO:v1"},
@@ -61,6 +65,7 @@ var namingRoutes = []namedUse{
 	{"POST /api/v1/gates/bans", `{"image": "NAME:v1", "reason": "test", "dry_run": true}`, "DIGEST"},
 	{"POST /api/v1/gates/exceptions", `{"image": "NAME:v1", "reason": "test", "ttl_seconds": 60, "dry_run": true}`, "DIGEST"},
 	{"POST /api/v1/advisories", `{"source": "NAME:v1"}`, "from REPO:v1"},
+	{"POST /api/v1/why", `{"image": "NAME:v1"}`, "REPO:v1"},
 	{"GET /ui/", "?search=NAME:v1", "REPO"},
 }
 
@@ -186,7 +191,7 @@ func (s namedSite) tryNames(use namedUse, send func(what, with string) string) {
 		if repository == cachedName {
 			count, listed = "0", `^[^/]*$`
 		}
-		says := strings.NewReplacer(" REPO", " "+repository, "REPO", `(^|[\s">])`+repository, "DIGEST", digest[:12], "COUNT", count, "LISTED", listed)
+		says := strings.NewReplacer(" REPO", " "+repository, "REPO", `(^|[\s">\[])`+repository, "DIGEST", digest[:12], "COUNT", count, "LISTED", listed)
 		return answer, regexp.MustCompile(says.Replace(use.says)).MatchString(answer)
 	}
 	for _, host := range []string{"other.invalid", "other.invalid:5000"} {

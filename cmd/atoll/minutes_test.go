@@ -47,7 +47,7 @@ func TestMinutesAreQuestionedWhereTheyDelete(t *testing.T) {
 	const rules = `retention: [{repositories: ["team/**"], keep: {pushed-within: 6m, pulled-within: 6m}, untagged-after: 6m}]`
 	all := []string{"keep.pushed-within" + doubtOfMinutes, "keep.pulled-within" + doubtOfMinutes, "untagged-after" + doubtOfMinutes}
 	s.atoll("project add team")
-	accepts("apply --dry-run -f "+file(fmt.Sprintf("policy:\n  rules: []\n  %s\n", rules)), all...)
+	accepts("apply --dry-run --force -f "+file(fmt.Sprintf("policy:\n  rules: []\n  %s\n", rules)), all...)
 	accepts("apply --dry-run -f "+file(fmt.Sprintf("projects:\n  team:\n    rules:\n      %s\n", rules)), all...)
 	accepts("project rules team "+file(rules), all...)
 	accepts("policy set --dry-run "+file("rules: []\n"+rules), all...)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,6 +18,9 @@ import (
 
 // renamedCommands are shown with another name than in 0.1.0, where that name is an alias now.
 var renamedCommands = map[string]string{"atoll robot add": "create"}
+
+// formerAliases were aliases in a release, and are commands now that also do what the alias did.
+var formerAliases = []string{"atoll gate remove"}
 
 // offeredPath is what a command was called in 0.1.0. It fails if it is not called that any more.
 func offeredPath(t *testing.T, cmd *cobra.Command) (path, name string) {
@@ -53,7 +57,7 @@ func offeredCommands(t *testing.T, today offers) {
 			}
 		}
 		for _, alias := range append([]string{cmd.Name()}, cmd.Aliases...) {
-			if alias != name {
+			if alias != name || slices.Contains(formerAliases, path) {
 				today.add(t, "alias "+cmd.Parent().CommandPath()+" "+alias, name)
 			}
 		}

@@ -35,6 +35,6 @@ func TestProjectsWarnOfSurprises(t *testing.T) {
 	s.http(200, "POST", "/api/v1/accounts", `{"name": "pay+cd", "kind": "robot"}`, "Content-Type", "application/json")
 	warns("robot enable pay+cd", "!is known to")
 	warns("project member add pay robot:root --role=reader --without-owner", "a former owner has seen the secrets of pay+cd:")
-	warns("robot disable root --disable-robots")
+	warns("robot disable root --disable-robots --force")
 	warns("robot enable pay+cd", "a secret of pay+cd is known to robot:root")
 }

@@ -67,6 +67,9 @@ func remoteCommands() []remoteCommand {
 		{command: "usage", args: "app"}, {command: "log", args: "--since 1h"}, {command: "delete", args: "{host}/a*:t* --forever"}, {command: "gc", args: "--skip-grace"},
 		{command: "delete", args: "127.0.0.1:1/app:one", refused: "is not the registry that this command asks"},
 		{command: "retention plan"}, {command: "retention pause"}, {command: "retention resume"}, {command: "retention run"},
+		{command: "retention add", args: "ci/** --keep-newest 9"}, {command: "retention list"}, {command: "retention remove", args: "ci/**"},
+		{command: "immutable add", args: "ci/** --tags v*"}, {command: "immutable list"}, {command: "immutable remove", args: "ci/**"},
+		{command: "gate add", args: "ci/** --severity high"}, {command: "gate remove", args: "ci/**"}, {command: "why", args: "ci/app:one --push"},
 		{command: "settings list"}, {command: "settings set", args: "retention.history 7d"}, {command: "settings unset", args: "retention.history"},
 
 		{command: "user add", args: "ann"}, {command: "user list"}, {command: "user passwd", args: "ann"}, {command: "user groups", args: "ann --add developers"},

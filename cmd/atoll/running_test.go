@@ -109,7 +109,8 @@ func TestReporterHoldsAndLearnsOnlyItsOwn(t *testing.T) {
 		return fmt.Sprint(&out, err)
 	}
 	s.has("without the permission", report("HOST/shop/app:v1"), "may not report")
-	s.policy(`rules: [{repositories: ["shop/**"], subjects: ["group:prod:shop"], rights: [report]}]`)
+	s.policy(`rules: [{repositories: ["shop/**"], subjects: ["group:prod:shop"], rights: [report]},
+		{repositories: ["**"], subjects: ["robot:root"], rights: [operate]}]`)
 	s.has("with it", report("HOST/shop/app:v1"), "1 new")
 	ofPay := func(name string) string {
 		report("HOST/shop/app:v1")

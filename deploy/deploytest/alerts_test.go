@@ -157,6 +157,12 @@ func TestAlertsOfACluster(t *testing.T) {
 	p.expect("all are dead", "AtollDown")
 }
 
+func TestAlertOfTwoVoters(t *testing.T) {
+	runsNodes(t)
+	needPromtool(t)
+	watch(t, nodetest.Start(t, 2, func(cfg *node.Config) { cfg.Capacity = capacity })).expect("the cluster has two nodes", "AtollTwoVoters")
+}
+
 func TestAlertsOfMaintenanceAndRoom(t *testing.T) {
 	runsNodes(t)
 	needPromtool(t)

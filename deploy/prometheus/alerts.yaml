@@ -186,6 +186,15 @@ groups:
           description: "'atoll status' says what it survives, and why. Bring missing nodes back, or add the space that old blobs lack for more parity."
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollfewerfailuressurvived
 
+      - alert: AtollTwoVoters
+        expr: max by (namespace, job) (atoll_voters and on (namespace, job, instance) atoll_ready == 1) == 2
+        for: 60m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has only two voters, and survives the loss of neither."
+          description: Add a third node or a witness.
+          runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atolltwovoters
+
       - alert: AtollZoneLossNotSurvived
         expr: |-
           max by (namespace, job) ((atoll_survives_zone_expected - atoll_survives_zone) and on (namespace, job, instance) atoll_ready == 1) > 0

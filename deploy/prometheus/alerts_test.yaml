@@ -204,6 +204,18 @@ tests:
         eval_time: 70m
         exp_samples: [{labels: 'ALERTS{alertname="AtollFewerFailuresSurvived",alertstate="firing",severity="warning",job="atoll"}', value: 1}]
 
+  - name: AtollTwoVoters
+    interval: 1m
+    input_series:
+      - {series: 'atoll_ready{job="atoll",instance="n1"}', values: 1x71}
+      - {series: 'atoll_voters{job="atoll",instance="n1"}', values: 3x9 2x61}
+    alert_rule_test:
+      - {alertname: AtollTwoVoters, eval_time: 69m, exp_alerts: []}
+    promql_expr_test:
+      - expr: ALERTS{alertname="AtollTwoVoters"}
+        eval_time: 70m
+        exp_samples: [{labels: 'ALERTS{alertname="AtollTwoVoters",alertstate="firing",severity="warning",job="atoll"}', value: 1}]
+
   - name: AtollZoneLossNotSurvived
     interval: 1m
     input_series:

@@ -37,13 +37,20 @@ var usualWords = map[string]string{
 	"unban allowlist cve-allowlist":        "gates#bans-and-exceptions",
 	"undrain":                              "operations#remove-a-node",
 	"lifecycle autoprune":                  "retention",
+	"dashboard grafana monitor monitoring": "monitoring web-ui",
+	"ui gui":                               "web-ui",
+	"pull-secret imagepullsecret":          "pull-secrets",
+	"storage disk":                         "space requirements",
+	"s3 bucket":                            "backup#s3",
+	"label":                                "retention#expire-tags-by-a-label",
+	"chat slack mattermost":                "webhooks#tell-a-chat",
 	"tls cert certificate":                 "tls",
 	// These fit only after their subject.
-	"tag+lock image+lock":                "projects#immutable-tags-and-retention",
-	"tag+expire image+expire":            "retention",
-	"upgrade+rollback cluster+rollback":  "upgrade#go-back",
-	"cluster+lock":                       "operations#freeze-the-registry",
-	"project+readonly project+read-only": "projects#members",
+	"tag+lock image+lock tag+protect image+protect": "projects#immutable-tags-and-retention",
+	"tag+expire image+expire":                       "retention",
+	"upgrade+rollback cluster+rollback":             "upgrade#go-back",
+	"cluster+lock":                                  "operations#freeze-the-registry",
+	"project+readonly project+read-only":            "projects#members",
 }
 
 // About returns the sections that are about a word, or none: a search finds something for nearly every word, but seldom what was meant.

@@ -16,7 +16,7 @@ func pages() []Section {
 }
 
 func TestManualFitsItsBudget(t *testing.T) {
-	const budget = 60_000
+	const budget = 55_000
 	words := 0
 	for _, page := range pages() {
 		if page.Page != "commands" && page.Page != "configuration" { // These are generated.

@@ -30,6 +30,11 @@ func Sender(r *http.Request) (who login.Identity, known bool) {
 	return who, known
 }
 
+type trialKey struct{}
+
+// IsTrial reports whether a request only asks what its sender would be told.
+func IsTrial(r *http.Request) bool { return r.Context().Value(trialKey{}) != nil }
+
 // Transport is an http.RoundTripper that has a handler answer. Bodies stream both ways, and no pull is redirected.
 type Transport struct {
 	Handler http.Handler
@@ -37,6 +42,8 @@ type Transport struct {
 	Who login.Identity
 	// Address is from where Who has asked for the work, without a port; empty for none.
 	Address string
+	// Trial has a GET or PUT of a manifest meet all checks of a client's, and end with 204 instead of being served or stored.
+	Trial bool
 }
 
 // RoundTrip implements http.RoundTripper. The handler runs until it is done, the request's context ends, or the answer is closed.
@@ -69,6 +76,9 @@ func (t Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // received returns a client's request as a server would see it.
 func (t Transport) received(ctx context.Context, r *http.Request) *http.Request {
+	if t.Trial {
+		ctx = context.WithValue(ctx, trialKey{}, true)
+	}
 	r = r.Clone(ctx)
 	r.RequestURI, r.RemoteAddr = r.URL.RequestURI(), net.JoinHostPort(t.Address, "0")
 	r.Proto, r.ProtoMajor, r.ProtoMinor = "HTTP/2.0", 2, 0 // as there, a refused body need not be read

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/http"
+	"path"
 	"strconv"
 	"strings"
 	"time"
@@ -28,6 +29,8 @@ type policyView struct {
 type checkView struct {
 	Subject, Image string
 	Answer         *policyCheck
+	// Pull and Push say whether those requests would work now. An auditor gets neither.
+	Pull, Push *trial
 	// User is the answer without a repository.
 	User *struct {
 		Subject   string                    `json:"subject"`
@@ -39,6 +42,14 @@ type checkView struct {
 		Projects  []permissions.ProjectRole `json:"projects"`
 		Warnings  []string                  `json:"warnings"`
 	}
+}
+
+// trial says whether a request would work.
+type trial struct {
+	Image   string   `json:"image"`
+	Allowed bool     `json:"allowed"`
+	Reason  string   `json:"reason"`
+	Notes   []string `json:"notes"`
 }
 
 func (p *Pages) showPolicy(w http.ResponseWriter, r *http.Request) {
@@ -57,11 +68,16 @@ func (p *Pages) showCheck(w http.ResponseWriter, r *http.Request) {
 	case shown.Image == "":
 		fault = p.ask(r, http.MethodGet, query("/users/check", "user", shown.Subject), nil, &shown.User)
 	default:
-		subject := shown.Subject
-		if !strings.Contains(subject, ":") && subject != "anonymous" {
-			subject = "user:" + subject
+		check := func(subject string) error {
+			return p.ask(r, http.MethodGet, query("/policy/check", "subject", subject, "repository", shown.Image), nil, &shown.Answer)
 		}
-		fault = p.ask(r, http.MethodGet, query("/policy/check", "subject", subject, "repository", shown.Image), nil, &shown.Answer)
+		if fault = check(shown.Subject); fault != nil && !strings.Contains(shown.Subject, ":") { // No account has that name.
+			fault = check("user:" + shown.Subject)
+		}
+		if strings.ContainsAny(path.Base(shown.Image), ":@") { // Without these answers, the page still has the permissions.
+			_ = p.ask(r, http.MethodPost, "/why", map[string]any{"image": shown.Image, "account": shown.Subject}, &shown.Pull)
+			_ = p.ask(r, http.MethodPost, "/why", map[string]any{"image": shown.Image, "account": shown.Subject, "push": true}, &shown.Push)
+		}
 	}
 	p.showAfter(w, r, "check", view{Title: "Check access", Section: "access", Page: shown}, fault)
 }

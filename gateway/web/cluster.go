@@ -67,6 +67,10 @@ func (p *Pages) controlCluster(w http.ResponseWriter, r *http.Request) error {
 	switch what {
 	case "freeze":
 		return backUnless(w, call(p, r, freeze.FreezeCluster, api.WithBody(freeze.NewFreeze{Reason: formText(r, "reason")}), nil), "cluster", what)
+	case "remove":
+		if err := p.confirmRemoval(r, name); err != nil {
+			return err
+		}
 	case "unfreeze":
 		method, path = http.MethodDelete, "/freeze"
 	case "maintain":
@@ -89,6 +93,18 @@ func (p *Pages) controlCluster(w http.ResponseWriter, r *http.Request) error {
 		err = refusedForm(removal.Refusal)
 	}
 	return backUnless(w, err, "cluster", what)
+}
+
+// confirmRemoval refuses a removal after which the cluster survives less, unless the form confirms that.
+func (p *Pages) confirmRemoval(r *http.Request, name string) error {
+	var drain struct {
+		Without string `json:"without"`
+	}
+	err := p.ask(r, http.MethodGet, query("/drain", "node", name), nil, &drain)
+	if err != nil || drain.Without == "" || formText(r, "survive-less") != "" {
+		return err
+	}
+	return refusedForm("nothing was removed, since " + drain.Without + ", or tick the box in the dialog")
 }
 
 func (p *Pages) showCluster(w http.ResponseWriter, r *http.Request, fault error) {

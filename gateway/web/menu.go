@@ -73,3 +73,14 @@ func (v view) Tabs() []menuLink {
 	}
 	return nil
 }
+
+// SectionTitle returns the entry of the menu that leads to the page's tab, unless the page has that title itself.
+func (v view) SectionTitle() string {
+	for _, s := range menuSections {
+		links := s.linksFor(v)
+		if len(links) > 1 && s.title != v.Title && slices.ContainsFunc(links, func(l menuLink) bool { return l.Current && l.Title == v.Title }) {
+			return s.title
+		}
+	}
+	return ""
+}

@@ -164,7 +164,7 @@ var done = map[string]string{
 	"project-add": "Project created.", "project-save": "Settings saved.", "project-remove": "Project removed.",
 	"member-add": "Member added.", "member-role": "Role changed.", "member-remove": "Member removed.", "member-leave": "You have left the project.",
 	"robot-add": "Robot added.", "robot-secret": "Secret created.", "robot-disable": "Robot disabled.", "robot-enable": "Robot enabled.", "robot-remove": "Robot removed.",
-	"immutable-add": "Rule added.", "retention-add": "Rule added.", "rule-remove": "Rule removed.", "rules-save": "Rules saved.", "gate-save": "Gate saved.",
+	"immutable-add": "Rule saved.", "retention-add": "Rule saved.", "rule-remove": "Rule removed.", "rules-save": "Rules saved.", "gate-save": "Gate saved.",
 	"edges-save": "Group saved.", "edges-remove-group": "Group removed.", "edges-remove": "Edge removed.", "edges-revoke": "Token revoked.",
 	"edges-rotate": "The group has a new key.",
 	"edges-warm":   "The edges fetch the image.", "edges-stop": "The image is no longer kept warm.", "edges-rule": "Rule added.", "edges-remove-rule": "Rule removed.",

@@ -40,6 +40,7 @@ type projectView struct {
 	Robots          []account
 	Webhooks        api.List[webhooks.Webhook]
 	GateForms       []gateForm
+	RuleForms       map[string][]ruleForm
 	Signers         api.List[signers.Signer]
 	Trends          *trends
 	Shares          *shares
@@ -140,6 +141,7 @@ func (p *Pages) showProjectWith(w http.ResponseWriter, r *http.Request, name str
 		shown.Tab, v.tabs = shown.chooseTab(projectTabOf(r))
 		p.readProjectTab(r, v.Me, &shown)
 		shown.GateForms = gateFormsOf(r, shown.Project, fault != nil || result.Preview != nil)
+		shown.RuleForms = ruleFormsOf(r, shown.Project, fault != nil || result.Preview != nil)
 	}
 	if result.Preview != nil {
 		v.form = r.PostForm

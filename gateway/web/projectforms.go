@@ -84,6 +84,10 @@ func (f projectForm) change() (c projects.ProjectChange, err error) {
 	if c.Revision, err = number(f.r, "revision", 64); err != nil {
 		return c, err
 	}
+	replaced, err := number(f.r, "replaces", 16)
+	if err != nil {
+		return c, err
+	}
 	c.StopImages = formText(f.r, "stop-images") != ""
 	switch f.do {
 	case "project-save":
@@ -92,8 +96,10 @@ func (f projectForm) change() (c projects.ProjectChange, err error) {
 		c.Rules = new(strings.ReplaceAll(f.r.PostFormValue("text"), "\r\n", "\n"))
 	case "immutable-add":
 		c.AddImmutable = &projects.ImmutableEntry{Repositories: words(formText(f.r, "repositories")), Tags: tagPatterns(formText(f.r, "tags"))}
+		c.RemoveImmutable = int(replaced)
 	case "retention-add":
 		c.AddRetention, err = retentionEntry(f.r)
+		c.RemoveRetention = int(replaced)
 	case "gate-save":
 		c.EntryChange, err = gateChange(f.r)
 	case "rule-remove":

@@ -27,6 +27,10 @@ const (
 	formatCloudEvents = "cloudevents"
 )
 
+var encoders = map[string]func(event) (contentType string, body []byte, err error){
+	formatDocker: encodeDocker, formatCloudEvents: encodeCloudEvent, metadata.WebhookFormatChat: encodeChat,
+}
+
 const (
 	// maxWebhookBytes bounds a webhook's record, which every node has in memory.
 	maxWebhookBytes = 32 << 10
@@ -41,7 +45,7 @@ var (
 	// actions are those that a webhook can ask for.
 	actions = []string{
 		actionPush, actionTag, actionDelete, actionMount, actionPull, actionVulnerability, metadata.TopicBan, metadata.TopicException, metadata.TopicSigner,
-		metadata.TopicWithdrawal,
+		metadata.TopicWithdrawal, metadata.TopicProblem,
 	}
 	// ownHeaders can't be set by a webhook.
 	ownHeaders = []string{"Host", "Connection", "Content-Length", "Transfer-Encoding", "Upgrade", headerEvent, headerSignature, headerFluxSignature}
@@ -54,6 +58,9 @@ func SetDefaults(hook *proto.Webhook) {
 	if len(hook.GetRepositories()) == 0 {
 		hook.Repositories = []string{path.Join(hook.GetProject(), "**")}
 	}
+	if len(hook.GetActions()) == 0 && hook.GetFormat() == metadata.WebhookFormatChat { // People don't want to hear of each platform.
+		hook.Actions = []string{actionTag}
+	}
 	if len(hook.GetActions()) == 0 {
 		hook.Actions = []string{actionPush, actionDelete}
 	}
@@ -65,8 +72,8 @@ func Check(hook *proto.Webhook, guard outbound.Guard) error {
 		return err
 	}
 	switch {
-	case hook.GetFormat() != formatDocker && hook.GetFormat() != formatCloudEvents:
-		return fmt.Errorf("format %q is unknown: use %s or %s", hook.GetFormat(), formatDocker, formatCloudEvents)
+	case encoders[hook.GetFormat()] == nil:
+		return fmt.Errorf("format %q is unknown: use %s, %s or %s", hook.GetFormat(), formatDocker, formatCloudEvents, metadata.WebhookFormatChat)
 	case checkSecrets(hook) != nil:
 		return checkSecrets(hook)
 	case len(hook.GetRepositories()) > maxPatterns:
@@ -90,8 +97,10 @@ func Check(hook *proto.Webhook, guard outbound.Guard) error {
 			return fmt.Errorf("action %q is unknown: use %s", action, strings.Join(actions, ", "))
 		}
 	}
-	if slices.Contains(hook.GetActions(), metadata.TopicSigner) && !filterOf(hook).hasAll("**") {
-		return errors.New("the action signer is about the whole cluster: give the webhook the repositories **, or leave that action out")
+	for _, action := range []string{metadata.TopicSigner, metadata.TopicProblem} {
+		if slices.Contains(hook.GetActions(), action) && !filterOf(hook).hasAll("**") {
+			return fmt.Errorf("the action %s is about the whole cluster: give the webhook the repositories **, or leave that action out", action)
+		}
 	}
 	return cmp.Or(outbound.CheckCA(hook.GetCa()), checkURL(hook.GetUrl(), guard), checkHeaders(hook.GetHeaders()))
 }

@@ -104,9 +104,9 @@ func (c client) send(ctx context.Context, e event) attempt {
 }
 
 func (c client) post(ctx context.Context, e event) (*http.Response, error) {
-	encode := encodeDocker
-	if c.hook.GetFormat() == formatCloudEvents {
-		encode = encodeCloudEvent
+	encode := encoders[c.hook.GetFormat()]
+	if encode == nil {
+		encode = encodeDocker
 	}
 	contentType, body, err := encode(e)
 	if err != nil {

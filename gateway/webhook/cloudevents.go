@@ -12,7 +12,7 @@ var cloudTypes = map[string]string{
 	actionPush: "atoll.image.pushed", actionDelete: "atoll.image.deleted", actionPull: "atoll.image.pulled", actionTest: "atoll.image.test",
 	actionMount: "atoll.blob.mounted", actionDropped: "atoll.events.dropped", actionVulnerability: "atoll.vulnerabilities.found",
 	metadata.TopicBan: "atoll.ban.changed", metadata.TopicException: "atoll.exception.changed", metadata.TopicSigner: "atoll.signer.changed",
-	metadata.TopicWithdrawal: "atoll.withdrawal.noticed",
+	metadata.TopicWithdrawal: "atoll.withdrawal.noticed", metadata.TopicProblem: "atoll.problems.changed",
 }
 
 // cloudEvent is the envelope of CloudEvents 1.0 in JSON.
@@ -41,6 +41,7 @@ type cloudData struct {
 	Dropped        uint64       `json:"dropped,omitempty"`
 	Findings       *newFindings `json:"findings,omitempty"`
 	Trust          *trustChange `json:"trust,omitempty"`
+	Problems       []string     `json:"problems,omitempty"`
 }
 
 // encodeCloudEvent writes CloudEvents 1.0 in structured mode.
@@ -48,7 +49,7 @@ func encodeCloudEvent(e event) (contentType string, body []byte, err error) {
 	const source = "urn:atoll:registry" // Receivers know a repetition by source and id, and a recovery changes the cluster's id.
 	data := cloudData{
 		Registry: e.host(), Repository: e.GetRepository(), Tag: e.GetTag(), Digest: e.digest(), MediaType: e.GetMediaType(), Size: e.GetSize(),
-		URL: e.url(), FromRepository: e.from, Account: e.GetAccount(), Dropped: e.dropped, Findings: e.findings(), Trust: e.trust(),
+		URL: e.url(), FromRepository: e.from, Account: e.GetAccount(), Dropped: e.dropped, Findings: e.findings(), Trust: e.trust(), Problems: e.problems,
 	}
 	body, err = json.Marshal(cloudEvent{
 		SpecVersion: "1.0", ID: e.id, Source: source, Type: cloudTypes[e.action], Subject: e.GetRepository(), Time: e.time(),

@@ -35,14 +35,15 @@ type dockerEvent struct {
 		Addr       string `json:"addr,omitempty"`
 		InstanceID string `json:"instanceID,omitempty"`
 	} `json:"source"`
-	// Dropped, Findings and Trust are atoll's own.
+	// Dropped, Findings, Trust and Problems are atoll's own.
 	Dropped  uint64       `json:"dropped,omitempty"`
 	Findings *newFindings `json:"findings,omitempty"`
 	Trust    *trustChange `json:"trust,omitempty"`
+	Problems []string     `json:"problems,omitempty"`
 }
 
 func encodeDocker(e event) (contentType string, body []byte, err error) {
-	d := dockerEvent{ID: e.id, Timestamp: e.time(), Action: e.action, Dropped: e.dropped, Findings: e.findings(), Trust: e.trust()}
+	d := dockerEvent{ID: e.id, Timestamp: e.time(), Action: e.action, Dropped: e.dropped, Findings: e.findings(), Trust: e.trust(), Problems: e.problems}
 	target, request := &d.Target, e.GetRequest()
 	target.MediaType, target.Size, target.Length = e.GetMediaType(), e.GetSize(), e.GetSize()
 	target.Repository, target.FromRepository, target.Tag, target.Digest, target.URL = e.GetRepository(), e.from, e.GetTag(), e.digest(), e.url()

@@ -95,6 +95,8 @@ type event struct {
 	from string
 	// dropped is the number of changes that the webhook has missed.
 	dropped uint64
+	// problems are all that the status has; none once it is ok again.
+	problems []string
 }
 
 func (w *Webhooks) newEvent(id, action string, change *proto.Change) event {

@@ -4,7 +4,7 @@
 // time. The place moves past an event only once it is delivered or set aside in the state, and is recorded once a second. So
 // whoever leads next misses nothing and repeats at most that second, and an endpoint that is down takes no memory.
 //
-// Pulls are not on record: the node that serves one sends it, once (pulls.go).
+// Pulls are not on record: the node that serves one sends it, once (pulls.go). Nor are the problems of the status (problems.go).
 package webhook
 
 import (

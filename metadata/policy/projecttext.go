@@ -12,7 +12,7 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// RulesEdit adds entries to a project's rules, and removes some.
+// RulesEdit adds entries to a project's rules or to the policy, and removes some.
 type RulesEdit struct {
 	// Add has the immutable tags, the retention rules and the gates to add.
 	Add *proto.Policy
@@ -25,11 +25,8 @@ func EditProjectRules(project string, rules *proto.Policy, edit RulesEdit) (*pro
 	if err := checkAddedTags(project, edit.Add); err != nil {
 		return nil, err
 	}
-	immutable, immutableErr := editEntries(rules.GetImmutable(), edit.RemoveImmutable, edit.Add.GetImmutable(), "entry of immutable tags")
-	retention, retentionErr := editEntries(rules.GetRetention(), edit.RemoveRetention, edit.Add.GetRetention(), "retention rule")
-	gates, gateErr := editEntries(rules.GetGates(), edit.RemoveGate, edit.Add.GetGates(), "gate")
-	wanted := &proto.Policy{Immutable: immutable, Retention: retention, Gates: gates}
-	if err := errors.Join(immutableErr, retentionErr, gateErr, checkProjectRules(project, wanted)); err != nil {
+	wanted, err := edit.apply(rules)
+	if err := errors.Join(err, checkProjectRules(project, wanted)); err != nil {
 		return nil, err
 	}
 	if next, err := ParseProjectRules(project, editText(rules.GetText(), edit)); err == nil && Diff(next, wanted) == "" {
@@ -37,6 +34,27 @@ func EditProjectRules(project string, rules *proto.Policy, edit RulesEdit) (*pro
 	}
 	// The library can't write every placement of comments back. The rules matter more.
 	return ParseProjectRules(project, FormatProjectRules(wanted))
+}
+
+// EditPolicy is EditProjectRules for the policy of a cluster.
+func EditPolicy(rules *proto.Policy, edit RulesEdit) (*proto.Policy, error) {
+	wanted, err := edit.apply(rules)
+	if err := errors.Join(err, Check(wanted)); err != nil {
+		return nil, err
+	}
+	if next, err := Parse(editText(rules.GetText(), edit)); err == nil && Diff(next, wanted) == "" {
+		return next, nil
+	}
+	return Parse(Format(wanted))
+}
+
+// apply returns the rules after the edit, without a text.
+func (edit RulesEdit) apply(rules *proto.Policy) (*proto.Policy, error) {
+	immutable, immutableErr := editEntries(rules.GetImmutable(), edit.RemoveImmutable, edit.Add.GetImmutable(), "entry of immutable tags")
+	retention, retentionErr := editEntries(rules.GetRetention(), edit.RemoveRetention, edit.Add.GetRetention(), "retention rule")
+	gates, gateErr := editEntries(rules.GetGates(), edit.RemoveGate, edit.Add.GetGates(), "gate")
+	next := &proto.Policy{Rules: rules.GetRules(), Quotas: rules.GetQuotas(), Immutable: immutable, Retention: retention, Gates: gates}
+	return next, errors.Join(immutableErr, retentionErr, gateErr)
 }
 
 func editEntries[T any](entries []T, remove int, add []T, what string) ([]T, error) {

@@ -52,7 +52,7 @@ type probe struct {
 }
 
 func (p probe) reads() bool {
-	return strings.HasPrefix(p.request, "GET ") || strings.HasPrefix(p.request, "HEAD ")
+	return strings.HasPrefix(p.request, "GET ") || strings.HasPrefix(p.request, "HEAD ") || p.request == "POST /why"
 }
 
 // readsData reports whether the probe reads from the registry or the API, and is not for operators alone.

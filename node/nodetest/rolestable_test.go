@@ -119,6 +119,8 @@ var apiRoles = []roleRequest{
 	{"GET /policy", "/policy", "", operators, ""},
 	{"PUT /policy", "/policy", `{"text": "rules: []", "dry_run": true}`, operators, ""},
 	{"GET /users/check", "/users/check?user=root", "", operators, ""},
+	{"POST /policy/preview", "/policy/preview", `{"text": "rules: []", "pattern": "**"}`, operators, ""},
+	{"POST /why", "/why", `{"image": "team/app:none"}`, everybody, ""},
 	{"GET /policy/check", "/policy/check?subject=anonymous&repository=team/app", "", operators, ""},
 
 	{"GET /status", "/status", "", operators, ""},

@@ -322,13 +322,11 @@ func TestOperatorIsWarned(t *testing.T) {
 	warned(o.create(t, access.NewAccount{Name: "root", Kind: access.KindRobot, Groups: []string{"admins"}}), "")
 	warned(o.create(t, access.NewAccount{Name: "chief", Kind: access.KindRobot, Groups: []string{"admins"}}), "")
 	warned(o.change(t, "chief", access.AccountChange{Kind: access.KindRobot, Disabled: &yes}), "") // there is another one
-	warned(o.change(t, "root", access.AccountChange{Kind: access.KindRobot, RemoveGroups: []string{"admins"}}), "no account has the admin permission")
+	warned(o.change(t, "root", access.AccountChange{Kind: access.KindRobot, RemoveGroups: []string{"admins"}, Force: true}), "no account would be left")
 	warned(o.change(t, "root", access.AccountChange{Kind: access.KindRobot, AddGroups: []string{"admins"}}), "")
-	answer, err := RemoveAccount(t.Context(), o.dir, access.KindRobot, "root")
-	if err != nil {
-		t.Fatal(err)
+	if _, err := RemoveAccount(t.Context(), o.dir, access.KindRobot, "root"); err == nil || !strings.Contains(err.Error(), "--force") {
+		t.Errorf("the removal of the last operator: %v", err)
 	}
-	warned(answer, "no account has the admin permission")
 }
 
 // What operators change is written down with who did it, failures too, and no secret is

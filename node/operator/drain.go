@@ -32,6 +32,8 @@ type Drain struct {
 	// Warning says what the cluster no longer survives without the node. Only the start of a drain reports that. After a
 	// request to cancel, it says that there was no drain.
 	Warning string `json:"warning,omitempty"`
+	// Without says what the cluster would no longer survive once the node is removed; empty if nothing changes.
+	Without string `json:"without,omitempty"`
 	// OthersRead says how long ago the scrub has read the shards of the other nodes.
 	OthersRead string `json:"others_read,omitempty"`
 }
@@ -48,6 +50,9 @@ func (o *Operations) Drain(ctx context.Context, name string) (*Drain, error) {
 	}
 	of := usage[member.Id]
 	drain := &Drain{Node: name, Draining: member.State == atoll.NodeState_NODE_STATE_DRAINING, Shards: of.GetShards(), Bytes: of.GetBytes()}
+	if len(o.Peers.Members()) > 1 { // The only node can't be removed.
+		drain.Without = o.departure(member).warning()
+	}
 	if drain.Shards == 0 || !drain.Draining {
 		return drain, nil
 	}
@@ -145,13 +150,15 @@ func (o *Operations) member(name string) (*atoll.Node, error) {
 	return nil, socket.Refusal(fmt.Sprintf("the cluster has no node %q: its nodes are %s", name, strings.Join(names, ", ")))
 }
 
-// departure has what decides whether the cluster still survives the loss of a zone once a node has left it for good.
+// departure has what decides what the cluster still survives once a node has left it for good.
 type departure struct {
 	name string
 	// before and after are the protection of blobs with and without the node.
 	before, after blobstore.Protection
 	// placesBefore and placesAfter count the places that can have votes.
 	placesBefore, placesAfter int
+	// left counts the other nodes.
+	left int
 	// demanded says that the setting redundancy is zone.
 	demanded bool
 	witness  bool
@@ -163,7 +170,7 @@ type departure struct {
 func (o *Operations) departure(member *atoll.Node) departure {
 	nodes := slices.DeleteFunc(o.nodeStatuses(), func(n NodeStatus) bool { return n.Draining && n.UUID != member.Id })
 	d := departure{
-		name: member.Name, before: o.Blobs.Protection(), after: o.Blobs.Protection(member.Id), placesBefore: places(nodes),
+		name: member.Name, before: o.Blobs.Protection(), after: o.Blobs.Protection(member.Id), placesBefore: places(nodes), left: len(nodes) - 1,
 		demanded: o.Store.LocalSettings().GetRedundancy() == atoll.Redundancy_REDUNDANCY_ZONE, witness: member.Witness,
 	}
 	for _, zone := range zonesOf(nodes) {
@@ -222,6 +229,10 @@ func (d departure) warning() string {
 		thinner = fmt.Sprintf("without node %s, new blobs and those that a drain moves get fewer parity shards: %d instead of %d", d.name, d.after.Parity, d.before.Parity)
 	}
 	switch {
+	case d.left == 1:
+		return fmt.Sprintf("without node %s only one node is left, which survives no failure: %s", d.name, remedy)
+	case d.left == 2 && (!d.before.Zones || d.placesBefore < 3):
+		return fmt.Sprintf("without node %s only two nodes are left, and the failure of either ends the quorum, pushes and pulls by tag: %s", d.name, remedy)
 	case !d.before.Zones:
 	case d.placesBefore >= 3 && d.placesAfter < 3:
 		return fmt.Sprintf("without node %s only two zones are left, and the loss of one of them ends the quorum: %s", d.name, remedy)

@@ -99,11 +99,11 @@ func TestPolicyChangeWarns(t *testing.T) {
 	}
 	o.create(t, access.NewAccount{Name: "chief", Kind: access.KindRobot, Groups: []string{"admins"}})
 	want := []string{
-		"with this policy no account has the admin permission: only an operator on a node can restore it",
+		"no account would be left to operate the cluster, except on a node: commands with --data can give the permission back",
 		"some rules are for users or groups that don't exist yet: group:team-a, user:root",
 		"no rule grants anything to robot:chief",
 	}
-	if warnings := o.setPolicy(t, access.NewPolicy{Text: teamPolicy}).Warnings; !slices.Equal(warnings, want) {
+	if warnings := o.setPolicy(t, access.NewPolicy{Text: teamPolicy, Force: true}).Warnings; !slices.Equal(warnings, want) {
 		t.Errorf("warnings are %q, want %q", warnings, want)
 	}
 	// What was there before is no news.

@@ -179,3 +179,18 @@ func (s *Status) judgeConfig(configFault *ConfigFault) {
 			*why)
 	}
 }
+
+// AnnouncesProblems reports whether this node has the first name among the data nodes that it reaches. That needs no leader.
+func (o *Operations) AnnouncesProblems() bool {
+	comesFirst := func(n NodeStatus) bool { return n.ID < o.Self.Name && !n.Witness && !n.isSilent() }
+	return !slices.ContainsFunc(o.nodeStatuses(), comesFirst)
+}
+
+// CurrentProblems returns those of the status.
+func (o *Operations) CurrentProblems(ctx context.Context) ([]string, error) {
+	status, err := o.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return status.Problems, nil
+}

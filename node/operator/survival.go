@@ -140,6 +140,9 @@ func (p prospects) expected() Survival {
 	}
 }
 
+// hasTwoVoters reports whether the cluster has two nodes. A third one gets a vote by itself.
+func (p prospects) hasTwoVoters() bool { return len(p.nodes) == 2 && votesOf(p.nodes).seats == 2 }
+
 // votesIn counts the voters in a zone that count for a quorum now.
 func (p prospects) votesIn(zone string) int {
 	return votesOf(slices.DeleteFunc(slices.Clone(p.nodes), func(n NodeStatus) bool { return n.Zone != zone })).present
@@ -181,6 +184,9 @@ func places(nodes []NodeStatus) int {
 func (s *Status) judgeSurvival(p prospects) {
 	now, needed := p.survival()
 	s.Survives = now
+	if p.hasTwoVoters() {
+		s.note("the cluster has only two voters, so the failure of either ends the quorum, pushes and pulls by tag: add a third node or a witness")
+	}
 	if now == nil {
 		s.SurvivesText = "not known yet: the extents are being counted"
 		return
@@ -319,6 +325,7 @@ func (o *Operations) exportSurvival(out scrape.Output) {
 		o.Log.Warn().Err(err).Msg("no metrics of what the cluster survives")
 		return
 	}
+	out.Gauge("atoll_voters", "How many nodes have a vote, whether they answer or not.").Set(float64(votesOf(nodes).seats))
 	expected := p.expected()
 	out.Gauge("atoll_survives_nodes_expected",
 		"What atoll_survives_nodes is once all nodes answer and all extents have the layout of new ones.").Set(float64(expected.Nodes))

@@ -2,17 +2,36 @@ package space
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/projects"
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
 // sampledTags is how many tags of each kind a preview names in a repository.
 const sampledTags = 8
+
+// PreviewPolicyTags is projects.PreviewTags for the policy.
+var PreviewPolicyTags = api.Op[PreviewPolicyTagsInput, api.List[projects.TagPreview]]{ID: "previewPolicyTags", Method: "POST", Path: "/policy/preview",
+	Needs: api.NeedsOperate, Audit: api.NoAudit,
+	Summary: "Which tags would be immutable, and which retention would delete, with another policy. It changes nothing."}
+
+// PreviewPolicyTagsInput is the input of PreviewPolicyTags.
+type PreviewPolicyTagsInput struct {
+	api.Page
+	Body DraftPolicy
+}
+
+// DraftPolicy is a policy that the cluster does not have yet.
+type DraftPolicy struct {
+	Text    string `json:"text" doc:"The whole policy in YAML."`
+	Pattern string `json:"pattern" doc:"The repositories to look at, like team/**."`
+}
 
 func (k *Keeper) registerPreview(a *api.API) {
 	g := api.Group{API: a, Store: k.store}
@@ -26,19 +45,36 @@ func (k *Keeper) registerPreview(a *api.API) {
 			return nil, err
 		}
 		names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name <= in.After || !policy.InProject(name, in.Name) })
-		return k.preview(ctx, &proto.Project{Name: in.Name, Rules: rules}, a.Readable(ctx, names), in.Limit)
+		project := &proto.Project{Name: in.Name, Rules: rules}
+		compiled := k.store.LocalPolicy().WithProjects(policy.Projects{}.With(policy.CompileProject(project)))
+		return k.preview(ctx, compiled, func(found *metadata.Inventory) { found.Project = project }, a.Readable(ctx, names), in.Limit)
+	})
+	PreviewPolicyTags.HandlePointer(g, func(ctx context.Context, in *PreviewPolicyTagsInput) (*api.List[projects.TagPreview], error) {
+		rules, err := policy.Parse([]byte(in.Body.Text))
+		scope, scopeErr := policy.ParseRepositories(in.Body.Pattern)
+		if err := errors.Join(err, scopeErr); err != nil {
+			return nil, api.Invalid("%v", err)
+		}
+		names, err := k.store.RepositoryNames(ctx)
+		if err != nil {
+			return nil, err
+		}
+		names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name <= in.After || !scope.Has(name) })
+		return k.preview(ctx, k.store.LocalPolicy().WithRules(rules), func(found *metadata.Inventory) { found.Policy = rules }, names, in.Limit)
 	})
 }
 
-// preview returns a page of the repositories in which the rules of a draft protect or delete something.
-func (k *Keeper) preview(ctx context.Context, draft *proto.Project, names []string, limit int) (*api.List[projects.TagPreview], error) {
+// preview returns a page of the repositories in which the rules of a draft protect or delete something. useDraft puts those rules into an
+// inventory.
+func (k *Keeper) preview(
+	ctx context.Context, rules *policy.Compiled, useDraft func(*metadata.Inventory), names []string, limit int,
+) (*api.List[projects.TagPreview], error) {
 	turn, err := k.plans.Acquire(ctx, 1)
 	if err != nil {
 		return nil, err
 	}
 	defer turn.Release()
 	_ = k.store.FlushPulls(ctx) // Without it, the preview only shows too much.
-	rules := k.store.LocalPolicy().WithProjects(policy.Projects{}.With(policy.CompileProject(draft)))
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !rules.AnyImmutable(name) && !rules.Retention(name).Any() })
 	page := &api.List[projects.TagPreview]{Items: []projects.TagPreview{}}
 	began := time.Now()
@@ -47,7 +83,7 @@ func (k *Keeper) preview(ctx context.Context, draft *proto.Project, names []stri
 		if err != nil {
 			return nil, err
 		}
-		found.Project = draft
+		useDraft(found)
 		v, err := k.judgeInventory(ctx, found, true)
 		if err != nil {
 			return nil, err

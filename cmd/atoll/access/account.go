@@ -161,6 +161,7 @@ func newAccountEnableCommand(kind string) *cobra.Command {
 // newAccountGroupsCommand returns the groups command for a kind of accounts.
 func newAccountGroupsCommand(kind string) *cobra.Command {
 	var added, removed []string
+	var force bool
 	cmd := &cobra.Command{
 		Use:   "groups NAME",
 		Short: "Show or change the groups of a " + kind,
@@ -169,7 +170,7 @@ take effect with the next request.`,
 		Example: "  atoll " + kind + " groups NAME --add developers --remove admins",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			change := node.AccountChange{Kind: kind, AddGroups: added, RemoveGroups: removed}
+			change := node.AccountChange{Kind: kind, AddGroups: added, RemoveGroups: removed, Force: force}
 			answer, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.AccountAnswer, error) {
 				if len(added)+len(removed) > 0 {
 					return node.ChangeAccount(cmd.Context(), folder, args[0], change)
@@ -185,6 +186,7 @@ take effect with the next request.`,
 	}
 	cmd.Flags().StringSliceVar(&added, "add", nil, "add the account to this group; repeatable")
 	cmd.Flags().StringSliceVar(&removed, "remove", nil, "remove the account from this group; repeatable")
+	cli.AddForceFlag(cmd, &force)
 	return cli.WithData(cmd)
 }
 
@@ -201,4 +203,18 @@ func changeAndTell(cmd *cobra.Command, name string, change node.AccountChange, d
 		return err
 	}
 	return printAnswer(cmd, done, answer)
+}
+
+// takingSubjects lets the commands of 'atoll user' or 'atoll robot' also take a name as atoll prints it, like robot:ci.
+func takingSubjects(group *cobra.Command) *cobra.Command {
+	for _, command := range group.Commands() {
+		run := command.RunE
+		command.RunE = func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				args[0] = strings.TrimPrefix(args[0], group.Name()+":")
+			}
+			return run(cmd, args)
+		}
+	}
+	return group
 }

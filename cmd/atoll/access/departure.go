@@ -55,12 +55,15 @@ too. You can repeat that after an interruption, and when the ` + kind + ` is gon
 	}
 	cmd.Flags().BoolVar(&d.DisableRobots, "disable-robots", false, "also disable the robots whose secrets it has seen")
 	cmd.Flags().BoolVar(&d.DryRun, "dry-run", false, "change nothing, and list what would stay behind")
+	if action != access.DepartLogout {
+		cli.AddForceFlag(cmd, &d.Force)
+	}
 	return cli.ForCluster(cmd)
 }
 
 // depart asks by the routes that every release has, unless a flag needs the newer one.
 func depart(ctx context.Context, data string, d access.Departure) (*access.Departed, error) {
-	if d.DisableRobots || d.DryRun {
+	if d.DisableRobots || d.DryRun || d.Force {
 		return cli.Do(ctx, data, access.Depart, api.WithBody(d))
 	}
 	if d.Action == access.DepartLogout {
@@ -68,7 +71,7 @@ func depart(ctx context.Context, data string, d access.Departure) (*access.Depar
 		if err != nil {
 			return nil, err
 		}
-		return &access.Departed{Name: d.Name, Sessions: ended.Sessions, Leftovers: ended.Leftovers}, nil
+		return &access.Departed{Name: d.Name, Sessions: ended.Sessions, Leftovers: ended.Leftovers, Warnings: ended.Warnings()}, nil
 	}
 	answer, err := cli.Ask(data, func(folder string) (*node.AccountAnswer, error) {
 		if d.Action == access.DepartRemove {

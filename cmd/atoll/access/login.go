@@ -55,7 +55,8 @@ you can open on any machine. Log in there, and paste the code that you get.`,
 			}
 			login, err := logIn(cmd, server, ca, user, passwordStdin)
 			if unknown := (x509.UnknownAuthorityError{}); errors.As(err, &unknown) {
-				return fmt.Errorf("%w: give this CA's certificate with --ca, or install it with 'atoll trust'", err)
+				return fmt.Errorf("%w: give this CA's certificate with --ca ('atoll dev' has it in registry/trust/ca.crt below its data folder), "+
+					"or use 'atoll trust' for a cluster from 'atoll init'", err)
 			}
 			if err != nil {
 				return err

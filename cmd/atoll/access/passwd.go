@@ -21,7 +21,7 @@ const maxPasswordsBytes = 4 << 10
 // NewPasswdCommand returns the command 'atoll account passwd'.
 func NewPasswdCommand() *cobra.Command {
 	return cli.WithData(&cobra.Command{
-		Use: "passwd", Short: "Change your own password", Args: cobra.NoArgs,
+		Use: "passwd", SuggestFor: []string{"password"}, Short: "Change your own password", Args: cobra.NoArgs,
 		Long: `Change your password at the registry that you have logged in to. That ends your sessions
 and personal secrets. Without a terminal, standard input has two lines: the current
 password and the new one.`,

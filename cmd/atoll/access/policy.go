@@ -14,6 +14,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/rules"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/reference"
@@ -50,17 +51,18 @@ func newPolicyShowCommand() *cobra.Command {
 	return cli.WithData(cmd)
 }
 
-// maxPolicyInput bounds what is read. The node checks the policy's length.
+// maxPolicyInput bounds what is read. It leaves room for UTF-16, and the policy's own limit is checked after decoding.
 const maxPolicyInput = 512 << 10
 
 func newPolicySetCommand() *cobra.Command {
-	var dryRun, stopImages bool
+	var dryRun, stopImages, force bool
 	var revision uint64
 	cmd := &cobra.Command{
 		Use:   "set FILE",
 		Short: "Replace the policy with the one in a file",
-		Long: `Check a policy, show what it changes, and replace the current one. FILE may be - for
-standard input. The new policy takes effect with the next request, on every node.`,
+		Long: `Check a policy, show what it changes, and replace the whole current one. FILE may be - for
+standard input. The new policy takes effect with the next request, on every node. One that locks
+out you or the last operator is refused.`,
 		Example: `  atoll policy show > policy.yaml
   atoll policy set policy.yaml --dry-run`,
 		Args: cobra.ExactArgs(1),
@@ -69,11 +71,11 @@ standard input. The new policy takes effect with the next request, on every node
 			if err != nil {
 				return err
 			}
-			next := node.NewPolicy{Text: text, DryRun: dryRun, StopImages: stopImages}
+			next := node.NewPolicy{Text: text, DryRun: dryRun, StopImages: stopImages, Force: force}
 			if cmd.Flags().Changed("revision") {
 				next.Revision = &revision
 			}
-			change, err := cli.AskWith(cmd, node.SetPolicy, next)
+			change, err := rules.SetPolicy(cmd, next)
 			if err != nil {
 				return err
 			}
@@ -83,7 +85,8 @@ standard input. The new policy takes effect with the next request, on every node
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "check the policy and show its changes, but don't replace the current one")
 	cmd.Flags().BoolVar(&stopImages, "stop-images", false, "confirm that gates may stop images that are in use")
 	cmd.Flags().Uint64Var(&revision, "revision", 0, "fail unless the current policy has this revision (see 'atoll policy show --json')")
-	return cli.ForCluster(cmd)
+	cli.AddForceFlag(cmd, &force)
+	return cli.ForCluster(cli.WithConfirmation(cmd))
 }
 
 // printPolicyChange prints a change as text.
@@ -117,8 +120,8 @@ func newPolicyCheckCommand() *cobra.Command {
 		Use:        "check [SUBJECT] REPOSITORY",
 		SuggestFor: []string{"auth", "can-i"},
 		Short:      "Show what you, an account or a group may do in a repository, and why",
-		Long: `SUBJECT is user:NAME, robot:NAME, group:NAME or anonymous. Without it, you are checked,
-which needs no permission. REPOSITORY may be a full image name, such as
+		Long: `SUBJECT is an account's name, user:NAME, robot:NAME, group:NAME or anonymous. Without it,
+you are checked, which needs no permission. REPOSITORY may be a full image name, such as
 registry.example.net/team/app:1.2. The subject's groups are those of its account. For
 users of an external login, add groups with --group.
 

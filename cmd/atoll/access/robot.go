@@ -14,7 +14,7 @@ import (
 
 // NewRobotCommand returns the command 'atoll robot'.
 func NewRobotCommand() *cobra.Command {
-	return cli.NewGroup("robot", "Manage robots, which are accounts for programs",
+	return takingSubjects(cli.NewGroup("robot", "Manage robots, which are accounts for programs",
 		`Robots are programs, such as pipelines, that log in with a generated secret. They have
 the permissions that the policy gives to them or to one of their groups (see 'atoll policy'),
 and those that they were given with 'atoll robot add' or 'atoll robot rights'.
@@ -23,7 +23,7 @@ If you have the admin permission for some repositories, you can manage the robot
 permissions are limited to those repositories.`,
 		newRobotAddCommand(), newRobotRotateCommand(), newRobotRevokeCommand(), newRobotRightsCommand(), newAccountListCommand(node.KindRobot), newAccountGroupsCommand(node.KindRobot),
 		newAccountDisableCommand(node.KindRobot), newAccountEnableCommand(node.KindRobot), newAccountRemoveCommand(node.KindRobot),
-	)
+	))
 }
 
 func newRobotAddCommand() *cobra.Command {

@@ -16,13 +16,13 @@ import (
 
 // NewUserCommand returns the command 'atoll user'.
 func NewUserCommand() *cobra.Command {
-	return cli.NewGroup("user", "Manage users, who log in with a password",
+	return takingSubjects(cli.NewGroup("user", "Manage users, who log in with a password",
 		`Users are people who log in with a password. The policy defines what they may do: see
 'atoll policy'.`,
 		newUserAddCommand(), newUserInviteCommand(), newUserPasswordCommand(), newAccountListCommand(node.KindUser), newAccountGroupsCommand(node.KindUser),
 		newAccountDisableCommand(node.KindUser), newAccountEnableCommand(node.KindUser), newAccountRemoveCommand(node.KindUser),
 		newUserLogoutCommand(), newUserCheckCommand(),
-	)
+	))
 }
 
 func newUserAddCommand() *cobra.Command {

@@ -1,6 +1,10 @@
 package cli
 
-import "github.com/spf13/cobra"
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+)
 
 // groupsOthers is the annotation of a command whose first argument names another one.
 const groupsOthers = "atoll-group"
@@ -19,4 +23,12 @@ func NewGroup(use, short, long string, commands ...*cobra.Command) *cobra.Comman
 	}
 	group.AddCommand(commands...)
 	return group
+}
+
+// Divide lists some commands of a group under a title of their own. names has them with spaces between.
+func Divide(group *cobra.Command, title, names string) {
+	group.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+	for name := range strings.FieldsSeq(names) {
+		commandNamed(group, name).GroupID = title
+	}
 }

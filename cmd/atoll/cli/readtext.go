@@ -5,10 +5,11 @@ import (
 	"io"
 	"os"
 
+	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/gateway/textfile"
 )
 
-// ReadText reads at most limit bytes of a file that people edit, or of standard input for "-". what names it in errors.
+// ReadText reads a file that people edit, or standard input for "-". It refuses more than limit bytes. what names it in errors.
 func ReadText(stdin io.Reader, what, path string, limit int64) (string, error) {
 	from := stdin
 	if path != "-" {
@@ -19,9 +20,12 @@ func ReadText(stdin io.Reader, what, path string, limit int64) (string, error) {
 		defer file.Close()
 		from = file
 	}
-	content, err := io.ReadAll(io.LimitReader(from, limit))
+	content, err := io.ReadAll(io.LimitReader(from, limit+1))
 	if err != nil {
 		return "", fmt.Errorf("read %s: %w", what, err)
+	}
+	if int64(len(content)) > limit {
+		return "", fmt.Errorf("read %s: %s has more than %s, the limit: check that it is the right file", what, path, input.FormatBytes(uint64(limit)))
 	}
 	text, err := textfile.Decode(content)
 	if err != nil {

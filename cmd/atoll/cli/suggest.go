@@ -36,9 +36,10 @@ func unknownCommand(group *cobra.Command, args []string) error {
 		return fmt.Errorf("%s: did you mean %q?", unknown, meant.CommandPath())
 	}
 	meant := suggestCommands(group, word)
-	isVague := (len(meant) == 0 || len(meant) > maxSuggestions) && len(help.About(word, "")) == 0
+	isVague := len(meant) == 0 || len(meant) > maxSuggestions
 	if isVague && len(args) > 1 && !group.HasParent() { // The next word may say more, as in "get pods" and "storage verify".
-		if next := suggestCommands(group, args[1]); len(next) == 1 || len(help.About(args[1], "")) > 0 {
+		next, hasPage := suggestCommands(group, args[1]), len(help.About(word, "")) > 0
+		if len(next) == 1 || !hasPage && len(help.About(args[1], "")) > 0 {
 			word, meant = args[1], next
 		}
 	}

@@ -30,8 +30,8 @@ func NewDrainCommand() *cobra.Command {
 		Long: `Move a node's shards to the other nodes, and place no new ones on it. Clients push and
 pull as usual. The drain continues after this command ends: 'atoll status' shows its
 progress. It is refused if the other nodes lack space, or if the setting redundancy is zone
-and they could not survive the loss of a zone. With other settings, it warns if the
-cluster would no longer survive the loss of a zone.`,
+and they could not survive the loss of a zone. Otherwise it warns, and asks on a terminal,
+if the cluster would survive less without the node.`,
 		Example: "  atoll node drain n3 --wait\n  atoll node drain n3 --cancel",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -40,6 +40,9 @@ cluster would no longer survive the loss of a zone.`,
 			}
 			if cancel {
 				return cancelDrain(cmd, args[0])
+			}
+			if err := confirmDeparture(cmd, args[0]); err != nil {
+				return err
 			}
 			d, err := cli.AskWith(cmd, node.StartDrain, args[0])
 			if err != nil {
@@ -50,7 +53,7 @@ cluster would no longer survive the loss of a zone.`,
 	}
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the node is empty, and print progress")
 	cmd.Flags().BoolVar(&cancel, "cancel", false, "cancel the drain, so that the node takes shards again")
-	return cli.ForCluster(cmd)
+	return cli.ForCluster(cli.WithConfirmation(cmd))
 }
 
 func followDrain(ctx context.Context, w io.Writer, data string, d *node.Drain, wait bool) error {

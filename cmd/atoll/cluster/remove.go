@@ -28,6 +28,9 @@ no node is removed that still has the only copy of some data, or writes that wai
 		Args:    cobra.ExactArgs(1),
 		Example: "  atoll node remove n3",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := confirmDeparture(cmd, args[0]); err != nil {
+				return err
+			}
 			remove := func(ctx context.Context, where string) (*node.Removal, error) {
 				return operator.RemoveAndTell(ctx, where, args[0], force, tellRebuild(cmd.ErrOrStderr()))
 			}
@@ -35,7 +38,18 @@ no node is removed that still has the only copy of some data, or writes that wai
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "don't wait for a drain or a repair, and give up data that only this node has")
-	return cli.ForCluster(cmd)
+	return cli.ForCluster(cli.WithConfirmation(cmd))
+}
+
+// confirmDeparture asks a person first if the cluster survives less without a node.
+func confirmDeparture(cmd *cobra.Command, name string) error {
+	return cli.Confirm(cmd, func() ([]string, error) {
+		drain, err := cli.AskWith(cmd, node.FetchDrain, name)
+		if err != nil || drain.Without == "" {
+			return nil, err
+		}
+		return []string{drain.Without}, nil
+	})
 }
 
 // tellRebuild returns a function that prints the progress of the repair when that has changed.

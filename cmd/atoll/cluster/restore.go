@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -37,7 +38,12 @@ With --project, bring one project back into a running cluster, with its visibili
 rules, admissions and bans. Only what the cluster lacks is added, so the command can be repeated.`,
 		Example: `  atoll cluster restore --from /mnt/backup/registry --key-file backup.key
   atoll cluster restore --from /mnt/backup/registry --key-file backup.key --project payroll`,
-		Args: cobra.NoArgs,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 1 && strings.Contains(args[0], ":") && !strings.Contains(args[0], "://") {
+				return input.Advice("this command restores a backup: 'atoll tag restore " + args[0] + "' brings back a tag, and 'atoll image restore' a digest")
+			}
+			return cobra.NoArgs(cmd, args)
+		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			from, err := source.location()
 			if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/freeze"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/rules"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/node"
@@ -29,13 +30,14 @@ func NewRetentionCommand() *cobra.Command {
 			return changeSetting(cmd, "retention.paused", paused)
 		}}
 	}
-	group := cli.NewGroup("retention", "Show and apply the retention rules, which delete old tags and images",
+	group := cli.NewGroup("retention", "Add, show and apply the retention rules, which delete old tags and images",
 		`Retention rules are part of the policy, or of a project. The cluster deletes a tag or image
 automatically once the plan has listed it for retention.notice (one day). REPOSITORY can be
 a project, or a pattern like 'ci/**'.`,
 		newPlanCommand(), freeze.Mention(newRunCommand()),
 		pause("pause", "Pause retention, so that its rules delete nothing", "true"), pause("resume", "Resume retention; deletions start after a new notice period", "false"))
-	group.Example = "  atoll project rules team rules.yaml    # sets a project's rules\n  atoll retention plan 'team/**'"
+	group.AddCommand(rules.NewRetentionCommands()...)
+	group.Example = "  atoll retention add 'team/**' --keep-newest 10 --dry-run\n  atoll retention plan 'team/**'"
 	return cli.WithData(group)
 }
 
@@ -47,6 +49,9 @@ type Plan struct {
 	Bytes        uint64                 `json:"bytes"`
 	Repositories []space.RepositoryPlan `json:"repositories"`
 }
+
+// defaultEntries is how many tags and images of each repository a plan lists.
+const defaultEntries = 1000
 
 func newPlanCommand() *cobra.Command {
 	var entries uint32
@@ -60,15 +65,19 @@ func newPlanCommand() *cobra.Command {
 			if entries == 0 {
 				return errors.New("--entries must be at least 1")
 			}
-			plan, err := fetchPlan(cmd.Context(), cli.Data(cmd), space.PlanRetentionInput{Repository: cmp.Or(args...), Entries: int(entries)})
-			if err != nil {
-				return err
-			}
-			return cli.Print(cmd, plan, func(w io.Writer) error { return printPlan(w, plan) })
+			return showPlan(cmd, cmp.Or(args...), entries)
 		},
 	}
-	cmd.Flags().Uint32Var(&entries, "entries", 1000, "list at most `N` tags and images of each repository")
+	cmd.Flags().Uint32Var(&entries, "entries", defaultEntries, "list at most `N` tags and images of each repository")
 	return cli.WithJSON(cmd)
+}
+
+func showPlan(cmd *cobra.Command, repository string, entries uint32) error {
+	plan, err := fetchPlan(cmd.Context(), cli.Data(cmd), space.PlanRetentionInput{Repository: repository, Entries: int(entries)})
+	if err != nil {
+		return err
+	}
+	return cli.Print(cmd, plan, func(w io.Writer) error { return printPlan(w, plan) })
 }
 
 func fetchPlan(ctx context.Context, data string, query space.PlanRetentionInput) (*Plan, error) {
@@ -143,7 +152,7 @@ func whyItGoes(e space.PlanEntry) string {
 }
 
 func newRunCommand() *cobra.Command {
-	var forever bool
+	var forever, dryRun bool
 	cmd := &cobra.Command{
 		Use:   "run [REPOSITORY]",
 		Short: "Delete what the plan shows, now",
@@ -154,6 +163,9 @@ for retention.history, and use space until then, unless --forever is given. On a
 		Args:    cobra.MaximumNArgs(1),
 		PreRunE: imagename.InLastArgument(reference.ToDelete),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if dryRun {
+				return showPlan(cmd, cmp.Or(args...), defaultEntries)
+			}
 			if forever && cli.Watched(cmd) {
 				if err := showBeforeForever(cmd, cli.Data(cmd), args); err != nil {
 					return err
@@ -180,6 +192,7 @@ for retention.history, and use space until then, unless --forever is given. On a
 		},
 	}
 	cmd.Flags().BoolVar(&forever, "forever", false, "keep none of it in history, and free its space at once, with other garbage")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the plan, and delete nothing")
 	cli.AddYesFlag(cmd)
 	return cli.WithJSON(cmd)
 }

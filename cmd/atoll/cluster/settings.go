@@ -8,6 +8,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/space"
 )
@@ -34,11 +35,11 @@ func NewSettingsCommand() *cobra.Command {
 		`These settings apply to all nodes at once. Until a setting is set here, each node uses the
 value from its own configuration.`,
 		cli.WithJSON(list),
-		&cobra.Command{
+		cli.WithConfirmation(&cobra.Command{
 			Use: "set SETTING VALUE", Short: "Change a setting", Args: cobra.ExactArgs(2),
 			Example: "  atoll cluster settings set retention.history 14d\n  atoll cluster settings set redundancy zone",
 			RunE:    func(cmd *cobra.Command, args []string) error { return changeSetting(cmd, args[0], args[1]) },
-		},
+		}),
 		&cobra.Command{
 			Use: "unset SETTING", Short: "Unset a cluster setting, so that each node's own configuration applies again", Args: cobra.ExactArgs(1),
 			Example: "  atoll cluster settings unset retention.history",
@@ -59,8 +60,24 @@ func changeSetting(cmd *cobra.Command, name, value string) error {
 		_, err := fmt.Fprintf(w, form, now.Name, cli.Dash(now.Value))
 		return err
 	}
+	if name == "redundancy" && value == "node" {
+		if err := confirmNoZones(cmd); err != nil {
+			return err
+		}
+	}
 	if value == "" {
 		return cli.Show(cmd, operator.UnsetSettingOp, operator.OfSetting{Name: name}, tell)
 	}
 	return cli.Show(cmd, operator.SetSettingOp, operator.SetSettingInput{Name: name, Value: value}, tell)
+}
+
+// confirmNoZones asks a person first if the cluster survives the loss of a zone now.
+func confirmNoZones(cmd *cobra.Command) error {
+	return cli.Confirm(cmd, func() ([]string, error) {
+		status, err := cli.Ask(cli.Data(cmd), func(where string) (*node.Status, error) { return node.FetchStatus(cmd.Context(), where) })
+		if err != nil || status.Survives == nil || !status.Survives.Zone {
+			return nil, err
+		}
+		return []string{"the cluster survives the loss of a zone now, and with redundancy node its layers may not"}, nil
+	})
 }

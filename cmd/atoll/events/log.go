@@ -11,6 +11,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/argument"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/events"
 	"github.com/atollregistry/atoll/gateway/reference"
 )
@@ -32,14 +33,26 @@ policy. Every node has the same log, for retention.trail (90 days).`,
 			imagename.WarnIfAbsent(cmd, project)
 			columns := []string{"TIME", "BY", "ACTION", "WHAT", "DETAILS"}
 			in := events.ListLogInput{Repository: repository, Project: project, Account: account, Since: since.Time}
+			if account != "" {
+				warnIfIdle(cmd, account)
+			}
 			return cli.PrintList(cmd, events.ListLog, in, columns, logRow)
 		},
 	}
 	cmd.Flags().StringVar(&repository, "repository", "", "only changes in this `REPOSITORY`")
 	cmd.Flags().StringVar(&project, "project", "", "only changes of this `PROJECT`, and in its repositories")
-	cmd.Flags().StringVar(&account, "account", "", "only changes by this `ACCOUNT`, like ann, robot:ci or operator")
+	cmd.Flags().StringVar(&account, "account", "", "only changes by this `ACCOUNT`, like ann, shop+ci or operator")
 	cmd.Flags().Var(&since, "since", "only changes since this `TIME`, or since so long ago")
 	return cli.ForCluster(argument.ForFlag(cmd, "repository"))
+}
+
+// warnIfIdle says so if the log has nothing by an account. An empty table alone would look like proof that nothing has happened.
+func warnIfIdle(cmd *cobra.Command, account string) {
+	first, err := cli.Run(cmd, events.ListLog, events.ListLogInput{Account: account, Page: api.Page{Limit: 1}})
+	if err == nil && len(first.Items) == 0 && first.Next == "" {
+		const advice = ": check the name, and write a removed robot as robot:NAME; pulls are only in the audit log"
+		cli.PrintWarnings(cmd.ErrOrStderr(), []string{"the log has no change by " + account + " that you may see" + advice})
+	}
 }
 
 func logRow(e events.LogEntry) []string {

@@ -67,8 +67,8 @@ func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	flags := cmd.Flags()
 	flags.StringSliceVar(&f.Repositories, "repositories", nil, "only these repositories, or `PATTERNS` like team/**")
 	flags.StringSliceVar(&f.Actions, "actions", nil,
-		"`ACTIONS` to send, of push, tag (pushes with a tag), delete, mount, pull, vulnerability, withdrawal, ban, exception, signer")
-	flags.StringVar(&f.Format, "format", "", "`FORMAT` of events: docker or cloudevents")
+		"`ACTIONS` to send, of push, tag (pushes with a tag), delete, mount, pull, vulnerability, withdrawal, ban, exception, signer, problem")
+	flags.StringVar(&f.Format, "format", "", "`FORMAT` of events: docker, cloudevents, or chat for Slack, Mattermost and Rocket.Chat")
 	flags.StringArrayVar(&f.headers, "header", nil, "send the header `NAME=VALUE`; can be repeated")
 	flags.StringVar(&f.secretFile, "secret-file", "", "sign requests with the secret in `FILE`")
 	flags.StringVar(&f.caFile, "ca", "", "trust the CA in `FILE` for the endpoint's certificate")
@@ -78,6 +78,9 @@ func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 // complete reads the headers and files.
 func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
 	cli.TrimEntries(f.Repositories, f.Actions)
+	if f.Format == "slack" || f.Format == "mattermost" {
+		f.Format = "chat"
+	}
 	if f.Headers, err = webhooks.ParseHeaders(f.headers); err != nil {
 		return err
 	}

@@ -78,3 +78,31 @@ func TestCountdownBeforeForever(t *testing.T) {
 	must(t, waiting.Wait())
 	wantTag("web/b", http.StatusNotFound)
 }
+
+func TestTerminalIsAskedBeforeProtectionGoes(t *testing.T) {
+	besideOthers(t)
+	c := startDev(t, t.TempDir())
+	atoll := func(line string) string {
+		return command(t, append(strings.Fields(program(t, "atoll")+" "+line), "--data="+c.dir)...)
+	}
+	answer := func(line, warning, key string) error {
+		cmd, keyboard, screen := onTerminal(t, append(strings.Fields(line), "--data="+c.dir)...)
+		proctest.Eventually(t, proctest.CommandTimeout, line+" asks", func() bool { return strings.Contains(screen.String(), "[y/N]") })
+		if !strings.Contains(screen.String(), warning) {
+			t.Errorf("atoll %s asks without a reason: %s", line, screen)
+		}
+		_, err := io.WriteString(keyboard, key+"\n")
+		must(t, err)
+		return cmd.Wait()
+	}
+	atoll("immutable add web/** --tags v*")
+	if answer("node remove n3", "only two nodes are left", "n") == nil || !strings.Contains(atoll("node list"), "n3") {
+		t.Error("the node is removed after a no")
+	}
+	if answer("immutable remove web/**", "protects images", "n") == nil || !strings.Contains(atoll("immutable list"), "v*") {
+		t.Error("the rule is removed after a no")
+	}
+	if err := answer("immutable remove web/**", "protects images", "y"); err != nil || strings.Contains(atoll("immutable list"), "v*") {
+		t.Errorf("the rule stays after a yes: %v", err)
+	}
+}

@@ -19,10 +19,12 @@ import (
 
 // NewCommand returns the command 'atoll upstream'.
 func NewCommand() *cobra.Command {
-	return cli.NewGroup("upstream", "Cache other registries, such as Docker Hub", `An upstream is another registry whose images are pulled through this one, as
+	group := cli.NewGroup("upstream", "Cache other registries, such as Docker Hub", `An upstream is another registry whose images are pulled through this one, as
 HOST/NAME/REPOSITORY. What clients download is fetched once, and stays when the
 upstream is down.`,
 		newAddCommand(), newChangeCommand(), newListCommand(), minage.NewWaitingCommand(), minage.NewWithdrawnCommand(), newCheckCommand(), newRemoveCommand())
+	group.SuggestFor = []string{"cache", "proxy-cache"}
+	return group
 }
 
 func newListCommand() *cobra.Command {

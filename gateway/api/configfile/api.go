@@ -22,6 +22,7 @@ type ApplyRequest struct {
 	Sync       bool           `json:"sync,omitempty" doc:"Remove what earlier files of the same source have given, and this one leaves out."`
 	RemoveMany bool           `json:"remove_many,omitempty" doc:"Confirms that sync may remove a large part of what the source has given."`
 	Unattended bool           `json:"unattended,omitempty" doc:"Apply only the objects that have changed in the files since the last such run, and give no secret or key twice."`
+	Force      bool           `json:"force,omitempty" doc:"Confirms that the files may lock out you or the last operator."`
 }
 
 // IsLargePart reports whether a sync removes so much of what it manages that this needs a confirmation.

@@ -114,8 +114,8 @@ type Webhook struct {
 	Project      string           `yaml:"project,omitempty" doc:"The project that it belongs to. Its name must say the same."`
 	URL          Value            `yaml:"url,omitempty" doc:"Where events are sent."`
 	Repositories []string         `yaml:"repositories,omitempty,flow" doc:"Names, or patterns like team/**. By default all, or all of its project."`
-	Actions      []string         `yaml:"actions,omitempty,flow" enum:"push,tag,delete,mount,pull,vulnerability,ban,exception,signer,withdrawal" doc:"What it is told of. By default push and delete."`
-	Format       string           `yaml:"format,omitempty" enum:"docker,cloudevents" doc:"The form of the events. By default docker."`
+	Actions      []string         `yaml:"actions,omitempty,flow" enum:"push,tag,delete,mount,pull,vulnerability,ban,exception,signer,withdrawal,problem" doc:"What it is told of. By default push and delete."`
+	Format       string           `yaml:"format,omitempty" enum:"docker,cloudevents,chat" doc:"The form of the events. By default docker."`
 	Headers      map[string]Value `yaml:"headers,omitempty" doc:"Headers to send with each request."`
 	Secret       Secret           `yaml:"secret,omitempty" doc:"The key of X-Atoll-Signature."`
 	CA           Value            `yaml:"ca,omitempty" doc:"The CA of the endpoint's certificate, in PEM. By default those of the system."`

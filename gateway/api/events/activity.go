@@ -62,7 +62,7 @@ type ListActivityInput struct {
 	Project    string   `query:"project" maxLength:"255" doc:"Only of this project, and in its repositories."`
 	Repository string   `query:"repository" maxLength:"255" doc:"Only in this repository."`
 	Tag        string   `query:"tag" maxLength:"128" doc:"Only of this tag, in the repository."`
-	Account    string   `query:"account" maxLength:"512" doc:"Only by this account, as in robot:ci. A name alone is a user's."`
+	Account    string   `query:"account" maxLength:"512" doc:"Only by this account, as in robot:ci, or by the name that it logs in with."`
 	Kind       []string `query:"kind,explode" enum:"pushed,attached,deleted,expired,restored,checked,dropped,configured" doc:"Only of this kind. There can be several."`
 }
 
@@ -76,18 +76,19 @@ func (q *ListActivityInput) trail() metadata.TrailQuery {
 	case q.Repository != "":
 		return metadata.TrailQuery{Repository: q.Repository, Tag: q.Tag, Limit: activityAtOnce}
 	case q.Account != "":
-		return metadata.TrailQuery{Account: accountOf(q.Account), Limit: activityAtOnce}
+		return metadata.TrailQuery{Account: q.Account, Limit: activityAtOnce}
 	}
 	return metadata.TrailQuery{Project: q.Project, Limit: activityAtOnce}
 }
 
 // wants checks the other names.
 func (q *ListActivityInput) wants(change metadata.RecordedChange) bool {
-	return (q.Account == "" || change.GetAccount() == accountOf(q.Account)) &&
+	return (q.Account == "" || change.GetAccount() == q.Account) &&
 		(q.Project == "" || change.GetProject() == q.Project || policy.ProjectName(metadata.ChangeScope(change.Change)) == q.Project)
 }
 
 func (e *Events) listActivity(ctx context.Context, in *ListActivityInput) (list api.List[Activity], err error) {
+	e.resolveNames(ctx, &in.Account, &in.Repository, &in.Project)
 	query := in.trail()
 	if query.Before, err = e.placeOfPage(in.After); err != nil {
 		return list, err

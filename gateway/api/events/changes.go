@@ -32,7 +32,7 @@ func (e *Events) listChanges(ctx context.Context, in *ListChangesInput) (*api.Li
 	list := api.List[Event]{Items: []Event{}}
 	sees := e.api.ChangeFilter(ctx)
 	for looked, more := 0, true; more; {
-		changes, err := e.store.NewestChanges(ctx, in.Repository, in.Tag, in.Account, before, in.Limit+1)
+		changes, err := e.store.NewestChanges(ctx, in.Repository, in.Tag, e.store.LocalSubjectName(in.Account), before, in.Limit+1)
 		if err != nil {
 			return nil, err
 		}

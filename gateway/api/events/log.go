@@ -3,7 +3,6 @@ package events
 import (
 	"context"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
@@ -29,7 +28,7 @@ type ListLogInput struct {
 	api.Page
 	Repository string    `query:"repository" maxLength:"255" doc:"Only changes in this repository."`
 	Project    string    `query:"project" maxLength:"255" doc:"Only changes of this project, and in its repositories."`
-	Account    string    `query:"account" maxLength:"512" doc:"Only changes by this account, as in robot:ci. A name alone is a user's."`
+	Account    string    `query:"account" maxLength:"512" doc:"Only changes by this account, as in robot:ci, or by the name that it logs in with."`
 	Since      time.Time `query:"since" doc:"Only changes from this time on."`
 }
 
@@ -37,7 +36,8 @@ type ListLogInput struct {
 func (in *ListLogInput) Validate() error { return checkNames(in.Repository, "") }
 
 func (e *Events) listLog(ctx context.Context, in *ListLogInput) (list api.List[LogEntry], err error) {
-	query := metadata.TrailQuery{Repository: in.Repository, Project: in.Project, Account: accountOf(in.Account), Since: in.Since, Limit: in.Limit + 1}
+	e.resolveNames(ctx, &in.Account, &in.Repository, &in.Project)
+	query := metadata.TrailQuery{Repository: in.Repository, Project: in.Project, Account: in.Account, Since: in.Since, Limit: in.Limit + 1}
 	if query.Before, err = e.placeOfPage(in.After); err != nil {
 		return list, err
 	}
@@ -80,10 +80,11 @@ func knowsProject(ctx context.Context, g api.Group, name string) error {
 	return &api.Error{Status: http.StatusNotFound, Code: "project_unknown", Message: "there is no project " + name + " in which you have a permission: see the list of projects"}
 }
 
-// accountOf returns a name as the trail has it.
-func accountOf(name string) string {
-	if name == "" || name == "operator" || name == "anonymous" || strings.HasPrefix(name, "user:") || strings.HasPrefix(name, "robot:") {
-		return name
+// resolveNames spells a question's account as the trail does, and takes a repository for the project that has its name.
+func (e *Events) resolveNames(ctx context.Context, account, repository, project *string) {
+	*account = e.store.LocalSubjectName(*account)
+	namesProject := *repository == policy.ProjectName(*repository) && e.api.WithProject(ctx, e.store, *repository) != *repository
+	if namesProject && *project == "" {
+		*repository, *project = "", *repository
 	}
-	return "user:" + name
 }

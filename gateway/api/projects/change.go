@@ -228,6 +228,7 @@ func (r *routes) warnings(ctx context.Context, before, after *proto.Project) (wa
 	if len(after.GetRules().GetRetention()) > 0 && !policy.SameRetention(before.GetRules(), after.GetRules()) {
 		warnings = append(warnings, fmt.Sprintf(`retention deletes what no rule keeps: 'atoll retention plan "%s/**"' shows what that is`, after.GetName()))
 	}
+	warnings = append(warnings, policy.DoubtDropped("project "+after.GetName(), before.GetRules(), after.GetRules())...)
 	warnings = append(warnings, r.surprises(before, after)...)
 	if !pb.Equal(before.GetRules(), after.GetRules()) {
 		doubts, err := r.DoubtRules(ctx, after.GetName(), after.GetRules())

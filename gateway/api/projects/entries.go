@@ -17,15 +17,17 @@ type ImmutableEntry struct {
 
 // RetentionEntry is a retention rule in a project's rules. A tag stays if any field keeps it.
 type RetentionEntry struct {
-	Repositories  []string      `json:"repositories,omitempty" doc:"Patterns. Without any, it is for the whole project."`
-	Newest        uint32        `json:"newest,omitempty" doc:"Keeps this many of the newest tags of each repository."`
-	NewestOf      []NewestEntry `json:"newest_of,omitempty"`
-	PushedWithin  string        `json:"pushed_within,omitempty" doc:"Keeps tags that were pushed within a time like 14d or 12h."`
-	PulledWithin  string        `json:"pulled_within,omitempty" doc:"Keeps tags that were pulled within this time."`
-	Tags          []string      `json:"tags,omitempty" doc:"Keeps tags that match one of these patterns."`
-	Labels        []string      `json:"labels,omitempty" doc:"Keeps tags whose image has one of these labels."`
-	UntaggedAfter string        `json:"untagged_after,omitempty" doc:"Deletes untagged images after this time."`
-	ExpireByLabel bool          `json:"expire_by_label,omitempty" doc:"Lets a tag go by its image's label quay.expires-after."`
+	Repositories   []string      `json:"repositories,omitempty" doc:"Patterns. Without any, it is for the whole project."`
+	Newest         uint32        `json:"newest,omitempty" doc:"Keeps this many of the newest tags of each repository."`
+	NewestOf       []NewestEntry `json:"newest_of,omitempty"`
+	PushedWithin   string        `json:"pushed_within,omitempty" doc:"Keeps tags that were pushed within a time like 14d or 12h."`
+	PulledWithin   string        `json:"pulled_within,omitempty" doc:"Keeps tags that were pulled within this time."`
+	Tags           []string      `json:"tags,omitempty" doc:"Keeps tags that match one of these patterns."`
+	Labels         []string      `json:"labels,omitempty" doc:"Keeps tags whose image has one of these labels."`
+	UntaggedAfter  string        `json:"untagged_after,omitempty" doc:"Deletes untagged images after this time."`
+	ExpireByLabel  bool          `json:"expire_by_label,omitempty" doc:"Lets a tag go by its image's label quay.expires-after."`
+	NewestUntagged uint32        `json:"newest_untagged,omitempty" doc:"Keeps this many of the newest untagged images in addition."`
+	ByImage        bool          `json:"by_image,omitempty" doc:"Keeps all tags of an image if one stays, and counts images."`
 }
 
 // NewestEntry keeps the newest of the tags that match one of some patterns.
@@ -103,8 +105,10 @@ func (e RetentionEntry) parse(project string) (*proto.RetentionRule, error) {
 		return age.Milliseconds()
 	}
 	rule := &proto.RetentionRule{Repositories: orAll(project, e.Repositories), UntaggedAfterMs: ms(e.UntaggedAfter), ExpireByLabel: e.ExpireByLabel}
+	rule.NewestUntagged = e.NewestUntagged
 	if e.KeepsTags() {
 		rule.Keep = &proto.KeepTags{Newest: e.Newest, PushedWithinMs: ms(e.PushedWithin), PulledWithinMs: ms(e.PulledWithin), Tags: e.Tags, Labels: e.Labels}
+		rule.Keep.ByImage = e.ByImage
 		for _, of := range e.NewestOf {
 			rule.Keep.NewestOf = append(rule.Keep.NewestOf, &proto.NewestOf{Tags: of.Tags, Newest: of.Newest})
 		}
@@ -128,6 +132,7 @@ func entriesOf(rules *proto.Policy) (immutable []ImmutableEntry, retention []Ret
 		e := RetentionEntry{
 			Repositories: rule.GetRepositories(), Newest: keep.GetNewest(), PushedWithin: age(keep.GetPushedWithinMs()), PulledWithin: age(keep.GetPulledWithinMs()),
 			Tags: keep.GetTags(), Labels: keep.GetLabels(), UntaggedAfter: age(rule.GetUntaggedAfterMs()), ExpireByLabel: rule.GetExpireByLabel(),
+			NewestUntagged: rule.GetNewestUntagged(), ByImage: keep.GetByImage(),
 		}
 		for _, of := range keep.GetNewestOf() {
 			e.NewestOf = append(e.NewestOf, NewestEntry{of.GetTags(), of.GetNewest()})

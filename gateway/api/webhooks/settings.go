@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
@@ -30,8 +31,8 @@ type NewWebhook struct {
 type WebhookSettings struct {
 	URL          string            `json:"url,omitempty" doc:"Only its scheme and host are ever shown again."`
 	Repositories []string          `json:"repositories,omitempty" doc:"Names, or patterns like team/**. By default all, or all of its project."`
-	Actions      []string          `json:"actions,omitempty" doc:"Any of push, tag (pushes with a tag), delete, mount, pull, vulnerability, withdrawal, ban, exception and signer. By default push and delete."`
-	Format       string            `json:"format,omitempty" doc:"docker, the default, or cloudevents."`
+	Actions      []string          `json:"actions,omitempty" doc:"Any of push, tag (pushes with a tag), delete, mount, pull, vulnerability, withdrawal, ban, exception, signer and problem. By default push and delete, and tag for a chat."`
+	Format       string            `json:"format,omitempty" doc:"docker, the default, cloudevents or chat."`
 	Headers      map[string]string `json:"headers,omitempty" doc:"Headers to send with each request. Their values are never shown again."`
 	Secret       string            `json:"secret,omitempty" doc:"The key of X-Atoll-Signature. It is never shown again."`
 	CA           string            `json:"ca,omitempty" doc:"The CA of the endpoint's certificate, in PEM. By default those of the system."`
@@ -129,6 +130,8 @@ func (r *routes) checkManager(ctx context.Context, hook *proto.Webhook) (project
 	switch {
 	case r.api.Operates(ctx):
 		return 0, nil
+	case slices.Contains(hook.GetActions(), metadata.TopicProblem):
+		message = "only operators see the problems of the status: leave the action problem out"
 	case project != "" && rules.Owns(who, project):
 		return rules.Project(project).Revision, nil
 	case project != "":

@@ -138,7 +138,7 @@ func (e *Engine) apply(ctx context.Context, request configfile.ApplyRequest) (an
 
 // planFor works out the changes for a request, or its mistakes. With onlyChanged, it skips what is as the last unattended run had it.
 func (e *Engine) planFor(ctx context.Context, request configfile.ApplyRequest, onlyChanged bool) (p *plan, err error) {
-	p = &plan{Engine: e, in: configfile.Read(request.Files...), prune: request.Prune, sync: request.Sync, caller: api.CallerOf(ctx)}
+	p = &plan{Engine: e, in: configfile.Read(request.Files...), prune: request.Prune, sync: request.Sync, force: request.Force, caller: api.CallerOf(ctx)}
 	if p.in.Unparsed {
 		return p, nil
 	}

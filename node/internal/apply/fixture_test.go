@@ -87,6 +87,7 @@ func (f *fixture) must(err error) {
 }
 
 func (f *fixture) try(request configfile.ApplyRequest, text string) (*configfile.ApplyResult, error) {
+	request.Force = true // These tests add and remove the only operator at will.
 	request.Files = []configfile.ConfigSource{{Name: "f", Text: text, Values: f.values}}
 	answer, _, err := f.apply(f.t.Context(), request)
 	return answer, err

@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"slices"
 	"sync"
 
 	"github.com/atollregistry/atoll/consensus/brief"
@@ -14,6 +13,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/node/internal/lockout"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -38,9 +38,11 @@ type plan struct {
 	*Engine
 	in          *configfile.Input
 	prune, sync bool
-	caller      login.Identity
-	old, next   *state
-	logins      logins
+	// force lets the files lock operators out.
+	force     bool
+	caller    login.Identity
+	old, next *state
+	logins    logins
 	// onlyChanged has the plan skip the objects that are as the last unattended run had them.
 	onlyChanged bool
 	provenance
@@ -87,7 +89,7 @@ func (p *plan) make(ctx context.Context) error {
 	p.refusePrunedMembers()
 	p.warnOfSeenSecrets()
 	p.warnOfProjects()
-	p.checkCaller()
+	p.checkLockout()
 	p.planProvenance()
 	p.planLogins()
 	p.doubtMembers(ctx)
@@ -184,34 +186,24 @@ func (p *plan) isCaller(account *proto.Account) bool {
 	return p.caller.Presented && p.caller.Method != login.MethodOperator && account.GetName() == name && metadata.SubjectOf(account).Kind == p.caller.Subject.Kind
 }
 
-// checkCaller refuses files after which the caller could not apply files. Whoever is at a node's socket always can.
-func (p *plan) checkCaller() {
-	if !p.caller.Presented || p.caller.Method == login.MethodOperator {
+// checkLockout refuses files that lock out the caller or the last operator, unless that is confirmed.
+func (p *plan) checkLockout() {
+	before := lockout.Access{Policy: p.old.policy, Accounts: p.old.accounts, IsOutsider: p.IsOutsider}
+	after := lockout.Access{Policy: p.next.policy, Accounts: p.next.accounts, IsOutsider: p.IsOutsider}
+	reason := lockout.Check(p.caller, before, after)
+	if reason == nil {
 		return
 	}
-	who := p.caller.Subject
-	name, _ := policy.FoldName(who.Name)
-	old, next, at := p.old.accounts[name], p.next.accounts[name], pathOf(kindUser, name)
-	if who.Kind == policy.Robot {
-		at = pathOf(kindRobot, name)
-	}
-	const advice = "which would lock you out: have another operator apply this, or apply it on a node"
-	switch {
-	case !p.isCaller(old) && p.isCaller(next):
-		p.in.Refusef(at, "this account would take the place of your own login, %s", advice)
-	case !p.isCaller(old):
-	case next == nil:
-		p.in.Refusef(at, "your own account would be pruned, %s", advice)
-	case next.GetDisabled():
-		p.in.Refusef(at.To("disabled"), "your own account would be disabled, %s", advice)
-	default:
-		who = metadata.SubjectOf(next)
-	}
-	if policy.Compile(p.next.policy).Operates(who) {
+	if p.force {
+		p.warnings = append(p.warnings, reason.Error())
 		return
 	}
-	if at = at.To("groups"); slices.Equal(old.GetGroups(), next.GetGroups()) {
-		at = configfile.Path{kindPolicy}
+	at := configfile.Path{kindPolicy}
+	if after.Policy = before.Policy; lockout.Check(p.caller, before, after) != nil { // The accounts alone are the cause.
+		name, _ := policy.FoldName(p.caller.Subject.Name)
+		if at = nil; name != "" { // On a node's socket, the caller has no account.
+			at = pathOf(kindOf(p.old.accounts[name]), name)
+		}
 	}
-	p.in.Refusef(at, "%s would lose the permission to operate the cluster, %s", who, advice)
+	p.in.Refusef(at, "%v: %s", reason, lockout.Advice)
 }

@@ -190,6 +190,7 @@ func (p *plan) planProject(at configfile.Path, old, next *proto.Project) {
 	if hasOwner(old) && !hasOwner(next) {
 		p.warn("no owner is left in %s, so that only operators manage it", name)
 	}
+	p.warnings = append(p.warnings, policy.DoubtDropped("project "+name, old.GetRules(), next.GetRules())...)
 	if deletesOtherwise(old.GetRules(), next.GetRules()) {
 		p.warnOfRetention("project "+name, next.GetRules())
 	}

@@ -128,6 +128,7 @@ func (p *plan) planPolicy() {
 	}
 	p.next.policy = next
 	p.allows(at, &proto.Command{Body: &proto.Command_PutPolicy{PutPolicy: &proto.PutPolicy{Policy: next}}})
+	p.warnings = append(p.warnings, policy.DoubtDropped("the policy", old, next)...)
 	if deletesOtherwise(old, next) {
 		p.warnOfRetention("the policy", next)
 	}
@@ -135,7 +136,8 @@ func (p *plan) planPolicy() {
 		p.warnings = append(p.warnings, "the policy grants permissions to clients that have not logged in")
 	}
 	p.steps[stagePolicy] = []step{{p.put(true, kindPolicy, "", details), func(ctx context.Context) error {
-		_, err := p.SetPolicy(ctx, access.NewPolicy{Text: string(p.in.Policy), Revision: new(old.GetRevision()), StopImages: true})
+		// The plan has checked what all steps leave together.
+		_, err := p.SetPolicy(ctx, access.NewPolicy{Text: string(p.in.Policy), Revision: new(old.GetRevision()), StopImages: true, Force: true})
 		return err
 	}}}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/signtest"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/space"
 )
 
 // A chore is a call that the ledger need not follow, since it must change nothing that the ledger has. All invariants still apply.
@@ -93,6 +94,10 @@ var settingKinds = []kind{
 	chore(2, projects.RemoveProject, func(s *step) projects.RemoveProjectInput {
 		return projects.RemoveProjectInput{Name: scratchProject, Trial: projects.Trial{DryRun: s.chance(30)}}
 	}),
+	chore(1, space.PreviewPolicyTags, always(space.PreviewPolicyTagsInput{
+		Body: space.DraftPolicy{Text: `{rules: [], retention: [{repositories: ["**"], keep: {newest: 1}}]}`, Pattern: "**"},
+	})),
+	chore(1, access.Why, always(api.WithBody(access.WhyQuestion{Image: "red/app:1", Account: "anonymous", Push: true}))),
 	chore(1, projects.PreviewTags, always(projects.PreviewTagsInput{Name: "red", Body: projects.DraftRules{Rules: "retention: [{keep: {newest: 1}}]"}})),
 	chore(1, contents.DescribeRepository, func(s *step) contents.DescribeRepositoryInput {
 		return contents.DescribeRepositoryInput{Repository: oneOf(s.dice, repositories...), Body: contents.DescriptionChange{Readme: new(s.name("# Text "))}}

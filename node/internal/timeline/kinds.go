@@ -53,7 +53,7 @@ var summaries = map[string]string{
 	kindJoined:      "node NODE joined",
 	kindRemoved:     "node NODE was removed",
 	kindRelease:     "node NODE began to run release SUBJECT",
-	kindLevel:       "the cluster reached level SUBJECT",
+	kindLevel:       "the cluster began to use the features of its release (level SUBJECT)",
 }
 
 func summaryOf(entry *proto.TimelineEntry) string {

@@ -91,7 +91,7 @@ func TestPlan(t *testing.T) {
 			"10 20s 1x clients could not connect to address 192.0.2.1: no helper",
 		}},
 		"an upgrade": {[]step{{10, func(s *sight) { s.members[0].stats.Release, s.level = "v2", 6 }}}, []string{
-			"10  1x node n1 began to run release v2: it ran v1 before", "10  1x the cluster reached level 6: ",
+			"10  1x node n1 began to run release v2: it ran v1 before", "10  1x the cluster began to use the features of its release (level 6): ",
 		}},
 		"a replaced node": {[]step{{10, func(s *sight) { s.members[2].Node = &proto.Node{Id: "n4", Name: "n4"} }}}, []string{
 			"10  1x node n4 joined: ", "10  1x node n3 was removed: ",

@@ -4,6 +4,7 @@ package access
 
 import (
 	"context"
+	"net/http"
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
@@ -41,6 +42,8 @@ type Access struct {
 	MinPasswordLength        int
 	// NoPasswords says that the node refuses all logins by password.
 	NoPasswords bool
+	// Gateway is the registry's handler, at which Why tries requests.
+	Gateway http.Handler
 	// Previewer says which images a change stops or opens. It may be nil.
 	Previewer gates.Previewer
 	// Stops returns a line for each image in use that the gates of another policy, or of other projects, would stop; nil for none.
@@ -50,6 +53,8 @@ type Access struct {
 
 	// team limits the accounts to those that somebody manages who is no operator; nil for all.
 	team *team
+	// force lets changes lock operators out.
+	force bool
 }
 
 // Register adds the routes about all this to the JSON API, but for what everybody has (RegisterOwn).
@@ -73,7 +78,7 @@ func (o *Access) Register(a *api.API) {
 		return o.accountsFor(ctx, a).RemoveAccount(ctx, in.Kind, in.Name)
 	})
 	Depart.HandlePointer(g, func(ctx context.Context, in *api.Body[Departure]) (*Departed, error) {
-		return o.accountsFor(ctx, a).depart(ctx, in.Body)
+		return o.accountsFor(ctx, a).forcing(in.Body.Force).depart(ctx, in.Body)
 	})
 	AcceptInvitation.HandlePointer(g, func(ctx context.Context, in *api.Body[Acceptance]) (*Accepted, error) {
 		return o.accept(ctx, in.Body)

@@ -118,6 +118,8 @@ type AccountChange struct {
 	Rotate *Rotation `json:"rotate,omitempty"`
 	// Revoke is the ID of a robot's secret to revoke.
 	Revoke string `json:"revoke,omitempty"`
+	// Force confirms that the change may lock out its author or the last operator.
+	Force bool `json:"force,omitempty"`
 
 	// quiet spares the search for what a disabled account leaves behind.
 	quiet bool

@@ -32,6 +32,7 @@ type Departure struct {
 	Action        string `json:"action" enum:"disable,remove,logout" doc:"logout is for a user who has no account here."`
 	DisableRobots bool   `json:"disable_robots,omitempty" doc:"Also disable the robots whose secrets they have seen. This can be repeated when the account is gone."`
 	DryRun        bool   `json:"dry_run,omitempty" doc:"Change nothing, and tell what would be left."`
+	Force         bool   `json:"force,omitempty" doc:"Confirms that this may lock out you or the last operator."`
 }
 
 // Departed is what came of a Departure, or would.
@@ -111,7 +112,7 @@ func (o *Access) takeAccess(ctx context.Context, d Departure, done *Departed) (e
 	case DepartLogout:
 		var ended *LoginsEnded
 		if ended, err = o.EndLogins(ctx, d.Name); err == nil {
-			done.Sessions, answer.Leftovers = ended.Sessions, ended.Leftovers
+			done.Sessions, answer.Leftovers, answer.Warnings = ended.Sessions, ended.Leftovers, ended.Warnings()
 		}
 	case DepartRemove:
 		answer, err = o.RemoveAccount(ctx, d.Kind, d.Name)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	pb "google.golang.org/protobuf/proto"
+
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/operator/socket"
@@ -128,7 +130,7 @@ func (o *Access) createAccount(ctx context.Context, made NewAccount) (*AccountAn
 	if err != nil {
 		return nil, explainAccess(err)
 	}
-	return o.answerAccount(ctx, answer, record, false)
+	return o.answerAccount(ctx, answer, record)
 }
 
 // projectOf returns the project that a new robot belongs to; empty for none.
@@ -152,21 +154,25 @@ func (o *Access) ChangeAccount(ctx context.Context, name string, change AccountC
 	if err := o.CheckAudit(); err != nil {
 		return nil, err
 	}
-	answer, err := o.changeAccount(ctx, name, change)
+	answer, err := o.forcing(change.Force).changeAccount(ctx, name, change)
 	o.RecordChange(ctx, change.Kind+" change", name, change.String(), err)
 	o.doubtGroups(answer, change.AddGroups, false)
 	return answer, err
 }
 
 func (o *Access) changeAccount(ctx context.Context, name string, change AccountChange) (*AccountAnswer, error) {
-	answer, administered, wasDisabled := &AccountAnswer{}, false, false
+	answer, wasDisabled := &AccountAnswer{}, false
+	var lockouts []string
 	sent, err := o.accounts().ChangeAccount(ctx, name, func(record *atoll.Account) (err error) {
 		if err := checkKind(record, change.Kind); err != nil {
 			return err
 		}
-		administered = o.administers(record)
+		old := pb.CloneOf(record)
 		wasDisabled = record.GetDisabled()
 		if answer.Secret, err = change.apply(record, time.Now(), o.MinPasswordLength); err != nil {
+			return err
+		}
+		if lockouts, err = o.guardAccount(ctx, old, record); err != nil {
 			return err
 		}
 		if change.Rotate != nil && change.Password == nil {
@@ -182,6 +188,7 @@ func (o *Access) changeAccount(ctx context.Context, name string, change AccountC
 	if err != nil {
 		return nil, explainAccess(err)
 	}
+	answer.Warnings = append(answer.Warnings, lockouts...)
 	if change.Password != nil {
 		answer.Warnings = append(answer.Warnings, doubtPassword(name, *change.Password)...)
 	}
@@ -193,7 +200,7 @@ func (o *Access) changeAccount(ctx context.Context, name string, change AccountC
 	} else if change.Disabled != nil && wasDisabled {
 		answer.Warnings = append(answer.Warnings, o.doubtSeenSecrets(sent)...)
 	}
-	if answer, err = o.answerAccount(ctx, answer, sent, administered); err != nil || change.Disabled == nil || !*change.Disabled || change.quiet {
+	if answer, err = o.answerAccount(ctx, answer, sent); err != nil || change.Disabled == nil || !*change.Disabled || change.quiet {
 		return answer, err
 	}
 	if answer.Leftovers, err = o.leftovers(ctx, metadata.SubjectOf(sent)); err != nil {
@@ -219,6 +226,9 @@ func (o *Access) removeAccount(ctx context.Context, kind, name string) (*Account
 	}
 	answer := &AccountAnswer{}
 	if err == nil {
+		answer.Warnings, err = o.guardAccount(ctx, record, nil)
+	}
+	if err == nil {
 		answer.Account = o.describe(record)
 		answer.Leftovers, err = o.deleteWithRoles(ctx, record)
 	}
@@ -234,12 +244,11 @@ func (o *Access) removeAccount(ctx context.Context, kind, name string) (*Account
 				fmt.Sprintf("the password file (auth.htpasswd) has a line for %s, whose password now works again: remove that line on all nodes", hidden))
 		}
 	}
-	return answer, trail.AfterChange(o.warn(ctx, answer, o.administers(record)))
+	return answer, nil
 }
 
-// answerAccount completes the answer after record was written as sent. administered
-// says that the account had the admin right before.
-func (o *Access) answerAccount(ctx context.Context, answer *AccountAnswer, sent *atoll.Account, administered bool) (*AccountAnswer, error) {
+// answerAccount completes the answer after record was written as sent.
+func (o *Access) answerAccount(ctx context.Context, answer *AccountAnswer, sent *atoll.Account) (*AccountAnswer, error) {
 	shownOnce := answer.Secret != "" || answer.Link != ""
 	record, err := o.Store.Account(ctx, sent.Name)
 	if err != nil {
@@ -253,48 +262,7 @@ func (o *Access) answerAccount(ctx context.Context, answer *AccountAnswer, sent 
 	if !record.Disabled && !o.Store.LocalPolicy().AnyRight(metadata.SubjectOf(record)) {
 		answer.Warnings = append(answer.Warnings, mayDoNothing(metadata.SubjectOf(record)))
 	}
-	if err := o.warn(ctx, answer, administered && !o.administers(record)); err != nil && !shownOnce {
-		return nil, trail.AfterChange(err)
-	}
 	return answer, nil
-}
-
-// warn adds a warning if an account has lost the admin right and no other has it.
-func (o *Access) warn(ctx context.Context, answer *AccountAnswer, lost bool) error {
-	if !lost {
-		return nil
-	}
-	warning, err := o.adminlessWarning(ctx)
-	if warning != "" {
-		answer.Warnings = append(answer.Warnings, warning)
-	}
-	return err
-}
-
-// adminlessWarning returns a warning if no enabled account has the admin right, else "".
-func (o *Access) adminlessWarning(ctx context.Context) (string, error) {
-	found := false
-	err := o.everyAccount(ctx, func(record *atoll.Account) bool {
-		found = o.administers(record)
-		return !found
-	})
-	if found || err != nil {
-		return "", err
-	}
-	return "no account has the admin permission any more: only an operator on a node can restore it", nil
-}
-
-// administers reports whether the account is enabled and has the admin right for any
-// repository.
-func (o *Access) administers(record *atoll.Account) bool {
-	return administersBy(o.Store.LocalPolicy(), record)
-}
-
-// administersBy is administers by some policy. A robot's own rights don't count: it can't help anybody who is locked out.
-func administersBy(rules *policy.Compiled, record *atoll.Account) bool {
-	who := metadata.SubjectOf(record)
-	who.Own = nil
-	return !record.Disabled && rules.Administers(who)
 }
 
 // kindWord returns an account's kind as operators write it.

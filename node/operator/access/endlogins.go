@@ -19,6 +19,16 @@ type LoginsEnded struct {
 	Sessions int `json:"sessions"`
 	// Leftovers are nil if there are none.
 	Leftovers *Leftovers `json:"leftovers,omitempty"`
+	// Unknown says that no login by this name is on record. Workloads and the password file leave none.
+	Unknown bool `json:"unknown,omitempty"`
+}
+
+// Warnings says if the name may be misspelt.
+func (e *LoginsEnded) Warnings() []string {
+	if !e.Unknown {
+		return nil
+	}
+	return []string{"no login by this name is on record: check that it is spelt as in 'atoll log' or the audit log"}
 }
 
 // EndLogins ends all logins of a user who has no account here. They may log in again for as long as their issuer, directory or password file allows it.
@@ -40,6 +50,7 @@ func (o *Access) endLogins(ctx context.Context, name string) (*LoginsEnded, erro
 	if ended.Sessions, err = o.Store.EndLogins(ctx, who.String()); err != nil {
 		return nil, explainAccess(err)
 	}
+	ended.Unknown = ended.Sessions == 0 && !o.hasLastLogin(who)
 	if ended.Leftovers, err = o.leftovers(ctx, who); err != nil {
 		return nil, trail.AfterChange(fmt.Errorf("the logins have ended, but what %s leaves behind can't be listed now, so repeat this: %w", name, err))
 	}
@@ -64,6 +75,9 @@ func (o *Access) outsider(ctx context.Context, name string) (who policy.Subject,
 		return who, socket.Refusal(fmt.Sprintf("%s has an account here: disable it, or give it another password or secret, and its logins end", record.Name))
 	case err != nil && !errors.Is(err, metadata.ErrAccountUnknown):
 		return who, err
+	case len(begun) == 0 && !o.hasLastLogin(who) && o.Store.LocalPolicy().UsesGroup(name):
+		return who, trail.RefuseTyped("nothing was ended, since ", name, " is a group: name one of its users as 'atoll log' shows them, "+
+			"or take the group's permissions away, which counts at once")
 	case len(begun) == 0 && !o.outsiders().canBeUser(name):
 		return who, trail.RefuseTyped("nobody has logged in as ", name, ", and nobody could: names from an issuer or a directory begin with its prefix")
 	}
@@ -71,6 +85,11 @@ func (o *Access) outsider(ctx context.Context, name string) (who policy.Subject,
 		who.Groups = last.GetGroups()
 	}
 	return who, nil
+}
+
+func (o *Access) hasLastLogin(who policy.Subject) bool {
+	last, err := o.Store.LocalLastLogin(who.Compared())
+	return err == nil && last != nil
 }
 
 // spelling returns a name of the directory as the directory spells it, which is how its tokens and sessions have it. The last login comes

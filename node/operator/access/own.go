@@ -65,6 +65,9 @@ type NewSecret struct {
 // RegisterOwn adds to the API what everybody may do about themselves.
 func (o *Access) RegisterOwn(a *api.API) {
 	g := api.Group{API: a, Trail: &o.Trail}
+	Why.HandlePointer(g, func(ctx context.Context, in *api.Body[WhyQuestion]) (*WhyAnswer, error) {
+		return o.why(ctx, a, in.Body)
+	})
 	CheckOwnPermissions.HandlePointer(g, func(ctx context.Context, in *CheckOwnPermissionsInput) (*PolicyCheck, error) {
 		return o.checkNamed(ctx, a, in.Repository, func(image api.ResolvedName) (*PolicyCheck, error) {
 			return o.checkOwn(ctx, a, image)

@@ -14,6 +14,7 @@ import (
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/metadata/yamltext"
+	"github.com/atollregistry/atoll/node/internal/lockout"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -38,6 +39,8 @@ type NewPolicy struct {
 	DryRun bool `json:"dry_run,omitempty"`
 	// StopImages confirms that its gates may stop images that are in use.
 	StopImages bool `json:"stop_images,omitempty"`
+	// Force confirms that it may lock out its author or the last operator.
+	Force bool `json:"force,omitempty"`
 }
 
 // PolicyChange is the difference that a new policy makes.
@@ -75,6 +78,9 @@ type PolicyCheck struct {
 	Kept bool   `json:"kept,omitempty"`
 	// Warnings point out what the operator may have overlooked.
 	Warnings []string `json:"warnings,omitempty"`
+
+	// who is the subject that was checked.
+	who policy.Subject
 }
 
 // PolicyGrant is a rule or a project that grants rights.
@@ -140,9 +146,14 @@ func (o *Access) setPolicy(ctx context.Context, next NewPolicy) (*PolicyChange, 
 		return nil, socket.Refusal(fmt.Sprintf("the policy is at revision %d, not %d: somebody changed it since you read it ('atoll policy show')", current.Revision, *next.Revision))
 	}
 	change := &PolicyChange{Revision: current.Revision, Diff: policy.Diff(current, parsed)}
-	if change.Warnings, err = o.policyWarnings(ctx, policy.Compile(current), policy.Compile(parsed)); err != nil {
+	change.Warnings, err = o.forcing(next.Force || next.DryRun).guardLockout(ctx, func(after *lockout.Access) { after.Policy = parsed })
+	if err != nil {
 		return nil, err
 	}
+	if policy.Compile(parsed).AnyRight(policy.Subject{}) && !policy.Compile(current).AnyRight(policy.Subject{}) {
+		change.Warnings = append(change.Warnings, "this policy grants permissions to clients that have not logged in")
+	}
+	change.Warnings = append(change.Warnings, policy.DoubtDropped("the policy", current, parsed)...)
 	idle, err := o.idleWarnings(ctx, current, parsed)
 	if err != nil {
 		return nil, err
@@ -176,28 +187,6 @@ func (o *Access) setPolicy(ctx context.Context, next NewPolicy) (*PolicyChange, 
 	return change, nil
 }
 
-// policyWarnings warns if a new policy leaves no account with the admin right, or grants
-// something to anonymous clients.
-func (o *Access) policyWarnings(ctx context.Context, current, next *policy.Compiled) (warnings []string, err error) {
-	before, after := 0, 0
-	err = o.everyAccount(ctx, func(record *atoll.Account) bool {
-		if administersBy(current, record) {
-			before++
-		}
-		if administersBy(next, record) {
-			after++
-		}
-		return after == 0
-	})
-	if before > 0 && after == 0 {
-		warnings = append(warnings, "with this policy no account has the admin permission: only an operator on a node can restore it")
-	}
-	if next.AnyRight(policy.Subject{}) && !current.AnyRight(policy.Subject{}) {
-		warnings = append(warnings, "this policy grants permissions to clients that have not logged in")
-	}
-	return warnings, err
-}
-
 // CheckPolicy reports what a subject may do in a repository, given by name or by an image in it.
 // groups are added to those of its account. A group as the subject stands for a user who is in it.
 //
@@ -211,6 +200,9 @@ func (o *Access) CheckPolicy(ctx context.Context, subject, image string, groups 
 func (o *Access) checkSubject(ctx context.Context, subject string, image api.ResolvedName, groups []string) (*PolicyCheck, error) {
 	if name, is := policy.GroupOf(subject); is {
 		return o.checkGroup(ctx, name, image, groups)
+	}
+	if _, err := o.Store.LocalAccount(subject); err == nil || o.outsiders().isFromIssuer(subject) { // It is a name to log in with.
+		subject = o.Store.LocalSubjectName(subject)
 	}
 	who, err := policy.ParseSubject(subject)
 	if err == nil {

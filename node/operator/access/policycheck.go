@@ -27,6 +27,7 @@ func (o *Access) checkNamed(ctx context.Context, a *api.API, text string, run fu
 
 // decide fills in what a subject may do with the check's image, and why.
 func (c *PolicyCheck) decide(rules *policy.Compiled, who policy.Subject) {
+	c.who = who
 	c.Rights = rules.Rights(who, c.Repository).String()
 	c.Kept = c.Tag != "" && rules.Immutable(c.Repository, c.Tag)
 	for _, g := range rules.Explain(who, c.Repository) {

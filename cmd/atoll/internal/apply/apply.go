@@ -44,9 +44,9 @@ It has no bans and exceptions either, and names those on standard error.`,
 }
 
 type options struct {
-	data                                                       string
-	paths                                                      []string
-	dryRun, prune, sync, removeMany, stopImages, watch, schema bool
+	data                                                              string
+	paths                                                             []string
+	dryRun, prune, sync, removeMany, stopImages, watch, schema, force bool
 }
 
 // NewCommand returns the command 'atoll cluster apply'.
@@ -55,8 +55,8 @@ func NewCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "apply [-f] FILE|FOLDER", Short: "Make the cluster match files like that of 'atoll cluster dump'",
 		Long: `Check the files, print how the cluster differs from them, and make it match. If they have a
-mistake, nothing changes. A run that was interrupted can be repeated. No run deletes an image
-or locks you out.
+mistake, nothing changes. A run that was interrupted can be repeated. No run deletes an image,
+or locks out you or the last operator without --force.
 
 Without --prune, what the files leave out stays as it is. With it, each section that the files
 have loses the objects that they leave out.
@@ -94,7 +94,8 @@ back no secret, password or key that somebody has revoked.`,
 	cmd.Flags().BoolVar(&o.stopImages, "stop-images", false, "confirm that gates may stop images that are in use")
 	cmd.Flags().BoolVar(&o.watch, "watch", false, "keep running, apply again when a file or secret changes, and repeat a run that fails")
 	cmd.Flags().BoolVar(&o.schema, "schema", false, "print the JSON Schema of the files, for editors")
-	return cli.WithJSON(argument.ForFlag(cmd, "file"))
+	cli.AddForceFlag(cmd, &o.force)
+	return cli.WithJSON(cli.WithConfirmation(argument.ForFlag(cmd, "file")))
 }
 
 // apply prints the difference, and then has exactly that one made.
@@ -104,6 +105,7 @@ func (o *options) apply(cmd *cobra.Command, files []configfile.ConfigSource) err
 	request, out := configfile.ApplyRequest{Files: files, Prune: o.prune, Sync: o.sync, StopImages: o.stopImages, DryRun: o.dryRun || !asJSON}, cmd.OutOrStdout()
 	request.RemoveMany = o.removeMany
 	request.Unattended = o.watch
+	request.Force = o.force
 	result, err := o.send(cmd.Context(), request)
 	if err != nil {
 		return err
@@ -112,6 +114,11 @@ func (o *options) apply(cmd *cobra.Command, files []configfile.ConfigSource) err
 		return cli.PrintJSON(out, result)
 	}
 	printDifference(out, cmd.ErrOrStderr(), result)
+	if !o.watch {
+		if err := cli.ConfirmRules(cmd, func() ([]string, error) { return result.Warnings, nil }); err != nil {
+			return err
+		}
+	}
 	summary := cli.Count(len(result.Changes), "change")
 	switch {
 	case len(result.Changes) == 0 && o.watch && len(result.Warnings) > 0:

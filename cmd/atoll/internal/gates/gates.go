@@ -13,6 +13,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/rules"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/gateway/reference"
@@ -20,16 +21,27 @@ import (
 
 // NewCommand returns the command 'atoll gate'.
 func NewCommand() *cobra.Command {
-	return cli.NewGroup("gate", "See what gates admit, and manage bans and exceptions", `A gate says which signatures, attestations and vulnerabilities an image needs or may have to be
-pulled from some repositories. Gates are written in the policy, or in a project's rules:
-
-  gates:
-    - repositories: ["prod/**"]
-      signed-by: [release]
-      vulnerabilities: {severity: high, fixed: true}
-      mode: enforce`,
+	group := cli.NewGroup("gate", "Refuse unsigned or vulnerable images, and manage bans and exceptions",
+		`A gate says which signatures, attestations and vulnerabilities an image needs or may have to be
+pulled from some repositories. Gates are part of the policy, or of a project's rules.`,
 		newListCommand(), newReportCommand(), newCheckCommand(), newBanCommand(), newExceptCommand(), newRevokeCommand(),
 	)
+	add, remove := rules.NewGateCommands()
+	group.AddCommand(add, orRevoking(remove))
+	return group
+}
+
+// orRevoking lets 'atoll gate remove' also end a ban or an exception by its id, as released scripts have it do.
+func orRevoking(remove *cobra.Command) *cobra.Command {
+	removeGate := remove.RunE
+	remove.RunE = func(cmd *cobra.Command, args []string) error {
+		list, err := cli.Run(cmd, gates.ListGates, api.None{})
+		if err == nil && slices.ContainsFunc(slices.Concat(list.Bans, list.Exceptions), func(r gates.Ruling) bool { return r.ID == args[0] }) {
+			return revoke(cmd, args)
+		}
+		return removeGate(cmd, args)
+	}
+	return remove
 }
 
 func newListCommand() *cobra.Command {
@@ -44,7 +56,7 @@ func newListCommand() *cobra.Command {
 func printList(w io.Writer, list *gates.GateList) error {
 	table := cli.NewTable(w)
 	if len(list.Gates) == 0 {
-		fmt.Fprintln(table, "no gates: 'atoll gate --help' shows how to write one")
+		fmt.Fprintln(table, "no gates: 'atoll gate add --help' shows how to add one")
 	} else {
 		fmt.Fprintln(table, "GATE\tMODE\tREPOSITORIES\tREQUIRES")
 	}
@@ -79,7 +91,7 @@ func date(t *time.Time) string {
 
 func newCheckCommand() *cobra.Command {
 	return cli.ForCluster(&cobra.Command{
-		Use: "check IMAGE", SuggestFor: []string{"why", "show", "explain"}, Short: "Say whether an image is admitted, and why not",
+		Use: "check IMAGE", SuggestFor: []string{"show"}, Short: "Say whether an image is admitted, and why not",
 		Long: `Ask each gate of the image's repository, and wait for the verdict as a pull does. The command
 fails if the image is refused on any platform, or would be if the gates enforced, so a pipeline
 can end with it.`,

@@ -118,23 +118,24 @@ age of an upstream or a mirror.`,
 }
 
 func newRevokeCommand() *cobra.Command {
-	var dryRun bool
 	cmd := &cobra.Command{
 		Use: "revoke ID", SuggestFor: []string{"unban", "lift"}, Short: "End a ban or an exception", Example: "  atoll gate revoke k3vq7tzm", Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			op := gates.RevokeRuling
-			if dryRun {
-				op = gates.PreviewRevocation
-			}
-			answer, err := cli.Run(cmd, op, gates.RevokeRulingInput{ID: args[0]})
-			if err != nil {
-				return err
-			}
-			done := fmt.Sprintf("ended %s, which was for %s", answer.ID, cli.OneLine(scopeOf(answer)))
-			return PrintChange(cmd, answer, answer.Revocation.GetWarnings(), done)
-		},
+		RunE: revoke,
 	}
-	return cli.ForCluster(WithDryRun(cmd, &dryRun))
+	return cli.ForCluster(WithDryRun(cmd, new(bool)))
+}
+
+func revoke(cmd *cobra.Command, args []string) error {
+	op := gates.RevokeRuling
+	if dryRun, _ := cmd.Flags().GetBool("dry-run"); dryRun { // Both commands that get here have the flag.
+		op = gates.PreviewRevocation
+	}
+	answer, err := cli.Run(cmd, op, gates.RevokeRulingInput{ID: args[0]})
+	if err != nil {
+		return err
+	}
+	done := fmt.Sprintf("ended %s, which was for %s", answer.ID, cli.OneLine(scopeOf(answer)))
+	return PrintChange(cmd, answer, answer.Revocation.GetWarnings(), done)
 }
 
 // NotDumped returns a warning for each ban and exception, since a cluster that gets a dump would judge their images otherwise.

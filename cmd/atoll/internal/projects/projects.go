@@ -94,7 +94,7 @@ func newChangeCommand() *cobra.Command {
 	var given settingFlags
 	var adopt bool
 	cmd := &cobra.Command{
-		Use: "change NAME", Short: "Change the visibility, description or quota of a project",
+		Use: "change NAME", SuggestFor: []string{"quota", "visibility"}, Short: "Change the visibility, description or quota of a project",
 		Example: "  atoll project change payments --visibility internal", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			settings, err := given.settings(cmd.Flags())

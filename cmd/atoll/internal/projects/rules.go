@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/rules"
 	"github.com/atollregistry/atoll/gateway/api/projects"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
@@ -18,8 +19,9 @@ func newRulesCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rules PROJECT [FILE]", Short: "Print or replace a project's immutable tags, retention rules and gates",
 		Long: `Without a file, print the rules of a project. With one, or with - for standard input, replace
-them. They are written as in the policy, and add to its rules. An entry without repositories
-is for the whole project:
+all of them. 'atoll retention add', 'atoll immutable add' and 'atoll gate add' change just one.
+They are written as in the policy, and add to its rules. An entry without repositories is for
+the whole project:
 
   immutable:
     - tags: ["v*"]
@@ -43,7 +45,7 @@ is for the whole project:
 			}
 			change := projects.ProjectChange{ProjectSettings: projects.ProjectSettings{Rules: &text}, StopImages: stopImages}
 			in := projects.ChangeProjectInput{Name: args[0], Trial: projects.Trial{DryRun: dryRun}, Body: change}
-			answer, err := cli.Run(cmd, projects.ChangeProject, in)
+			answer, err := rules.ChangeProject(cmd, in)
 			switch {
 			case err != nil:
 				return err
@@ -55,7 +57,7 @@ is for the whole project:
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would change, and change nothing")
 	cmd.Flags().BoolVar(&stopImages, "stop-images", false, "confirm that gates may stop images that are in use")
-	return cli.ForCluster(cmd)
+	return cli.ForCluster(cli.WithConfirmation(cmd))
 }
 
 // noRules is what a project without rules prints, as a start for its file.

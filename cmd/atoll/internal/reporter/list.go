@@ -40,7 +40,12 @@ type list struct {
 	invalid map[string]bool
 	// gaps has a warning for each thing that the source has refused to list.
 	gaps []string
+	// overfull says that there are more images than a report may have. The others are not kept.
+	overfull bool
 }
+
+var errOverfull = fmt.Errorf("a report has at most %d different images and %d MiB: check that it is the right list, or divide it among reporters",
+	running.MaxReportLines, running.MaxReportBytes>>20)
 
 func newList() *list { return &list{places: map[image][]string{}, invalid: map[string]bool{}} }
 
@@ -95,6 +100,10 @@ func repositoryOf(name string) string {
 // put leaves out an invalid name, since one team's typo must not stop the report of a whole cluster.
 func (l *list) put(i image, place string) {
 	places, known := l.places[i]
+	if !known && len(l.places)+len(l.invalid) >= running.MaxReportLines {
+		l.overfull = true
+		return
+	}
 	if !known && i.name != "" {
 		if _, _, err := running.ParseName(i.name); err != nil {
 			l.invalid[fmt.Sprintf("%.100q", i.name)] = true
@@ -157,6 +166,8 @@ func (l *list) readLines(text *bufio.Reader) error {
 		line, err := text.ReadSlice('\n')
 		words := strings.Fields(string(line))
 		switch {
+		case l.overfull:
+			return errOverfull
 		case errors.Is(err, io.EOF) && len(words) == 0:
 			return nil
 		case errors.Is(err, bufio.ErrBufferFull), bytes.ContainsRune(bytes.TrimSpace(line), '\r'):

@@ -46,6 +46,9 @@ of images and places are sent. No rule deletes these images until they leave the
 				return fmt.Errorf("%s shows this user no containers, so nothing was reported: report rootless ones as their owner or, if nothing runs, give --allow-empty", f.from)
 			}
 			report := running.RunningReport{Lines: list.lines(), AllowEmpty: f.allowEmpty, SilentAfterSeconds: int64(math.Ceil(f.silentAfter.Seconds()))}
+			if list.overfull || len(report.Lines) > running.MaxReportBytes {
+				return fmt.Errorf("%w; nothing was reported", errOverfull)
+			}
 			cli.PrintWarnings(cmd.ErrOrStderr(), list.warnings())
 			answer, err := f.send(cmd, running.ReportInput{OfReporter: running.OfReporter{Name: args[0]}, Body: report})
 			if err != nil {

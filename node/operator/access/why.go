@@ -1,0 +1,147 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/errcode"
+	"github.com/atollregistry/atoll/gateway/inprocess"
+	"github.com/atollregistry/atoll/gateway/login"
+	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/policy"
+	atoll "github.com/atollregistry/atoll/proto"
+)
+
+// Why is a POST, since a cache may fetch the manifest for it.
+var Why = api.Op[api.Body[WhyQuestion], WhyAnswer]{ID: "why", Method: "POST", Path: "/why", Needs: api.NeedsRights, Audit: api.NoAudit,
+	On:      api.InHandler("image"),
+	Summary: "Whether a pull or a push would work now, and why not. It says no more than that request would be told."}
+
+// WhyQuestion is the body of Why.
+type WhyQuestion struct {
+	Image   string `json:"image" maxLength:"1024" doc:"Without a tag or digest, the tag is latest."`
+	Account string `json:"account,omitempty" maxLength:"512" doc:"By default you. Operators can name anybody, and others the robots that they manage."`
+	Push    bool   `json:"push,omitempty" doc:"Ask about a push, and not a pull."`
+}
+
+// WhyAnswer is the answer of Why.
+type WhyAnswer struct {
+	Subject string   `json:"subject"`
+	Image   string   `json:"image"`
+	Allowed bool     `json:"allowed"`
+	Reason  string   `json:"reason,omitempty" doc:"What refuses it first, and what to do."`
+	Notes   []string `json:"notes,omitempty"`
+}
+
+func (o *Access) why(ctx context.Context, a *api.API, question WhyQuestion) (*WhyAnswer, error) {
+	name, err := a.ResolveName(ctx, o.Store, question.Image, reference.ToLook)
+	if err != nil {
+		return nil, err
+	}
+	image, err := name.Image()
+	if err != nil {
+		return nil, err
+	}
+	if question.Push { // A push moves a tag, whatever the digest is.
+		image.Digest = ""
+	}
+	target := cmp.Or(image.Digest, image.Tag, "latest")
+	answer := &WhyAnswer{Image: image.Repository + ":" + target, Notes: name.Warnings}
+	if image.Digest != "" {
+		answer.Image = image.Repository + "@" + target
+	}
+	who, err := o.identityFor(ctx, a, question.Account, name, answer)
+	if err != nil || answer.Reason != "" {
+		return answer, err
+	}
+	method := http.MethodGet
+	if question.Push {
+		method = http.MethodPut
+	}
+	request, err := http.NewRequestWithContext(ctx, method, inprocess.URL+"/v2/"+image.Repository+"/manifests/"+target, nil)
+	if err != nil {
+		return nil, err
+	}
+	response, err := inprocess.Transport{Handler: o.Gateway, Who: who, Trial: true}.RoundTrip(request)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	return answer, answer.read(response)
+}
+
+// identityFor returns the login that an account would have, or the caller's without one. It sets the answer's reason if there is none.
+func (o *Access) identityFor(ctx context.Context, a *api.API, account string, image api.ResolvedName, answer *WhyAnswer) (login.Identity, error) {
+	caller := api.CallerOf(ctx)
+	if err := o.Store.CatchUpForNames(ctx); err != nil {
+		return caller, err
+	}
+	subject := o.Store.LocalSubjectName(account)
+	answer.Subject = cmp.Or(subject, caller.Name(), "anonymous")
+	switch {
+	case a.Open():
+		answer.Notes = append(answer.Notes, "nobody logs in here (auth.enabled is false), so permissions don't apply")
+		return caller, nil
+	case account == "" && caller.Method == login.MethodOperator:
+		answer.Notes = append(answer.Notes, "permissions don't apply on a node's socket: name an account to check them too")
+		return caller, nil
+	case account == "" || subject == caller.Name():
+		return caller, nil
+	case subject == "anonymous":
+		return login.Identity{Method: login.MethodNone}, nil
+	}
+	kind, name, _ := strings.Cut(subject, ":")
+	record, err := o.accountsFor(ctx, a).accounts().Account(ctx, name)
+	isManaged := err == nil && metadata.SubjectOf(record).String() == subject
+	if !isManaged && !a.Operates(ctx) {
+		return caller, api.Denied("you can ask only about yourself and the robots that you manage: leave the account out, or ask an operator")
+	}
+	if kind != KindUser && kind != KindRobot {
+		return caller, api.Invalid("%.80s makes no requests: name a user or a robot; 'atoll policy check' takes groups too", subject)
+	}
+	var groups []string
+	if last, err := o.Store.LocalLastLogin(o.outsiders().subject(name).Compared()); err == nil && !isManaged {
+		groups = last.GetGroups()
+	}
+	check, err := o.checkSubject(ctx, subject, image, groups)
+	switch {
+	case err != nil:
+		return caller, err
+	case check.Account == "" && (kind == KindRobot || !o.outsiders().canBeUser(name)):
+		return caller, NoAccount(kind, name)
+	case check.Account == "disabled":
+		answer.Reason = fmt.Sprintf("the account is disabled: 'atoll %s enable %s' lets it log in again", kind, name)
+	case check.who.Kind == policy.Robot && !slices.ContainsFunc(record.GetSecrets(), o.isValid):
+		answer.Reason = fmt.Sprintf("the robot has no secret that is valid: 'atoll robot rotate %s' makes one", name)
+	}
+	return login.Identity{Subject: check.who, Method: login.MethodPassword, Presented: true}, nil
+}
+
+func (o *Access) isValid(secret *atoll.AccountSecret) bool {
+	return secret.GetExpiresUnixMs() == 0 || secret.GetExpiresUnixMs() > o.Now().UnixMilli()
+}
+
+// read takes the verdict from the registry's answer to a trial.
+func (w *WhyAnswer) read(response *http.Response) error {
+	for _, warning := range response.Header.Values("Warning") {
+		text, _ := strconv.Unquote(strings.TrimPrefix(warning, "299 - ")) // The gateway has quoted it.
+		w.Notes = append(w.Notes, text)
+	}
+	if w.Allowed = response.StatusCode == http.StatusNoContent; w.Allowed {
+		return nil
+	}
+	var refusal struct{ Errors []errcode.Entry }
+	if err := json.NewDecoder(response.Body).Decode(&refusal); err != nil || len(refusal.Errors) == 0 {
+		return fmt.Errorf("the registry has answered %s without a reason", response.Status)
+	}
+	w.Reason = refusal.Errors[0].Message
+	return nil
+}
