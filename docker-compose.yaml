@@ -1,11 +1,22 @@
-# Three nodes and a balancer on one machine:
+# Three nodes and a balancer on one machine, built from this clone. It needs only Docker, with Compose v2 or 1.29:
 #
-#   CGO_ENABLED=0 go build -trimpath -o deploy/atoll ./cmd/atoll
-#   docker-compose up --build --detach       (or: docker compose up --build --detach)
+#   docker compose up --build --detach
+#   docker compose exec n1 /atoll status
 #
-# and the registry is at 127.0.0.1:5000. Works with Compose v2 and with 1.29.
-# Nobody has to log in here, so the port is bound to this machine. Before
-# REGISTRY_LISTEN=0.0.0.0:5000 opens it to a network, take ATOLL_AUTH_ENABLED out.
+# The registry is then at 127.0.0.1:5000, or at REGISTRY_LISTEN. A Mac uses port 5000 itself, so set 127.0.0.1:5050 there.
+# Nobody has to log in, so nobody is an operator in the web UI either. This turns logins on, and prints a password:
+#
+#   echo LOGINS=true >> .env
+#   docker compose up --build --detach
+#   docker compose exec n1 /atoll node health --wait 1m
+#   docker compose exec n1 /atoll user add admin --group admins
+#
+# Without logins and TLS, keep REGISTRY_LISTEN on 127.0.0.1. For a network, use deploy/compose-production.yaml.
+#
+# If the image golang can't be pulled, build the program outside, and leave --build out:
+#
+#   CGO_ENABLED=0 GOOS=linux go build -trimpath -o deploy/atoll ./cmd/atoll
+#   docker build --tag atoll:dev deploy
 
 x-node: &node
   image: atoll:dev
@@ -23,8 +34,7 @@ x-environment: &environment
   ATOLL_DATA: /data
   # The port on this machine is the balancer's, and behind it is a private network.
   ATOLL_REGISTRY_PLAIN_HTTP: "true"
-  # For a try on this machine alone.
-  ATOLL_AUTH_ENABLED: "false"
+  ATOLL_AUTH_ENABLED: "${LOGINS:-false}"
   # The first of the list forms the cluster, once all have answered.
   ATOLL_JOIN: n1:5100,n2:5100,n3:5100
   # For the balancer's probes; the network is private.
@@ -35,7 +45,7 @@ services:
   # each node would get its own folder only, and ca.key would stay with the operator.
   certs:
     image: atoll:dev
-    build: ./deploy
+    build: {context: ., dockerfile: deploy/Dockerfile.source}
     command: ["certs", "--dir", "/certs", "n1", "n2", "n3"]
     network_mode: none
     volumes: ["certs:/certs"]

@@ -1,5 +1,5 @@
 # An image with one file, which has the public certificate authorities in it. Build that file first, from the top of the repository:
-#   CGO_ENABLED=0 go build -trimpath -o deploy/atoll ./cmd/atoll
+#   CGO_ENABLED=0 GOOS=linux go build -trimpath -o deploy/atoll ./cmd/atoll
 # 'go run ./cmd/release' makes the same image without Docker, and adds the licences that an image needs if you pass it on.
 FROM scratch
 COPY atoll /atoll

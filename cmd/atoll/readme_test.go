@@ -22,3 +22,10 @@ func TestReadmeHasTheTestCommand(t *testing.T) {
 		t.Errorf("README.md and .ci/run must both run %s", command)
 	}
 }
+
+func TestReadmeIsShort(t *testing.T) {
+	const budget = 900
+	if words := len(strings.Fields(manualPage(t, "../README.md"))); words > budget {
+		t.Errorf("README.md has %d words, and may have %d", words, budget)
+	}
+}

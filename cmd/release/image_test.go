@@ -21,7 +21,7 @@ func freePorts(t *testing.T, names ...string) (words string) {
 }
 
 func TestDockerfileMakesTheSameImage(t *testing.T) {
-	needtest.Programs(t, "env", "bash", "cat")
+	needtest.Programs(t, "env", "bash", "cat", "sed")
 	c := (&release{}).imageConfig()
 	h := c.Healthcheck
 	want := []string{
@@ -37,6 +37,7 @@ func TestDockerfileMakesTheSameImage(t *testing.T) {
 		}
 	}
 	newShell(t).run(`cat $TOP/deploy/Dockerfile`, want...)
+	newShell(t).run(`sed 's| deploy/volume/| volume/|' $TOP/deploy/Dockerfile.source`, want...)
 }
 
 // deploy/compose-production.yaml runs the release's image: one node, or with -machines three, each a project of its own.

@@ -24,6 +24,8 @@ type compose struct {
 	dir string
 	// host is the balancer's HOST:PORT.
 	host string
+	// logins is the value of LOGINS.
+	logins string
 }
 
 // startCompose builds the image, makes the balancer's image, and starts all.
@@ -42,7 +44,7 @@ func startCompose(t *testing.T) *compose {
 	if err := os.CopyFS(deploy, os.DirFS(filepath.Join(top, "deploy"))); err != nil {
 		t.Fatal(err)
 	}
-	// As the first line of the file says; it may be there already, and old.
+	// As the first lines of the file say for a machine that can't pull golang. It may be there already, and old.
 	binary, err := os.ReadFile(program(t, "atoll"))
 	if err != nil {
 		t.Fatal(err)
@@ -76,7 +78,8 @@ func startCompose(t *testing.T) *compose {
 			t.Errorf("docker-compose down: %v: %s", err, out)
 		}
 	})
-	c.run("up", "--build", "--detach")
+	command(t, "docker", "build", "--tag", "atoll:dev", deploy)
+	c.run("up", "--detach")
 	proctest.Eventually(t, 2*proctest.ReadyTimeout, "the registry answers", func() bool {
 		return proctest.HTTPStatus(t, "http://"+c.host+"/v2/") == http.StatusOK
 	})
@@ -95,7 +98,7 @@ func (c *compose) run(args ...string) string {
 func (c *compose) try(args ...string) (string, error) {
 	argv := append([]string{"docker-compose", "--project-name", composeProject, "--project-directory", c.dir,
 		"--file", filepath.Join(c.dir, "docker-compose.yaml")}, args...)
-	return runDetached(append([]string{"env", "REGISTRY_LISTEN=" + c.host}, argv...)...)
+	return runDetached(append([]string{"env", "REGISTRY_LISTEN=" + c.host, "LOGINS=" + c.logins}, argv...)...)
 }
 
 // runDetached runs a command that may outlive the test's context.
@@ -178,6 +181,8 @@ func TestCompose(t *testing.T) {
 	})
 	repullDocker(t, name, id, pull)
 
+	c.tryLogins()
+
 	// Without a quorum, pulls by digest still work.
 	digest := craneDigest(t, c.host, "compose/app:one")
 	c.run("kill", "n1", "n2")
@@ -186,6 +191,29 @@ func TestCompose(t *testing.T) {
 	})
 	if got := proctest.HTTPStatus(t, "http://"+c.host+"/v2/compose/app/manifests/one"); got != http.StatusServiceUnavailable && got != 0 {
 		t.Errorf("without a quorum a tag answers %d, want 503", got)
+	}
+}
+
+// tryLogins turns logins on as the first lines of the file say, and off again.
+func (c *compose) tryLogins() {
+	c.t.Helper()
+	restartWith := func(logins string, anonymous int) {
+		c.logins = logins
+		c.run("up", "--detach")
+		c.run("exec", "-T", "n1", "/atoll", "node", "health", "--wait", "1m")
+		proctest.Eventually(c.t, 2*proctest.ReadyTimeout, "the registry answers", func() bool {
+			return proctest.HTTPStatus(c.t, "http://"+c.host+"/v2/compose/app/manifests/one") == anonymous
+		})
+	}
+	restartWith("true", http.StatusUnauthorized)
+	added := c.run("exec", "-T", "n1", "/atoll", "user", "add", "admin", "--group", "admins", "--json")
+	password := regexp.MustCompile(`"secret": "(.*)"`).FindStringSubmatch(added)
+	if password == nil || proctest.HTTPStatus(c.t, "http://admin:"+password[1]+"@"+c.host+"/api/v1/status") != http.StatusOK {
+		c.t.Errorf("the new user can't operate the cluster: %s", added)
+	}
+	restartWith("", http.StatusOK)
+	for _, id := range []string{"n1", "n2", "n3"} {
+		c.waitReady(id)
 	}
 }
 
