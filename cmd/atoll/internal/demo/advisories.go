@@ -36,6 +36,8 @@ var flaws = []flaw{
 	{debianTable, "curl", "7.88.1-11", "high", "a redirect takes the password along"},
 	{debianTable, "curl", "7.88.1-12", "medium", "a cookie is sent to another domain"},
 	{debianTable, "coreutils", "", "low", "a temporary file has a name that can be guessed"},
+	// All images have this fix. Alpine's packages count as scanned only if some advisory names them.
+	{alpineTable, "nginx", "1.26.2-r1", "medium", "a long header is logged in part"},
 }
 
 // record returns the flaw as OSV would have it.

@@ -29,13 +29,14 @@ func (f *filler) pushArtifacts(ctx context.Context) error {
 	const plain = "application/vnd.unknown.artifact.v1"
 	embeddings := []blob{titled("model.onnx", anyFile, noise("embeddings", 4300)), titled("vocabulary.txt", anyFile, []byte("[PAD]\n[UNK]\nshirt\nshoe\n"))}
 	till := []blob{titled("till.cdx.json", "application/vnd.cyclonedx+json", encode(cycloneDX("till", f.now, slices.Concat(debian.packages, webPackages))))}
-	for _, a := range []artifact{
+	for i, a := range []artifact{
 		{"chen", "ml/product-embeddings", "Finds similar products by their descriptions", plain, noConfig, embeddings, []string{"2026.11", "latest"}},
 		assistant(),
 		{"ann", "tools/shopctl", "The command line for the shop's API", plain, noConfig, shopctl("1.7.2"), []string{"1.7.2"}},
 		{"ann", "tools/shopctl", "The command line for the shop's API", plain, noConfig, shopctl("1.8.0"), []string{"1.8.0", "latest"}},
 		{"ben", "shop/sboms/till", "What is installed on the tills in the stores", "application/vnd.cyclonedx+json", noConfig, till, []string{"5.1.0"}},
 	} {
+		f.pushedAt = f.now.AddDate(0, 0, 14*i-68)
 		manifest := ocispec.Manifest{ArtifactType: a.artifactType, Annotations: map[string]string{ocispec.AnnotationDescription: a.description}}
 		if _, err := f.push(ctx, f.repository(a.who, a.repository), manifest, a.config, a.files, a.tags...); err != nil {
 			return fmt.Errorf("%s: %w", a.repository, err)

@@ -60,9 +60,11 @@ type filler struct {
 	// holders has a repository for each blob that was pushed, and tagged the manifest of each REPOSITORY:TAG.
 	holders map[digest.Digest]string
 	tagged  map[string]ocispec.Descriptor
-	// pushes has the made-up times of tags and manifests.
-	pushes []*proto.ImportedRecord
-	now    time.Time
+	// pusher is who pushes now, and pushedAt when that seems to happen. pushes has both for all tags and manifests.
+	pusher   string
+	pushedAt time.Time
+	pushes   []*proto.ImportedRecord
+	now      time.Time
 }
 
 // The robots that push, and the one that pulls.

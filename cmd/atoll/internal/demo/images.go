@@ -93,23 +93,20 @@ func (f *filler) pushImages(ctx context.Context) error {
 
 func (f *filler) pushImage(ctx context.Context, b build) error {
 	to := f.repository(b.who, b.repository)
+	f.pushedAt = f.now.Add(-time.Duration(b.hoursAgo) * time.Hour)
 	index := ocispec.Index{Versioned: schema, MediaType: ocispec.MediaTypeImageIndex, Annotations: map[string]string{ocispec.AnnotationDescription: b.description}}
 	for _, architecture := range b.architectures {
-		config, layers := b.image(architecture, f.timeOf(b))
+		config, layers := b.image(architecture, f.pushedAt)
 		image, err := f.push(ctx, to, ocispec.Manifest{}, newBlob(ocispec.MediaTypeImageConfig, encode(config)), layers)
 		if err != nil {
 			return err
 		}
-		f.backdate(b, image.Digest, "")
 		image.Platform = &config.Platform
 		index.Manifests = append(index.Manifests, image)
 	}
 	image, err := f.pushManifest(ctx, to, newBlob(index.MediaType, encode(index)), b.tags)
 	if err != nil {
 		return err
-	}
-	for _, tag := range append([]string{""}, b.tags...) {
-		f.backdate(b, image.Digest, tag)
 	}
 	switch b.proof {
 	case signedByTag:

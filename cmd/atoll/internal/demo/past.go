@@ -63,16 +63,16 @@ func pastOf(repository string, today time.Time) (days past) {
 	return days
 }
 
-func (f *filler) timeOf(b build) time.Time { return f.now.Add(-time.Duration(b.hoursAgo) * time.Hour) }
-
-// backdate notes that a build has pushed a tag, or without one a manifest.
-func (f *filler) backdate(b build, pushed digest.Digest, tag string) {
-	account := "user:" + b.who
-	if _, isRobot := f.robotSecrets[b.who]; isRobot {
-		account = "robot:" + b.who
+// backdate notes the made-up time of a manifest and its tags.
+func (f *filler) backdate(repository string, pushed digest.Digest, tags []string) {
+	account := "user:" + f.pusher
+	if _, isRobot := f.robotSecrets[f.pusher]; isRobot {
+		account = "robot:" + f.pusher
 	}
-	target := &proto.Target{Digest: pushed.String(), Tag: tag, PushedUnixMs: f.timeOf(b).UnixMilli()}
-	f.pushes = append(f.pushes, &proto.ImportedRecord{Repository: b.repository, Target: target, Account: account})
+	for _, tag := range append([]string{""}, tags...) {
+		target := &proto.Target{Digest: pushed.String(), Tag: tag, PushedUnixMs: f.pushedAt.UnixMilli()}
+		f.pushes = append(f.pushes, &proto.ImportedRecord{Repository: repository, Target: target, Account: account})
+	}
 }
 
 // importPast gives everything 90 days of pushes, sizes and pulls, in the way in which the restore of a backup brings them.

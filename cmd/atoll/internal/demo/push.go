@@ -84,6 +84,7 @@ func archive(files ...file) (packed []byte, unpacked digest.Digest) {
 
 // repository returns a client for REPOSITORY or REPOSITORY:TAG that logs in as somebody.
 func (f *filler) repository(who, name string) *remote.Repository {
+	f.pusher = who
 	if f.logins[who] == nil {
 		credential := auth.StaticCredential(f.Host, auth.Credential{Username: who, Password: f.secretOf(who)})
 		f.logins[who] = &auth.Client{Client: f.Client, Cache: auth.NewCache(), Credential: credential}
@@ -124,6 +125,7 @@ func (f *filler) push(ctx context.Context, to *remote.Repository, manifest ocisp
 
 // pushManifest pushes a manifest under each tag, or by its digest if there is none.
 func (f *filler) pushManifest(ctx context.Context, to *remote.Repository, manifest blob, tags []string) (ocispec.Descriptor, error) {
+	f.backdate(to.Reference.Repository, manifest.Digest, tags)
 	if len(tags) == 0 {
 		return manifest.Descriptor, to.Push(ctx, manifest.Descriptor, bytes.NewReader(manifest.content))
 	}

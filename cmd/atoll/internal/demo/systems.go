@@ -41,10 +41,7 @@ var (
 	// oldAlpine lacks some fixes.
 	oldAlpine = alpine.with(software{apk, "libssl3", "3.3.2-r1", "Apache-2.0"})
 	// webPackages are what the shop's pages install. They have no modules of a language, for which the demo has no advisories.
-	webPackages = []software{
-		{apk, "libwebp", "1.4.0-r0", "BSD-3-Clause"}, {apk, "libpng", "1.6.44-r0", "Libpng"}, {apk, "nginx", "1.26.2-r4", "BSD-2-Clause"},
-		{apk, "pcre2", "10.43-r0", "BSD-3-Clause"}, {apk, "brotli-libs", "1.1.0-r2", "MIT"},
-	}
+	webPackages = []software{{apk, "libwebp", "1.4.0-r0", "BSD-3-Clause"}, {apk, "nginx", "1.26.2-r4", "BSD-2-Clause"}}
 )
 
 // with returns the system with more packages, or with other versions of some.
