@@ -189,6 +189,13 @@ func TestFilesPastTheirLimitGetThatLimit(t *testing.T) {
 	}
 }
 
+func TestDeletionNamesTheOtherTagsOfAnImage(t *testing.T) {
+	s := startSite(t, 1)
+	s.push("shop/web", "dev")
+	s.atoll("image copy shop/web:dev shop/web:prod")
+	s.has("the deletion", s.warnings("image delete shop/web:dev"), "also deletes the tags prod:")
+}
+
 func TestTwoNodesAreNoted(t *testing.T) {
 	s := startSite(t, 3)
 	s.atoll("status", "!only two voters")

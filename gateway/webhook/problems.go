@@ -50,7 +50,9 @@ func (w *Webhooks) SendProblems(ctx context.Context, source ProblemSource) {
 				continue
 			}
 			e := w.newEvent(uuid.NewString(), metadata.TopicProblem, &proto.Change{TimeUnixMs: time.Now().UnixMilli()})
-			e.problems = slices.Sorted(maps.Values(lasting))
+			e.problems = slices.SortedFunc(maps.Values(lasting), func(a, b string) int { // as in the status, which has the worst first
+				return slices.Index(problems, a) - slices.Index(problems, b)
+			})
 			if a := c.send(ctx, e); a.verdict == delivered {
 				news.told = lasting
 			} else if ctx.Err() == nil {

@@ -164,6 +164,7 @@ for retention.history, and use space until then, unless --forever is given. On a
 		PreRunE: imagename.InLastArgument(reference.ToDelete),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if dryRun {
+				fmt.Fprintln(cmd.ErrOrStderr(), "note: without --dry-run, this deletes all of it at once, before it is due")
 				return showPlan(cmd, cmp.Or(args...), defaultEntries)
 			}
 			if forever && cli.Watched(cmd) {

@@ -3,6 +3,7 @@ package contents
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -62,6 +63,28 @@ say. With --json, that includes the README and a chart's values.`,
 	return cli.WithJSON(cmd)
 }
 
+// confirmOtherTags names the tags that go with an image although they were not typed, and asks on a terminal.
+func confirmOtherTags(cmd *cobra.Command, typed reference.Reference, image *contents.Image) error {
+	others := slices.DeleteFunc(slices.Clone(image.Tags), func(tag string) bool { return tag == typed.Tag })
+	if len(others) == 0 {
+		return nil
+	}
+	if image.MoreTags {
+		others = append(others, "...")
+	}
+	const form = "this also deletes the tags %s: 'atoll tag delete' takes just one, and 'atoll tag restore' brings each back while history has it"
+	warnings := []string{fmt.Sprintf(form, strings.Join(others, ", "))}
+	asked := false
+	err := cli.Confirm(cmd, func() ([]string, error) {
+		asked = true
+		return warnings, nil
+	})
+	if !asked {
+		cli.PrintWarnings(cmd.ErrOrStderr(), warnings)
+	}
+	return err
+}
+
 func newImageDeleteCommand() *cobra.Command {
 	d := &deleter{}
 	return d.forCommand(&cobra.Command{
@@ -86,6 +109,9 @@ Like docker's, 'atoll image rm' and 'atoll image remove' delete only the tag if 
 				image, err := cli.Run(cmd, contents.GetImage, contents.GetImageInput{Repository: ref.Repository, Reference: ref.Tag})
 				if err != nil {
 					return fmt.Errorf("%s: %w", args[0], err)
+				}
+				if err := confirmOtherTags(cmd, ref, image); err != nil {
+					return err
 				}
 				ref.Digest = image.Digest
 			}

@@ -38,7 +38,8 @@ func newGateAddCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "add REPOSITORIES", Short: "Refuse pulls of images that are unsigned or vulnerable", Args: cobra.ExactArgs(1),
 		Long: `An image has to meet all that the flags require. A gate that would stop images in use is not added
-without --stop-images. To change only the mode of a gate, add it again.` + whereRulesGo,
+without --stop-images. To change only the mode of a gate, add it again. --severity also refuses
+Helm charts and models, which can't be scanned.` + whereRulesGo,
 		Example: "  atoll gate add 'shop/**' --signed-by release\n  atoll gate add 'shop/**' --severity critical --fixed --mode report",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			limit.Severity = strings.ToLower(limit.GetSeverity())
@@ -97,5 +98,5 @@ func gateEffects(cmd *cobra.Command, _ *ruleSet, _, pattern string) ([]string, e
 	if report.Next != "" {
 		judged = "the first " + judged
 	}
-	return []string{fmt.Sprintf("of %s, %d pass today: 'atoll gate report' lists the others", judged, report.Passed)}, nil
+	return []string{fmt.Sprintf("of %s, %d pass all gates today: 'atoll gate report' lists the others", judged, report.Passed)}, nil
 }

@@ -44,6 +44,8 @@ the request would. Operators can ask for any account, and others for the robots 
 	}
 	cmd.Flags().StringVar(&question.Account, "account", "", "ask for this `ACCOUNT`, like ann, shop+ci or anonymous, and not for yourself")
 	cmd.Flags().BoolVar(&question.Push, "push", false, "ask about a push, and not a pull")
+	cmd.Flags().Bool("pull", false, "ask about a pull, as by default")
+	cmd.MarkFlagsMutuallyExclusive("pull", "push")
 	return cli.ForCluster(cmd)
 }
 
