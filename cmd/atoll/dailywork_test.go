@@ -197,7 +197,7 @@ func TestDeletionNamesTheOtherTagsOfAnImage(t *testing.T) {
 }
 
 func TestTwoNodesAreNoted(t *testing.T) {
-	s := startSite(t, 3)
+	s := startSite(t, 3, func(cfg *node.Config) { cfg.Auth.EverybodyOperates = true })
 	s.atoll("status", "!only two voters")
 	s.has("the page", s.submit(http.StatusConflict, "cluster", "do=remove&node=n3"), "only two nodes are left")
 	s.atoll("node remove n3", "warning: without node n3 only two nodes are left")

@@ -104,7 +104,7 @@ func (p *Pages) confirmRemoval(r *http.Request, name string) error {
 	if err != nil || drain.Without == "" || formText(r, "survive-less") != "" {
 		return err
 	}
-	return refusedForm("nothing was removed, since " + drain.Without + ", or tick the box in the dialog")
+	return refusedForm("nothing was removed, since " + drain.Without + "; or drain it, and tick the box in the dialog")
 }
 
 func (p *Pages) showCluster(w http.ResponseWriter, r *http.Request, fault error) {

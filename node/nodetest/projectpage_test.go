@@ -162,13 +162,13 @@ func (x *projectPages) addRules() {
 	v := x.lea
 	v.open(paymentsPage + "&tab=rules")
 	v.want(400, v.submit("immutable-add", "tags", "v*", "repositories", "api"), "write payments/api")
-	v.want(200, v.submit("immutable-add", "repositories", "payments/api"), "Rule added", "Tags that match v* can't be moved")
+	v.want(200, v.submit("immutable-add", "repositories", "payments/api"), "Rule saved", "Tags that match v* can't be moved")
 	x.push("lea", "password of lea", "payments/api", "v1", "changed", "immutable")
 
 	x.push("lea", "password of lea", "payments/api", "build-2", "build 2", "")
 	v.want(400, v.submit("retention-add"), "Say which tags the rule keeps")
 	v.want(200, v.sendIn("#retention-add", "[name=preview]", "newest", "1", "untagged", "7"), "not saved", "1 tag: build-1")
-	v.want(200, v.submit("retention-add"), "Rule added", "the newest 1", "after 7 days", "atoll retention plan")
+	v.want(200, v.submit("retention-add"), "Rule saved", "the newest 1", "after 7 days", "atoll retention plan")
 	v.want(200, v.press("#rules a"), "tag build-1", "no rule keeps it")
 	if text := v.text(); strings.Contains(text, "tag v1") || strings.Contains(text, "tag build-2") {
 		x.t.Errorf("the plan has the immutable tag, or the newest:\n%s", text)
@@ -191,7 +191,7 @@ func (x *projectPages) editRules() {
 	v, text := x.lea, func() string { return evaluate[string](x.lea, `document.querySelector("[name=text]").value`) }
 	const mine = "# Ask lea.\nimmutable:\n  - tags: [v*]\n"
 	x.root.open(paymentsPage + "&tab=rules")
-	x.root.want(200, x.root.submit("immutable-add", "tags", "audit-*"), "Rule added")
+	x.root.want(200, x.root.submit("immutable-add", "tags", "audit-*"), "Rule saved")
 	v.want(409, v.submit("rules-save", "text", mine), "Somebody has changed", "These are the rules now", "audit-*")
 	if text() != mine {
 		x.t.Errorf("what was typed is lost: %q", text())
