@@ -53,7 +53,7 @@ func newGatedRegistry(t *testing.T) shell {
 			atoll robot add $robot | DOCKER_CONFIG=$robot cosign login $REGISTRY --username $robot --password-stdin
 		done
 		cosign generate-key-pair; atoll signer add release --key cosign.pub
-		echo '` + gatedPolicy + `' > policy.yaml; atoll policy set policy.yaml`)
+		echo '` + gatedPolicy + `' > policy.yaml; atoll policy set policy.yaml --force`)
 	return sh
 }
 

@@ -68,7 +68,7 @@ func (c *loginCluster) setPolicy(text string) {
 	if err := os.WriteFile(policy, []byte(text), 0o600); err != nil {
 		c.t.Fatal(err)
 	}
-	c.operate("policy", "set", policy)
+	c.operate("policy", "set", policy, "--force") // These policies leave out the admin of dev.
 }
 
 // operate runs a command against one of the nodes and returns what it prints.

@@ -97,7 +97,7 @@ func TestUpstreamsOfTheManual(t *testing.T) {
 	sh := func(script string) string { return command(t, "sh", "-ec", "cd "+dir+"\n"+script) }
 	setenv(t, "CONTAINERS_REGISTRIES_CONF", dir+"/registries.conf")
 
-	sh("atoll policy set policy.yaml")
+	sh("atoll policy set policy.yaml --force") // The rule of the manual is all that it has.
 	if out := sh(blocks["sh"][0]); !regexp.MustCompile(`docker.io .* ann .* ok`).MatchString(out) {
 		t.Errorf("the list is:\n%s", out)
 	}
