@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding"
@@ -9,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,7 +25,6 @@ import (
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/gateway/outbound"
-	"github.com/atollregistry/atoll/gateway/push"
 	"github.com/atollregistry/atoll/gateway/registrytest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/membertest"
@@ -43,17 +44,28 @@ type alone struct{ Peers }
 
 func (alone) Self() string { return "n1" }
 
-// forgetful takes blobs, and keeps none of their bytes.
-type forgetful struct{ push.Store }
+// memoryBlobs keeps the bytes of each blob as one extent, by its id. A transfer reads them if the blob was stored just before it began.
+type memoryBlobs struct{ extents sync.Map }
 
-func (forgetful) Append(_ context.Context, to blobstore.Progress, r io.Reader, _ func(context.Context, blobstore.Recorded) error) (blobstore.Progress, []*proto.Extent, uint64, error) {
+func (m *memoryBlobs) Append(_ context.Context, to blobstore.Progress, r io.Reader, _ func(context.Context, blobstore.Recorded) error) (
+	blobstore.Progress, []*proto.Extent, uint64, error,
+) {
 	hash, id := sha256.New(), uuid.New()
-	size, readErr := io.Copy(hash, r)
+	content, readErr := io.ReadAll(io.TeeReader(r, hash))
+	m.extents.Store(string(id[:]), content)
 	state, err := hash.(encoding.BinaryMarshaler).MarshalBinary()
-	to.Size = uint64(size)
+	to.Size = uint64(len(content))
 	to.Hashes = []*proto.HashState{{Algorithm: "sha256", State: state}}
 	extent := &proto.Extent{Id: id[:], Size: to.Size, Layout: &proto.Layout{DataShards: 1, CellBytes: 4096}, Holders: []string{"n1"}}
 	return to, []*proto.Extent{extent}, 0, errors.Join(readErr, err)
+}
+
+func (m *memoryBlobs) Read(_ context.Context, extents []*proto.Extent, offset, length uint64) (io.ReadCloser, error) {
+	content, found := m.extents.Load(string(extents[0].GetId()))
+	if !found {
+		return nil, blobstore.ErrTooFewShards
+	}
+	return io.NopCloser(bytes.NewReader(content.([]byte)[offset:][:length])), nil
 }
 
 // fixture is a cache with a real store, which asks its upstream at each pull.
@@ -83,7 +95,7 @@ func runCache(t *testing.T, name string, test func(*fixture)) {
 		c.must(store.ChangeSettings(t.Context(), func(s *proto.Settings) { s.HistoryMs = new(metadata.DefaultHistoryAge.Milliseconds()) }))
 		c.must(store.PutUpstream(t.Context(), &proto.Upstream{Name: "hub", Url: "http://127.0.0.1:5000", Repositories: []string{"**"}}))
 		c.Upstreams, err = Open(Config{
-			Store: store, Blobs: forgetful{}, Peers: alone{}, Guard: &outbound.Guard{Network: dial.Network{Sockets: nettest.Of(t).Host("n1")}},
+			Store: store, Blobs: &memoryBlobs{}, Peers: alone{}, Guard: &outbound.Guard{Network: dial.Network{Sockets: nettest.Of(t).Host("n1")}},
 			Dir: t.TempDir(), Room: func() uint64 { return 1 << 30 }, Metrics: prometheus.NewRegistry(),
 		})
 		c.must(err)
@@ -180,6 +192,27 @@ func TestPlatformsInUseFollowATag(t *testing.T) {
 		c.pull(next, amd64)
 		if c.hub.Count(next.images[arm64].Digest.String()) > 0 {
 			c.Error("arm64 was fetched")
+		}
+	})
+}
+
+func TestTransferOfAStoredBlob(t *testing.T) {
+	runCache(t, "reads it here, as when two fetches of an image overlap", func(c *fixture) {
+		stored := c.release(amd64)
+		c.pull(stored, amd64)
+		c.loseUpstream()
+		layer := stored.images[amd64].Layers[0]
+		late, err := c.join(c.Context(), transferKey{blobName{app, layer.Digest.String()}, direct})
+		c.must(err)
+		defer late.release()
+		body, err := late.read(c.Context(), 0, late.size)
+		c.must(err)
+		defer body.Close()
+		verifier := layer.Digest.Verifier()
+		_, err = io.Copy(verifier, body)
+		c.must(err)
+		if !verifier.Verified() {
+			c.Error("the transfer gave other bytes than the layer's")
 		}
 	})
 }
