@@ -171,7 +171,7 @@ func newReport(config *Config, workload Workload, targets []*target) *Report {
 		Workload: workload.Name, Clients: config.Clients, Cold: config.Cold,
 		DurationSeconds: config.Duration.Seconds(), WarmUpSeconds: config.WarmUp.Seconds(),
 	}
-	if workload.Bulk {
+	if workload.Bulk && !workload.drawsSizes {
 		report.Size = config.Size
 	}
 	if workload.chunks {

@@ -79,8 +79,8 @@ func TestWorkloads(t *testing.T) {
 			}
 		})
 	}
-	if len(Workloads()) != 12 {
-		t.Errorf("there are %d workloads: are all of them above?", len(Workloads()))
+	if len(Workloads()) != 13 {
+		t.Errorf("there are %d workloads: are all but the replay above?", len(Workloads()))
 	}
 }
 

@@ -13,6 +13,8 @@ type library struct {
 	*target
 	// pushed are the blobs; it is empty for static files.
 	pushed []blob
+	// sizes are those of the blobs; nil for Config.Size.
+	sizes []int64
 }
 
 // things is how many blobs or files there are.
@@ -30,7 +32,13 @@ func (l *library) prepare(ctx context.Context) error {
 	}
 	l.pushed = make([]blob, l.config.Blobs)
 	return l.each(ctx, len(l.pushed), func(ctx context.Context, i int) (err error) {
-		if l.pushed[i], err = l.newBlob(l.blobs); err != nil {
+		alike := l.blobs
+		if l.sizes != nil {
+			if alike, err = l.content.family(l.sizes[i]); err != nil {
+				return err
+			}
+		}
+		if l.pushed[i], err = l.newBlob(alike); err != nil {
 			return err
 		}
 		if err := l.push(ctx, l.base(uint64(i)), &l.pushed[i], putWhole); err != nil || !l.config.Popular {

@@ -29,20 +29,9 @@ func atMost(value, bound float64) float64 {
 
 // checks are those of a row's aims, and those that hold for every row if they are not met.
 func (r *result) checks() (all []check) {
-	aims, ratio := r.row.aims, r.ratio().OfMedians
-	if r.ofBuilds() {
-		aims.least, aims.most = 0, 0 // They are ratios to the peers.
-	}
-	unit := unitOf(r.row.by)
-	short := fmt.Sprintf("%s %.2fx", unit.name, ratio)
-	if aims.least > 0 {
-		all = append(all, check{fmt.Sprintf("at least %sx the %s", plain(aims.least), unit.name), short, atLeast(ratio, aims.least)})
-	}
-	if aims.most > 0 {
-		all = append(all, check{fmt.Sprintf("at most %sx the %s", plain(aims.most), unit.name), short, atMost(ratio, aims.most)})
-	}
-	if aims.reads > 0 {
-		all = append(all, check{"at most one cache miss per node", fmt.Sprintf("a node had %s cache misses", plain(r.Reads)), atMost(r.Reads, aims.reads)})
+	if least := r.row.leastRatio; least > 0 && !r.ofBuilds() { // It is a ratio to the peers.
+		ratio, unit := r.ratio().OfMedians, unitOf(r.row.by).name
+		all = append(all, check{fmt.Sprintf("at least %sx the %s", plain(least), unit), fmt.Sprintf("%s %.2fx", unit, ratio), atLeast(ratio, least)})
 	}
 	if done, failed := r.Report.Counts(); failed > 0 {
 		all = append(all, check{"no operation fails", fmt.Sprintf("%d of %d operations failed", failed, done+failed), 0})

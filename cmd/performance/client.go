@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"strings"
 
@@ -17,19 +16,6 @@ func (l *lab) makeImage() (err error) {
 		return fmt.Errorf("make an image: %w", err)
 	}
 	fmt.Fprintf(l.progress, "the image has %d MB when compressed\n", l.image.bytes/1e6)
-	return nil
-}
-
-// pushImage pushes the lab's image to all servers.
-func (l *lab) pushImage(ctx context.Context, s *stage) error {
-	if err := l.makeImage(); err != nil {
-		return err
-	}
-	for _, one := range s.servers {
-		if err := l.image.push(ctx, one.registry()); err != nil {
-			return fmt.Errorf("push the image to %s: %w", one.registry().Name, err)
-		}
-	}
 	return nil
 }
 

@@ -190,24 +190,3 @@ func (c *cluster) registry() bench.Registry {
 	r.User, r.Password = userName, c.password
 	return r
 }
-
-// missSeries counts the reads of blobs that were not in a node's cache, nor just coming in:
-// each reads the shards, and all others wait for that or need none.
-const missSeries = `atoll_cache_reads_total{result="miss"}`
-
-// mostReads is how often one of the nodes has read shards for a client since it started, of
-// all nodes the most.
-func (c *cluster) mostReads(ctx context.Context) (most float64, err error) {
-	for _, n := range c.living() {
-		page, err := ask(ctx, n.operations+"/metrics")
-		if err != nil {
-			return 0, err
-		}
-		reads, err := seriesValue(string(page), missSeries)
-		if err != nil {
-			return 0, fmt.Errorf("metrics of %s: %w", n.url, err)
-		}
-		most = max(most, reads)
-	}
-	return most, nil
-}

@@ -20,12 +20,6 @@ const (
 func (l *lab) compare(ctx context.Context, s *stage, res *result) (err error) {
 	r := res.row
 	config := r.config(l.options)
-	if r.byContainerd {
-		if err := l.pushImage(ctx, s); err != nil {
-			return err
-		}
-		config.Operation = l.image.fetch
-	}
 	meters := map[string]*meter{}
 	defer func() {
 		for _, m := range meters {
@@ -46,10 +40,6 @@ func (l *lab) compare(ctx context.Context, s *stage, res *result) (err error) {
 		res.Costs[name], turnsErr = append(res.Costs[name], spent), errors.Join(turnsErr, err)
 		fmt.Fprintf(l.progress, "%s: %s, turn %d of %d: %d operations in %.1f s, %d errors%s\n",
 			r.name, name, number, config.Turns, turn.Operations, turn.Seconds, turn.Failed, firstFault(turn))
-		if r.aims.reads > 0 && name == string(atoll) {
-			reads, err := s.ours.mostReads(ctx)
-			res.Reads, turnsErr = max(res.Reads, reads), errors.Join(turnsErr, err)
-		}
 	}
 	res.Report, err = bench.Run(ctx, config)
 	return errors.Join(err, turnsErr)

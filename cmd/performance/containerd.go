@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -12,20 +11,11 @@ import (
 	"github.com/containerd/containerd/v2/core/content"
 	"github.com/containerd/containerd/v2/core/remotes"
 	containerd "github.com/containerd/containerd/v2/core/remotes/docker"
-	"github.com/containerd/containerd/v2/core/transfer"
 	"github.com/containerd/containerd/v2/plugins/content/local"
 	"github.com/containerd/platforms"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
-	"golang.org/x/sync/errgroup"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/atollregistry/atoll/cmd/bench"
-)
-
-// containerd's settings max_concurrent_downloads and concurrent_layer_fetch_buffer.
-const (
-	parallelRanges = 8
-	rangeBytes     = 8 * mib
 )
 
 // newResolver returns containerd's client with its own transport, as on a machine that has no connection and no token yet.
@@ -53,40 +43,6 @@ func (i *image) push(ctx context.Context, r bench.Registry) error {
 		return err
 	}
 	return remotes.PushContent(ctx, pusher, i.manifest, i, nil, platforms.All, nil)
-}
-
-// fetch resolves the image's tag, and reads its manifest and then its blobs in parallel ranges.
-func (i *image) fetch(ctx context.Context, r bench.Registry) (moved int64, err error) {
-	resolver, hangUp := newResolver(r)
-	defer hangUp()
-	name, manifest, err := resolver.Resolve(ctx, imageName(r))
-	if err != nil {
-		return 0, err
-	}
-	fetcher, err := resolver.Fetcher(ctx, name)
-	if err != nil {
-		return 0, err
-	}
-	if err := fetchAndVerify(ctx, fetcher, manifest); err != nil {
-		return 0, err
-	}
-	// Ranges begin only here: servers ignore them for manifests, and containerd would log that each time.
-	tunable, ok := resolver.(remotes.ResolverWithOptions)
-	if !ok {
-		return 0, errors.New("containerd's resolver takes no options for parallel ranges")
-	}
-	tunable.SetOptions(
-		transfer.WithMaxConcurrentDownloads(parallelRanges), transfer.WithConcurrentLayerFetchBuffer(rangeBytes),
-		transfer.WithDownloadLimiter(semaphore.NewWeighted(parallelRanges)),
-	)
-	if fetcher, err = resolver.Fetcher(ctx, name); err != nil {
-		return 0, err
-	}
-	group, ctx := errgroup.WithContext(ctx)
-	for _, blob := range i.blobs {
-		group.Go(func() error { return fetchAndVerify(ctx, fetcher, blob) })
-	}
-	return i.bytes, group.Wait()
 }
 
 // fetchAndVerify stores nothing, since the client would share its disk with the servers.

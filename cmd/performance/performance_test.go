@@ -30,7 +30,7 @@ func testResult(t *testing.T, name string, ratio float64) *result {
 		t.Fatal(err)
 	}
 	r := chosen[0]
-	res := &result{row: r, Row: name, Machine: machine{CPU: "A|B", Cores: 2}, Turns: 1, Seconds: 10, NodeBytes: maxNodeBytes, Reads: r.aims.reads}
+	res := &result{row: r, Row: name, Machine: machine{CPU: "A|B", Cores: 2}, Turns: 1, Seconds: 10, NodeBytes: maxNodeBytes}
 	if r.trial != nil {
 		res.Findings = []finding{bounds{median: 1}.judge("the leader", "%", []float64{ratio})}
 	} else {
@@ -57,13 +57,9 @@ func TestVerdict(t *testing.T) {
 		{"push-3", 1.499, nil, "not met: MB/s 1.50x"},
 		{"push-3", 1, withZot(200), "not met: MB/s 0.50x"},
 		{"push-3", 0.9, withZot(50), "not met: MB/s 0.90x"},
-		{"containerd", 1, withZot(50), "not met: seconds 2.00x"},
-		{"containerd", 1.1, withZot(200), "not met: seconds 1.10x"},
 		{"push-5", 0.1, nil, ""},
 		{"push-5", 1, func(r *result) { r.NodeBytes += mib }, "not met: memory 151 MiB"},
 		{"head-tag", 1, func(r *result) { r.others()[0].Name = string(baseline) }, ""},
-		{"herd", 1.3, nil, "met"},
-		{"herd", 1.2, func(r *result) { r.Reads = 2 }, "not met: a node had 2.0 cache misses"},
 		{"push-1", 2, func(r *result) { r.ours().Turns[0].Failed = 3 }, "not met: 3 of 303 operations failed"},
 	} {
 		r := testResult(t, test.row, test.ratio)
@@ -110,15 +106,15 @@ func TestLoadResults(t *testing.T) {
 	if err != nil || len(results) != len(rows()) || results[3].row.what != rows()[3].what || results[3].NodeBytes != maxNodeBytes {
 		t.Fatalf("%d results, %v", len(results), err)
 	}
-	other := testResult(t, "herd", 1)
+	other := testResult(t, "kill-other", 1)
 	other.Machine.Cores = 4
 	if err := other.save(folder); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := loadResults(folder); err == nil || !strings.Contains(err.Error(), "push-1 and herd") {
+	if _, err := loadResults(folder); err == nil || !strings.Contains(err.Error(), "replay-1 and kill-other") {
 		t.Errorf("of two machines: %v", err)
 	}
-	if err := os.Remove(resultPath(folder, "herd")); err != nil {
+	if err := os.Remove(resultPath(folder, "kill-other")); err != nil {
 		t.Fatal(err)
 	}
 	if results, err := loadResults(folder); err != nil || len(results) != len(rows())-1 {
@@ -163,13 +159,12 @@ func TestResultsSection(t *testing.T) {
 	results := []*result{testResult(t, "push-1", 1.5), testResult(t, "push-shared", 0.5)}
 	results[0].Costs = map[string][]cost{"atoll": {{1, 3, 0.9}, {9, 9, 1}, {0, 0, 0}}, "zot": {{2, 2, 1}}}
 	withZot(120)(results[0])
-	results[1].Turns = 3
 	got := resultsSection(results)
 	for _, want := range []string{
 		`A\|B, 2 cores`,
-		"Measured with `--turns 1 --duration 10s`. Not measured: `push-3`, ", "Measured with `--turns 3 --duration 10s`: `push-shared`.",
-		"(`push-1`) | 150 MB/s | distribution: 100 MB/s; zot: 120 MB/s | 1.25 (1.25 to 1.25) | 1.00, 3.00, 2.00 s/GB | 90 %, 100 % | 150 MiB |\n",
-		"(`push-shared`) | 50.0 MB/s | distribution: 100 MB/s | 0.50 (0.50 to 0.50) | 0.00, 0.00, 0.00 s/GB | no cap | 150 MiB |\n",
+		"Measured with `--turns 1 --duration 10s`. Not measured: `replay-1`, ",
+		"(`push-1`) | 150 MB/s | distribution: 100 MB/s; zot: 120 MB/s | 1.2 (1.2 to 1.2) | 1.0, 3.0, 2.0 s/GB | 90 %, 100 % | 150 MiB |\n",
+		"(`push-shared`) | 50 MB/s | distribution: 100 MB/s | 0.5 (0.5 to 0.5) | 0, 0, 0 s/GB | no cap | 150 MiB |\n",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q is missing in\n%s", want, got)
@@ -181,12 +176,21 @@ func TestResultsSectionCountsFailures(t *testing.T) {
 	r := testResult(t, "push-3", 2)
 	r.ours().Turns[0].Failed = 3
 	got := resultsSection([]*result{r})
-	if !strings.Contains(got, "| 2.00 (2.00 to 2.00); 3 of 303 operations failed |") {
+	if !strings.Contains(got, "| 2.0 (2.0 to 2.0); 3 of 303 operations failed |") {
 		t.Errorf("the failed operations are missing in\n%s", got)
 	}
 }
 
+func TestReplayHasItsPercentile(t *testing.T) {
+	r := testResult(t, "replay-3", 12.34)
+	r.ours().Summary[bench.P99Seconds] = bench.Summary{Median: 0.0987}
+	if got := r.speedText(r.ours()); got != "1200 MB/s, p99 0.099 s" {
+		t.Errorf("the speed is %q", got)
+	}
+}
+
 func TestSeriesValue(t *testing.T) {
+	const missSeries = `atoll_cache_reads_total{result="miss"}`
 	page := "# HELP atoll_cache_reads_total " + missSeries + " 9\natoll_cache_reads_total{result=\"hit\"} 5\n" + missSeries + " 2\n"
 	if value, err := seriesValue(page, missSeries); err != nil || value != 2 {
 		t.Errorf("%v, %v", value, err)
@@ -200,12 +204,12 @@ func TestSeriesValue(t *testing.T) {
 
 func TestOptions(t *testing.T) {
 	folder := "--folder=" + t.TempDir()
-	o, err := parseOptions([]string{folder, "--only=herd,main,image", "--out=x", "--write"})
-	if err != nil || len(o.rows) != len(mainRows())+1 || o.rows[0].name != "push-1" || o.turns != 5 {
+	o, err := parseOptions([]string{folder, "--only=kill-other,main,image", "--out=x", "--write"})
+	if err != nil || len(o.rows) != len(mainRows())+1 || o.rows[0].name != "replay-1" || o.turns != 5 {
 		t.Errorf("%+v, %v", o, err)
 	}
 	for _, test := range []struct{ arg, want string }{
-		{"--only=herd,hrd", "unknown row hrd"}, {"--turns=0", "--turns: 0"}, {"--duration=-1s", "--duration: -1s"},
+		{"--only=kill-other,hrd", "unknown row hrd"}, {"--turns=0", "--turns: 0"}, {"--duration=-1s", "--duration: -1s"},
 		{"--nodes=0", "--nodes: 0"}, {"--write --baseline=old", "leave out --baseline"},
 		{"--queue=long", "neither short nor deep"}, {"--congestion=x", "is not cubic"}, {"--only=crowd --nodes=4", "3 or 5 nodes"},
 		{"--only=crowd --cases=leader", "matches no case"}, {"--distribution=none", "is for strain rows"},
@@ -229,9 +233,6 @@ func TestRows(t *testing.T) {
 			continue
 		}
 		config := r.config(&options{turns: defaultTurns, duration: defaultDuration})
-		if r.byContainerd {
-			config.Operation = (&image{}).fetch
-		}
 		nothing := func(context.Context) error { return nil }
 		config.Registries = []bench.Registry{{Name: "x", URLs: []string{"http://127.0.0.1:1"}, BeforeTurn: nothing}}
 		if _, err := bench.Run(t.Context(), config); err == nil || !strings.Contains(err.Error(), "connection refused") {

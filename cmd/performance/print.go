@@ -29,8 +29,8 @@ func printResult(w io.Writer, r *result, took time.Duration) error {
 func printComparison(table io.Writer, r *result) {
 	for _, one := range r.Report.Registries {
 		spent := r.costOf(&one)
-		fmt.Fprintf(table, "  %s\t%s\tCPU %s %s, busiest %s\t%.0f %% throttled, %.1f cores busy\n", one.Name, figure(&one, r.row.by),
-			three(spent.All), unitOf(r.costMetric()).name, three(spent.Busiest), 100*spent.Throttled, busyCores(one.Turns))
+		fmt.Fprintf(table, "  %s\t%s\tCPU %s %s, busiest %s\t%.0f %% throttled, %.1f cores busy\n", one.Name, r.speedText(&one),
+			two(spent.All), unitOf(r.costMetric()).name, two(spent.Busiest), 100*spent.Throttled, busyCores(one.Turns))
 	}
 	checks := r.checks()
 	fmt.Fprintf(table, "  ratio to %s\t%s\t%s\t%s\n", r.reference().Name, r.ratioText(), aimsText(checks), verdict(checks))

@@ -27,9 +27,6 @@ type result struct {
 	Findings []finding `json:"findings,omitempty"`
 	// NodeBytes is the most anonymous memory that a node had at any time in the row.
 	NodeBytes int64 `json:"largest_own_rss_bytes,omitempty"`
-	// Reads is how often a node read shards for clients in a turn, of all nodes and turns the most; 0
-	// if that does not matter to the row.
-	Reads float64 `json:"most_shard_reads_of_a_node,omitempty"`
 }
 
 // ours is atoll's report, and others are those of what it is compared with.
@@ -44,9 +41,6 @@ func (r *result) others() []bench.RegistryReport {
 func (r *result) reference() *bench.RegistryReport {
 	byMedian := func(a, b bench.RegistryReport) int {
 		return cmp.Compare(a.Summary[r.row.by].Median, b.Summary[r.row.by].Median)
-	}
-	if unitOf(r.row.by) == seconds {
-		return new(slices.MinFunc(r.others(), byMedian))
 	}
 	return new(slices.MaxFunc(r.others(), byMedian))
 }
@@ -129,7 +123,7 @@ func loadResult(folder string, r row) (*result, error) {
 }
 
 // loadResults reads the results for the page from a folder. It fails if that of a main row is missing, or if one
-// was taken on another machine, or with other programs, than the rest.
+// was taken on another machine, or with other programs or rounds, than the rest.
 func loadResults(folder string) (results []*result, err error) {
 	for i, r := range rows() {
 		loaded, err := loadResult(folder, r)
@@ -142,8 +136,8 @@ func loadResults(folder string) (results []*result, err error) {
 			return nil, err
 		case loaded.ofBuilds():
 			return nil, fmt.Errorf("the report of %s in %s compares two builds: measure it without --baseline", r.name, folder)
-		case len(results) > 0 && loaded.Machine != results[0].Machine:
-			return nil, fmt.Errorf("the reports of %s and %s in %s are of different machines or programs: measure all rows anew", results[0].Row, r.name, folder)
+		case len(results) > 0 && (loaded.Machine != results[0].Machine || loaded.Turns != results[0].Turns || loaded.Seconds != results[0].Seconds):
+			return nil, fmt.Errorf("the reports of %s and %s in %s are of different machines, programs or rounds: measure all rows anew", results[0].Row, r.name, folder)
 		}
 		results = append(results, loaded)
 	}

@@ -27,24 +27,16 @@ type row struct {
 	trial trial
 	// load is the workload, with what it goes by. The run adds servers, turns and times.
 	load bench.Config
-	// byContainerd has containerd's client fetch the lab's image, in place of a workload.
-	byContainerd bool
+	// cacheBytes, unless 0, bounds the cache of each node.
+	cacheBytes int
 	// noWarmUp is for operations that are so long that a warm-up would change nothing.
 	noWarmUp bool
 	// between is what is done with a server before each of its turns.
 	between between
 	// by is what the servers are compared by.
 	by bench.Metric
-	// aims are what is wanted; a row without any is only told.
-	aims aims
-}
-
-// aims are what is wanted of a row. Those that are 0 don't count.
-type aims struct {
-	// least and most are bounds of how many times as much atoll has as the faster peer.
-	least, most float64
-	// reads bounds a node's cache misses in a turn.
-	reads float64
+	// leastRatio, unless 0, is how many times as much as the faster peer atoll should reach.
+	leastRatio float64
 }
 
 // server is the name of a kind of server, in reports as well.

@@ -29,6 +29,7 @@ func rows() []row { return append(mainRows(), furtherRows()...) }
 func mainRows() []row {
 	popular := bench.Config{Workload: "pull", Size: 8 * mib, Blobs: 2, Popular: true}
 	return []row{
+		replay("replay-1", 1), replay("replay-3", 3), replay("replay-5", 5),
 		push().capped("push-1", 1, 0), push().capped("push-3", 3, 1.5), push().capped("push-5", 5, 0),
 		pullHot().capped("pull-hot-1", 1, 0), pullHot().capped("pull-hot-3", 3, 2.6), pullHot().capped("pull-hot-5", 5, 0),
 		row{
@@ -51,20 +52,7 @@ func mainRows() []row {
 // furtherRows are on the page if they were measured.
 func furtherRows() []row {
 	return []row{
-		row{
-			what: "pull cold blobs of 64 MiB", between: cool, by: bench.BytesPerSecond,
-			load: bench.Config{Workload: "pull", Size: 64 * mib, Clients: 4, Blobs: 16, Cold: true},
-		}.shared("pull-cold"),
-		row{
-			what: "pull one cold layer of 64 MiB at once", between: cool, by: bench.MaxSeconds, aims: aims{most: 1.3, reads: 1},
-			load: bench.Config{Workload: "pull-herd", Size: 64 * mib, Clients: 300, Blobs: 1, Cold: true},
-		}.shared("herd"),
 		linked("link-push-3", "push blobs of 16 MiB, 3 nodes", 3, 1.3, bench.Config{Workload: "push-stream", Size: 16 * mib, Count: 64}),
-		{
-			name: "containerd", what: "containerd fetches an image of 300 MB by 8 parallel ranges, 3 nodes on shared cores",
-			nodes: 3, byContainerd: true, by: bench.P50Seconds, aims: aims{most: 1},
-			load: bench.Config{Workload: "containerd", Clients: 1},
-		},
 		{name: "kill-other", what: "kill -9 of another node under load, 3 nodes", nodes: 3, trial: killing(false, bounds{each: 0.2}, bounds{each: 0.2})},
 	}
 }
@@ -78,6 +66,12 @@ func longRows(o *options) []row {
 		fleetRow(o, "edge-faults", "the same while edges die, freeze and send wrong bytes, and a node dies", (*fleet).withFaults),
 		fleetRow(o, "no-edges", "the same hosts pull from the nodes", (*fleet).withoutEdges),
 	}, strainRows(o)...)
+}
+
+// replay is the usual case. Its layers have 3 GB, which is far more than a node may cache, and each turn begins with empty caches.
+func replay(name string, nodes int) row {
+	load := bench.Config{Workload: "replay", Clients: 8, Blobs: 300, Tags: fewTags}
+	return row{what: "replay published traces", between: cool, by: bench.BytesPerSecond, load: load, cacheBytes: 256 * mib}.capped(name, nodes, 0)
 }
 
 func push() row {
@@ -100,7 +94,7 @@ func requests(workload, what string, clients int, before between) row {
 
 // capped gives each server process the same share of a core, as if it had a machine of its own. The clients grow with the nodes.
 func (r row) capped(name string, nodes int, least float64) row {
-	r.name, r.nodes, r.aims.least = name, nodes, least
+	r.name, r.nodes, r.leastRatio = name, nodes, least
 	r.capPercent = min(capPercent, 100/nodes)
 	r.load.Clients *= nodes
 	r.noWarmUp = r.by == bench.BytesPerSecond && !r.load.Popular // A warm-up fills the caches.
@@ -119,6 +113,6 @@ func linked(name, what string, nodes int, least float64, load bench.Config) row 
 	load.Clients = clientsPerLink * nodes
 	return row{
 		name: name, what: fmt.Sprintf("%s, %d clients, %d Mbit/s for each node or peer", what, load.Clients, slowMbit),
-		nodes: nodes, linkMbit: slowMbit, noWarmUp: true, by: bench.BytesPerSecond, aims: aims{least: least}, load: load,
+		nodes: nodes, linkMbit: slowMbit, noWarmUp: true, by: bench.BytesPerSecond, leastRatio: least, load: load,
 	}
 }

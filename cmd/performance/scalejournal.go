@@ -75,7 +75,7 @@ func (r *scaleRun) record(s *site, name string, value float64, unit string) {
 		r.journal.Figures[r.size] = map[string]scaleFigure{}
 	}
 	r.journal.Figures[r.size][name] = scaleFigure{Value: value, Images: s.mark.Images}
-	r.say("%s: %s %s (%d images)", name, three(value), unit, s.mark.Images)
+	r.say("%s: %.2f %s (%d images)", name, value, unit, s.mark.Images)
 }
 
 // compare prints the ratio of a value to an earlier figure, if that was measured.

@@ -49,10 +49,10 @@ func resultCells(r *result) []string {
 	}
 	return []string{
 		fmt.Sprintf("%s (`%s`)", escape(r.row.what), r.Row),
-		figure(r.ours(), r.row.by),
+		r.speedText(r.ours()),
 		r.othersText(),
 		ratio,
-		fmt.Sprintf("%s, %s, %s %s", three(ours.Busiest), three(ours.All), three(theirs.All), unitOf(r.costMetric()).name),
+		fmt.Sprintf("%s, %s, %s %s", two(ours.Busiest), two(ours.All), two(theirs.All), unitOf(r.costMetric()).name),
 		throttled,
 		r.memoryText(),
 	}
@@ -69,21 +69,15 @@ func escape(text string) string {
 
 // turnsText says how long the rows were measured, and which were not.
 func turnsText(results []*result) string {
-	var settings []string
-	names := map[string][]string{}
+	text := fmt.Sprintf("Measured with `--turns %d --duration %gs`.", results[0].Turns, results[0].Seconds)
+	var missing []string
 	for _, r := range rows() {
-		setting := "Not measured"
-		if i := slices.IndexFunc(results, func(one *result) bool { return one.Row == r.name }); i >= 0 {
-			setting = fmt.Sprintf("Measured with `--turns %d --duration %gs`", results[i].Turns, results[i].Seconds)
+		if !slices.ContainsFunc(results, func(one *result) bool { return one.Row == r.name }) {
+			missing = append(missing, "`"+r.name+"`")
 		}
-		if names[setting] == nil {
-			settings = append(settings, setting)
-		}
-		names[setting] = append(names[setting], "`"+r.name+"`")
 	}
-	text := settings[0] + "."
-	for _, setting := range settings[1:] {
-		text += fmt.Sprintf(" %s: %s.", setting, strings.Join(names[setting], ", "))
+	if len(missing) > 0 {
+		text += " Not measured: " + strings.Join(missing, ", ") + "."
 	}
 	return text
 }

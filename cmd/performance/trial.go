@@ -56,7 +56,7 @@ func (b bounds) judge(what, unit string, turns []float64) finding {
 		wanted = append(wanted, fmt.Sprintf("never above %g %s", b.each, unit))
 	}
 	return finding{
-		What: what, Measured: fmt.Sprintf("%.2f %s (%.2f to %.2f)", median, unit, sorted[0], sorted[last]), Turns: turns,
+		What: what, Measured: fmt.Sprintf("%s %s (%s to %s)", two(median), unit, two(sorted[0]), two(sorted[last])), Turns: turns,
 		Wanted: strings.Join(wanted, "; "), Met: (b.median == 0 || median <= b.median) && (b.each == 0 || sorted[last] <= b.each),
 	}
 }

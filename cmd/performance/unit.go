@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"math"
+	"strconv"
 	"strings"
 
 	"github.com/atollregistry/atoll/cmd/bench"
@@ -14,9 +16,6 @@ type unit struct {
 	scale float64
 }
 
-// seconds is the unit of the rows in which less is better.
-var seconds = unit{"seconds", 1}
-
 // unitOf knows the metrics that rows go by.
 func unitOf(metric bench.Metric) unit {
 	switch metric {
@@ -24,8 +23,8 @@ func unitOf(metric bench.Metric) unit {
 		return unit{"MB/s", 1e-6}
 	case bench.OperationsPerSecond:
 		return unit{"operations/s", 1}
-	case bench.MaxSeconds, bench.P50Seconds:
-		return seconds
+	case bench.P99Seconds:
+		return unit{"s", 1}
 	case bench.CPUPerGB:
 		return unit{"s/GB", 1}
 	case bench.CPUPerOperation:
@@ -41,18 +40,24 @@ func figure(registry *bench.RegistryReport, metric bench.Metric) string {
 		return "-"
 	}
 	u := unitOf(metric)
-	return three(summary.Median*u.scale) + " " + u.name
+	return two(summary.Median*u.scale) + " " + u.name
 }
 
-// three writes a number with three digits, or all that stand before the point.
-func three(value float64) string {
-	switch {
-	case value >= 99.95:
-		return fmt.Sprintf("%.0f", value)
-	case value >= 9.995:
-		return fmt.Sprintf("%.1f", value)
+// two writes a number with two significant digits. Rounds differ by more than a third digit would show.
+func two(value float64) string {
+	rounded, _ := strconv.ParseFloat(fmt.Sprintf("%.1e", value), 64) // It is a number.
+	if rounded == 0 {
+		return "0"
 	}
-	return fmt.Sprintf("%.2f", value)
+	return fmt.Sprintf("%.*f", max(0, 1-int(math.Floor(math.Log10(rounded)))), rounded)
+}
+
+// speedText is what a server has reached. Requests of a replay differ in size, so it also has their 99th percentile.
+func (r *result) speedText(server *bench.RegistryReport) string {
+	if r.row.load.Workload == "replay" {
+		return figure(server, r.row.by) + ", p99 " + figure(server, bench.P99Seconds)
+	}
+	return figure(server, r.row.by)
 }
 
 // costMetric is what servers' CPU time is told by, as their speed is: operations or bytes.
@@ -66,14 +71,14 @@ func (r *result) costMetric() bench.Metric {
 // ratioText is the ratio of medians, with those of turns.
 func (r *result) ratioText() string {
 	ratio := r.ratio()
-	return fmt.Sprintf("%.2f (%.2f to %.2f)", ratio.OfMedians, ratio.Min, ratio.Max)
+	return fmt.Sprintf("%.1f (%.1f to %.1f)", ratio.OfMedians, ratio.Min, ratio.Max)
 }
 
 // othersText is what each of the others has reached.
 func (r *result) othersText() string {
 	var texts []string
 	for _, other := range r.others() {
-		texts = append(texts, other.Name+": "+figure(&other, r.row.by))
+		texts = append(texts, other.Name+": "+r.speedText(&other))
 	}
 	return strings.Join(texts, "; ")
 }
