@@ -18,6 +18,7 @@ import (
 func productionSizes(cfg *Config) {
 	defaults := DefaultConfig()
 	cfg.CellBytes, cfg.SmallBlobBytes = defaults.CellBytes, defaults.SmallBlobBytes
+	cfg.CopiedBlobBytes, cfg.CachedShardBytes = defaults.CopiedBlobBytes, defaults.CachedShardBytes
 	cfg.MaxExtentBytes, cfg.BufferBytes = defaults.MaxExtentBytes, defaults.BufferBytes
 }
 

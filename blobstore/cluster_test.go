@@ -40,7 +40,8 @@ const (
 func testConfig() Config {
 	cfg := DefaultConfig()
 	cfg.CellBytes = 4 << 10
-	cfg.SmallBlobBytes = 3000
+	cfg.SmallBlobBytes, cfg.CopiedBlobBytes = 3000, 0
+	cfg.CachedShardBytes = 16 << 10
 	cfg.InlineBlobBytes = 0 // Most tests are about shards.
 	cfg.MaxExtentBytes = 100_000
 	cfg.BufferBytes = 4 << 20

@@ -41,6 +41,9 @@ type Config struct {
 	MaxExtentBytes int64
 	// SmallBlobBytes is the largest blob that is mirrored instead of being cut into k data shards. At most CellBytes.
 	SmallBlobBytes int
+	// CopiedBlobBytes raises that limit for new blobs that arrive in one request, from level 7 on. A pull of such a blob then reads one
+	// file instead of k, and often asks no other node. At most MaxCellBytes.
+	CopiedBlobBytes int
 	// InlineBlobBytes is the largest blob that a client pushes into the records instead: these are on every node, but
 	// cost no file or fsync of their own. 0 disables this. At most SmallBlobBytes, and less than CellBytes and 32 KiB.
 	InlineBlobBytes int
@@ -84,6 +87,8 @@ type Config struct {
 	MaxShardReads int
 	// MaxOpenShards bounds the files kept open for later reads.
 	MaxOpenShards int
+	// CachedShardBytes is how much of the start of a new shard stays in the page cache; 0 means 4 MiB.
+	CachedShardBytes int64
 
 	// CacheDir is the folder for the cache of popular blobs, and CacheBytes its maximum size; 0 disables it.
 	CacheDir   string
@@ -122,6 +127,7 @@ func DefaultConfig() Config {
 		CellBytes:           256 << 10,
 		MaxExtentBytes:      1 << 30,
 		SmallBlobBytes:      128 << 10,
+		CopiedBlobBytes:     1 << 20,
 		InlineBlobBytes:     16 << 10,
 		MaxDataShards:       8,
 		Parity:              -1,
@@ -160,6 +166,7 @@ func (c *Config) Validate() error {
 	require(c.DiskGrace > 0, "DiskGrace %s is not positive", c.DiskGrace)
 	require(c.CellBytes > 0 && c.CellBytes <= MaxCellBytes, "CellBytes %d is not 1 to %d", c.CellBytes, MaxCellBytes)
 	require(c.SmallBlobBytes >= 0 && c.SmallBlobBytes <= c.CellBytes, "SmallBlobBytes %d is not 0 to CellBytes", c.SmallBlobBytes)
+	require(c.CopiedBlobBytes >= 0 && c.CopiedBlobBytes <= MaxCellBytes, "CopiedBlobBytes %d is not 0 to %d", c.CopiedBlobBytes, MaxCellBytes)
 	require(c.InlineBlobBytes >= 0 && c.InlineBlobBytes <= c.SmallBlobBytes, "InlineBlobBytes %d is not 0 to SmallBlobBytes", c.InlineBlobBytes)
 	require(c.InlineBlobBytes == 0 || c.InlineBlobBytes < min(intakeBytes, c.CellBytes), "InlineBlobBytes %d is not less than %d and CellBytes", c.InlineBlobBytes, intakeBytes)
 	require(c.MaxExtentBytes >= int64(c.CellBytes), "MaxExtentBytes %d is less than a cell", c.MaxExtentBytes)
@@ -174,6 +181,7 @@ func (c *Config) Validate() error {
 	require(c.MaxShardWriters > 0, "MaxShardWriters %d is not positive", c.MaxShardWriters)
 	require(c.MaxShardReads > 0, "MaxShardReads %d is not positive", c.MaxShardReads)
 	require(c.MaxOpenShards > 0, "MaxOpenShards %d is not positive", c.MaxOpenShards)
+	require(c.CachedShardBytes >= 0, "CachedShardBytes %d is negative", c.CachedShardBytes)
 	require(c.ScrubPeriod >= 0, "ScrubPeriod %s is negative", c.ScrubPeriod)
 	require(c.ScrubBytesPerSecond >= upkeep.MinScrubBytesPerSecond, "ScrubBytesPerSecond %d is less than %d", c.ScrubBytesPerSecond, upkeep.MinScrubBytesPerSecond)
 	require(c.RebalanceThreshold > 0 && c.RebalanceThreshold <= 1, "RebalanceThreshold %g is not in (0, 1]", c.RebalanceThreshold)
@@ -190,7 +198,9 @@ func hasDuplicates(names []string) bool {
 
 // rules returns the rules for the layout of new extents.
 func (c *Config) rules() layout.Rules {
-	return layout.Rules{CellBytes: c.CellBytes, SmallBlobBytes: c.SmallBlobBytes, MaxDataShards: c.MaxDataShards, Parity: c.Parity}
+	return layout.Rules{
+		CellBytes: c.CellBytes, SmallBlobBytes: c.SmallBlobBytes, CopiedBlobBytes: c.CopiedBlobBytes, MaxDataShards: c.MaxDataShards, Parity: c.Parity,
+	}
 }
 
 // disks returns the configuration of the node's disks.
@@ -198,6 +208,6 @@ func (c *Config) disks() disk.Config {
 	return disk.Config{
 		Dir: c.Dir, MoreDirs: c.MoreDirs, Logger: c.Logger, CapacityBytes: c.CapacityBytes, ReserveBytes: c.ReserveBytes,
 		ProbeInterval: c.DiskProbeInterval, Grace: c.DiskGrace, MaxShardWriters: c.MaxShardWriters, MaxOpenShards: c.MaxOpenShards,
-		WatchSteps: c.WatchSteps, WatchReads: c.WatchReads, StateBytes: c.StateBytes,
+		WatchSteps: c.WatchSteps, WatchReads: c.WatchReads, StateBytes: c.StateBytes, CachedShardBytes: c.CachedShardBytes,
 	}
 }

@@ -28,6 +28,8 @@ func TestConfigNamesEveryFault(t *testing.T) {
 	for name, change := range map[string]func(*Config){
 		"CellBytes":             func(c *Config) { c.CellBytes = MaxCellBytes + 1 },
 		"SmallBlobBytes":        func(c *Config) { c.SmallBlobBytes = c.CellBytes + 1 },
+		"CopiedBlobBytes":       func(c *Config) { c.CopiedBlobBytes = MaxCellBytes + 1 },
+		"CachedShardBytes":      func(c *Config) { c.CachedShardBytes = -1 },
 		"InlineBlobBytes 9":     func(c *Config) { c.SmallBlobBytes, c.InlineBlobBytes = 8, 9 },
 		"InlineBlobBytes 32768": func(c *Config) { c.InlineBlobBytes = intakeBytes },
 		"InlineBlobBytes 4096":  func(c *Config) { c.CellBytes, c.SmallBlobBytes, c.InlineBlobBytes = 4096, 4096, 4096 },

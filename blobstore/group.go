@@ -3,6 +3,7 @@ package blobstore
 import (
 	"math/bits"
 	"sync/atomic"
+	"time"
 
 	"github.com/atollregistry/atoll/blobstore/buffer"
 	"github.com/atollregistry/atoll/blobstore/layout"
@@ -75,16 +76,16 @@ type group struct {
 // is at most a stripe, outside of the budget.
 func (s *Store) newGroup(p *part, must bool) *group {
 	l := p.layout
-	sp := cutSpan(l, p.offset, p.length, s.groupBytes(l))
+	if p.source == nil {
+		p.source = s.newExtentSource(p.extent, l)
+	}
+	sp := cutSpan(l, p.offset, p.length, s.groupBytes(l, p.source.roundTrip))
 	memory := s.tryReadMemory(sp.memoryBytes(l))
 	if memory == nil && !must {
 		return nil
 	}
 	if memory == nil { // fetch will overdraw it.
 		sp = cutSpan(l, p.offset, p.length, s.overdraftBytes(l))
-	}
-	if p.source == nil {
-		p.source = s.newExtentSource(p.extent, l)
 	}
 	g := &group{span: sp, store: s, source: p.source, offset: p.offset, memory: memory, overdrawn: memory == nil, done: make(chan struct{})}
 	g.stripesAhead = p.announce(sp)
@@ -128,9 +129,12 @@ func (s *Store) readerBytes() int64 {
 //
 // Groups of several stripes take at most half of that memory, and come in few sizes: the pool keeps idle buffers of each
 // size, and these add up while the number of readers changes.
-func (s *Store) groupBytes(l layout.Layout) int {
+func (s *Store) groupBytes(l layout.Layout, roundTrip time.Duration) int {
 	each := s.readerBytes() / (1 + groupsAhead)
 	half := 1 << bits.Len64(uint64(each/4)) // rounded down to a power of two
+	if roundTrip < groupTime {
+		half = min(half, nearGroupBytes)
+	}
 	return min(maxGroupBytes, max(half, l.StripeBytes()))
 }
 

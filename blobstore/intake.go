@@ -1,7 +1,6 @@
 package blobstore
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -128,23 +127,6 @@ func (i *intake) take(p []byte) int {
 	n := copy(p, i.memory[i.from:i.to])
 	i.from += n
 	return n
-}
-
-// putBack has bytes that were taken come again, before all others.
-func (i *intake) putBack(taken []byte) error {
-	if i.reading {
-		if err := i.finishRead(<-i.results); err != nil {
-			return err
-		}
-	}
-	unread := bytes.NewReader(append(taken, i.memory[i.from:i.to]...))
-	if i.ended {
-		i.source = unread
-	} else {
-		i.source = io.MultiReader(unread, i.source)
-	}
-	i.from, i.to, i.ended = 0, 0, false
-	return nil
 }
 
 // close waits for the running read, since the source may not be used after that, and gives the memory back. Call it once.

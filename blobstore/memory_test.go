@@ -28,6 +28,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	c := startCluster(t, 3, func(cfg *Config) {
 		defaults := DefaultConfig()
 		cfg.CellBytes, cfg.SmallBlobBytes = defaults.CellBytes, defaults.SmallBlobBytes
+		cfg.CopiedBlobBytes, cfg.CachedShardBytes = defaults.CopiedBlobBytes, defaults.CachedShardBytes
 		cfg.MaxExtentBytes = 256 << 20
 		cfg.BufferBytes = defaults.BufferBytes
 	})

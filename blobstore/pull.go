@@ -47,7 +47,8 @@ func (s *Store) Pull(ctx context.Context, digest string, extents []*proto.Extent
 	}
 	size := blobSize(extents)
 	blob := s.follow(digest, extents)
-	if s.cache == nil || size <= uint64(s.cfg.SmallBlobBytes) {
+	copiedHere := size <= uint64(s.cfg.CopiedBlobBytes) && s.isMirroredHere(extents) // The cache would only have the same file again.
+	if s.cache == nil || size <= uint64(s.cfg.SmallBlobBytes) || copiedHere {
 		return s.readFrom(ctx, nil, blob, offset, length)
 	}
 	if offset > size || length > size-offset {

@@ -14,6 +14,8 @@ import (
 const (
 	// maxGroupBytes bounds what a reader fetches at once. With k=2, messages then have 1 MiB.
 	maxGroupBytes = 2 << 20
+	// nearGroupBytes is that bound if all holders answer within groupTime. Less memory in use costs less processor time.
+	nearGroupBytes = 512 << 10
 	// groupsAhead is how many groups a reader fetches ahead of the current one at least.
 	groupsAhead = 1
 	// groupTime is how long the largest group takes at 1 GB/s. A reader fetches one ahead for each such time in a round trip.

@@ -111,7 +111,7 @@ func (s *Store) replaceExtent(ctx context.Context, task *proto.RepairTask) error
 		return err
 	}
 	v := layout.NewSurvey(s.rules(), s.nodes())
-	plan := extentPlan{key: string(extent.GetId()), small: l.Size <= uint64(s.cfg.SmallBlobBytes), parity: l.Parity, patient: true}
+	plan := extentPlan{key: string(extent.GetId()), small: v.Rules.IsSmall(l), parity: l.Parity, patient: true}
 	if planned := task.GetLayout(); planned != nil { // The cells are those of this node's buffers.
 		plan.layout = &proto.Layout{DataShards: planned.GetDataShards(), ParityShards: planned.GetParityShards(), CellBytes: uint32(s.cfg.CellBytes)}
 	}

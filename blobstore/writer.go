@@ -24,6 +24,8 @@ const (
 	minCellBytes = 32 << 10
 	// maxEmptyReads bounds how often in a row a reader may return neither bytes nor an error.
 	maxEmptyReads = 100
+	// copiesLevel is the level from which Config.CopiedBlobBytes counts. A leader of an earlier release would cut such blobs into shards.
+	copiesLevel = 7
 )
 
 // Recorded is what Append passes on for recording: durable extents, and the upload's progress with them.
@@ -122,7 +124,9 @@ type appender struct {
 	store  *Store
 	key    string
 	intake *intake
-	// ended is set when the source has been read completely.
+	// unread was taken from the intake and put back, so it comes first.
+	unread []byte
+	// ended is set when the source has been read completely, and nothing is unread.
 	ended bool
 	// offset is where the next extent begins in the blob, and inlineEnd where an inline one must end; 0 means no inline
 	// extents.
@@ -159,18 +163,39 @@ func (a *appender) close() {
 
 // gather waits for the next bytes, without using the memory budget.
 func (a *appender) gather() error {
+	if len(a.unread) > 0 {
+		return nil
+	}
 	err := a.intake.gather()
 	a.ended = a.intake.exhausted()
 	return err
 }
 
+// putBack shortens a stripe to so many bytes, and has the others come again.
+func (a *appender) putBack(st *stripe, keep int) {
+	if st.filled > keep {
+		a.unread = slices.Concat(st.buf.Data[keep:st.filled], a.unread)
+		a.ended = false
+		st.filled = keep
+	}
+}
+
+// smallBytes returns the size up to which the next extent is mirrored. The higher limit is only for the start of a new blob: a large one
+// may arrive in small chunks. It shrinks with the cells, since so many bytes must wait in memory.
+func (a *appender) smallBytes(l layout.Layout) int {
+	cfg := &a.store.cfg
+	if a.hasher == nil || a.offset > 0 || cfg.Level != nil && cfg.Level() < copiesLevel {
+		return cfg.SmallBlobBytes
+	}
+	return max(cfg.SmallBlobBytes, cfg.CopiedBlobBytes/(cfg.CellBytes/l.Cell))
+}
+
 // headMemory returns how many bytes the first stripe needs: just those that have arrived if there are no more.
-func (a *appender) headMemory(l layout.Layout) int {
-	small := a.store.cfg.SmallBlobBytes
-	if arrived := a.intake.to - a.intake.from; a.intake.ended && arrived <= small {
+func (a *appender) headMemory(l layout.Layout, small int) int {
+	if arrived := len(a.unread) + a.intake.to - a.intake.from; a.intake.ended && arrived <= small {
 		return arrived
 	}
-	return max(stripeMemory(l), small)
+	return max(stripeMemory(l), small+1)
 }
 
 // appendExtent stores the next extent, or none if the source has ended or the extent has ended before its first stripe. If the
@@ -179,20 +204,20 @@ func (a *appender) appendExtent(ctx context.Context) ([]*proto.Extent, error) {
 	if err := a.gather(); err != nil || a.ended {
 		return nil, err
 	}
-	if a.endsInline() {
+	if len(a.unread) == 0 && a.endsInline() {
 		return a.appendInline(ctx)
 	}
 	placed, err := a.store.planExtent(ctx, a.plan(false))
 	if err != nil {
 		return nil, err
 	}
-	small := a.store.cfg.SmallBlobBytes
-	st, err := a.acquire(ctx, a.headMemory(placed.layout))
+	small := a.smallBytes(placed.layout)
+	st, err := a.acquire(ctx, a.headMemory(placed.layout, small))
 	if err != nil {
 		return nil, err
 	}
 	// The head shows whether the extent is small, which must be known before it is placed.
-	if _, err := a.fill(st, min(len(st.buf.Data), a.store.cfg.CellBytes, placed.layout.StripeBytes(), small+1)); err != nil {
+	if _, err := a.fill(st, min(len(st.buf.Data), small+1)); err != nil {
 		st.release()
 		return nil, err
 	}
@@ -202,6 +227,7 @@ func (a *appender) appendExtent(ctx context.Context) ([]*proto.Extent, error) {
 		return nil, err
 	}
 	defer w.drop()
+	a.putBack(st, w.layout.StripeBytes())
 	if st, err = a.recut(ctx, st, w.layout); err != nil {
 		return nil, err
 	}
@@ -253,10 +279,9 @@ func (a *appender) stream(ctx context.Context, w *extentWriter, st *stripe) erro
 			err = w.write(st, a.hasher)
 		}
 		if errors.Is(err, errEndedEarly) {
-			unwritten := slices.Clone(st.buf.Data[:st.filled])
+			a.putBack(st, 0)
 			st.release()
-			a.ended = false
-			return a.intake.putBack(unwritten)
+			return nil
 		}
 		st.release()
 		if err != nil || a.ended || slow || w.isFull() || w.hasFailed() {
@@ -315,6 +340,15 @@ func (a *appender) acquire(ctx context.Context, bytes int) (*stripe, error) {
 // fill reads until the stripe has so many bytes or the source has ended. If that takes long while others wait for
 // memory, it ends early and returns slow: then the stripe has to be written as it is.
 func (a *appender) fill(st *stripe, bytes int) (slow bool, err error) {
+	if len(a.unread) > 0 {
+		taken := copy(st.buf.Data[st.filled:bytes], a.unread)
+		st.filled += taken
+		if a.unread = a.unread[taken:]; len(a.unread) > 0 {
+			return false, nil
+		}
+		a.unread = nil
+		a.ended = a.intake.exhausted()
+	}
 	for st.filled < bytes && !a.ended && !slow {
 		if a.intake.from == a.intake.to {
 			slow, err = a.readMore(st, bytes)

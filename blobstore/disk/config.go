@@ -21,6 +21,8 @@ type Config struct {
 	ProbeInterval, Grace time.Duration
 	// MaxShardWriters bounds the shards that are written to a disk at once, MaxOpenShards the files kept open for reading.
 	MaxShardWriters, MaxOpenShards int
+	// CachedShardBytes is how much of the start of a new shard stays in the page cache; 0 means 4 MiB.
+	CachedShardBytes int64
 	// WatchSteps is called at every step of writing and removing shards. It may be nil.
 	WatchSteps func(Step)
 	// WatchReads is called before a disk is read. It may be nil.

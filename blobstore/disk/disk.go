@@ -51,13 +51,15 @@ type Disk struct {
 	Calls         Calls
 	watchReads    func(folder string, isLookup bool)
 	open          *openShards
-	written       *writtenPages
 	load          load
 	// readAheads has a token for each read-ahead that is under way.
 	readAheads chan struct{}
 	// writeBehind is writeBehindBytes, and endRoom endRoomBytes; less in tests.
 	writeBehind int64
 	endRoom     uint64
+	// cachedHead is Config.CachedShardBytes, and directBlock how much is written at once behind it.
+	cachedHead  int64
+	directBlock int
 	// names is held while a file gets or loses a shard's name, so that a decision about one file does not affect its successor.
 	names sync.Mutex
 	// writers has a token for each shard that is being written.
@@ -139,7 +141,8 @@ func newDisk(cfg Config, expected diskClaim) *Disk {
 		grace:         cfg.Grace,
 	}
 	d.volume.Store(&volume{claim: expected})
-	d.written = newWrittenPages(d.forgetPages)
+	d.cachedHead = cmp.Or(cfg.CachedShardBytes, cachedHeadBytes)
+	d.directBlock = int(min(max(d.cachedHead/4/directAlign, 1)*directAlign, directBlockBytes))
 	return d
 }
 

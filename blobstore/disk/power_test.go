@@ -96,7 +96,7 @@ func TestPowerFailure(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d.writeBehind = 64 << 10
+		d.writeBehind, d.cachedHead, d.directBlock = 64<<10, 64<<10, 16<<10
 		var mu sync.Mutex
 		var committed []*disktest.Shard
 		var all sync.WaitGroup
@@ -104,7 +104,7 @@ func TestPowerFailure(t *testing.T) {
 			all.Go(func() {
 				for i := 0; i < 60; i++ {
 					s := disktest.NewShard(byte(worker*64+i), 4<<10, 1+(round*7919+worker*1009+i*50021)%(200<<10))
-					if _, err := disktest.Write(d, s); err != nil {
+					if err := writeInPieces(d, s, 32<<10); err != nil {
 						return // The power is off.
 					}
 					mu.Lock()

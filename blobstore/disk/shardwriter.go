@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/proto"
@@ -13,6 +14,10 @@ import (
 // writeBehindBytes is how much of a shard is written before the kernel is told to start writing it to the disk. A writer waits for the run
 // before the last one, so that at most two runs are left for the final fsync, however long the shard and however slow the disk.
 const writeBehindBytes = 8 << 20
+
+// cachedHeadBytes is how much of the start of a shard stays in the page cache, since most layers are small and many are pulled soon. The
+// rest bypasses it or is dropped: it would evict what is read again and again, and new pages can be the dearest part of a push.
+const cachedHeadBytes = 4 << 20
 
 // pageBytes is the unit in which the kernel writes to disk, or a divisor of it.
 const pageBytes = 4 << 10
@@ -28,10 +33,14 @@ type ShardWriter struct {
 	sums   []uint32
 	sum    uint32
 	inCell int
-	// offset is the length of the file. The kernel has been told to write the part before started to the disk, has written that before
-	// settled, and has been told to drop that before dropped from its cache.
-	offset, started, settled, dropped int64
-	failed                            bool
+	// offset is the length of the file. The kernel has been told to write the part before started to the disk, and has written that before
+	// settled.
+	offset, started, settled int64
+	// direct takes the bytes while it is not nil. A shard has one at most, and pastHead says that it had its chance.
+	direct   *directWriter
+	pastHead bool
+	created  time.Time
+	failed   bool
 	// promised is what is left of its promise.
 	promised int64
 	// named is called when the shard is durable under its name; it may be nil.
@@ -56,7 +65,7 @@ func (d *Disk) Create(header *proto.ShardHeader) (*ShardWriter, error) {
 	default:
 		return nil, fmt.Errorf("create shard %s: %d shards are being written: %w", h.ID, cap(d.writers), ErrBusy)
 	}
-	w := &ShardWriter{disk: d, header: h, sum: h.CellSeed(0)}
+	w := &ShardWriter{disk: d, header: h, sum: h.CellSeed(0), created: time.Now()}
 	if err := w.begin(); err != nil {
 		w.Abort()
 		return nil, fmt.Errorf("create shard %s: %w", h.ID, err)
@@ -127,14 +136,56 @@ func (w *ShardWriter) appendPieces(pieces [][]byte, checksum func()) error {
 	if w.offset+int64(size) > layout.MaxShardCells*int64(w.header.CellBytes) {
 		return fmt.Errorf("more than %d cells: %w", layout.MaxShardCells, layout.ErrInvalid)
 	}
-	if err := w.disk.RequireSpace(size); err != nil {
+	if err := w.choosePath(); err != nil {
+		return err
+	}
+	if err := w.disk.RequireSpace(size + w.unwritten()); err != nil {
 		return err
 	}
 	checksum()
-	if err := w.write(pieces...); err != nil {
+	if err := w.write(pieces...); err != nil || w.direct != nil {
 		return err
 	}
 	return w.writeBehind()
+}
+
+// choosePath bypasses the page cache from the end of the shard's head, for as long as that pays off.
+func (w *ShardWriter) choosePath() error {
+	if w.direct != nil && !w.direct.paysOff(time.Since(w.created)) {
+		return w.endDirect()
+	}
+	if w.pastHead || w.offset < w.disk.cachedHead || w.offset%directAlign != 0 {
+		return nil
+	}
+	w.pastHead = true
+	// The head gets its place on the disk first, so that the shard lies there in order.
+	if err := w.disk.Calls.Writeback(w.file, 0, w.offset, false); err != nil {
+		return w.disk.fault(err)
+	}
+	w.direct = newDirectWriter(w.disk, w.file, w.offset)
+	return nil
+}
+
+// endDirect returns to the page cache.
+func (w *ShardWriter) endDirect() error {
+	direct := w.direct
+	if direct == nil {
+		return nil
+	}
+	w.direct = nil
+	w.started, w.settled = direct.offset, direct.offset
+	if err := direct.end(); err != nil {
+		return w.disk.fault(err)
+	}
+	return nil
+}
+
+// unwritten returns the most bytes that the writer has taken, and that the file system may not count yet.
+func (w *ShardWriter) unwritten() int {
+	if w.direct == nil {
+		return 0
+	}
+	return w.direct.filled + w.disk.directBlock
 }
 
 // checksum adds bytes to the checksums of their cells.
@@ -155,8 +206,13 @@ func (w *ShardWriter) endCell() {
 	w.sum, w.inCell = w.header.CellSeed(uint32(len(w.sums))), 0
 }
 
-func (w *ShardWriter) write(pieces ...[]byte) error {
-	if err := w.disk.Calls.Write(w.file, pieces); err != nil {
+func (w *ShardWriter) write(pieces ...[]byte) (err error) {
+	if w.direct != nil {
+		err = w.direct.write(pieces)
+	} else {
+		err = w.disk.Calls.Write(w.file, pieces)
+	}
+	if err != nil {
 		return w.disk.fault(err)
 	}
 	for _, piece := range pieces {
@@ -183,12 +239,16 @@ func (w *ShardWriter) writeBehind() error {
 			return w.disk.fault(err)
 		}
 	}
+	w.dropPages(w.settled, w.started)
 	w.settled, w.started = w.started, end
-	if w.settled-w.dropped > keepOfShardBytes+w.disk.writeBehind {
-		dropFromCache(w.file, w.dropped, w.settled-keepOfShardBytes-w.dropped)
-		w.dropped = w.settled - keepOfShardBytes
-	}
 	return nil
+}
+
+// dropPages takes bytes that are on the disk out of the page cache, except for the shard's head.
+func (w *ShardWriter) dropPages(from, to int64) {
+	if from = max(from, w.disk.cachedHead); from < to {
+		dropFromCache(w.file, from, to-from)
+	}
 }
 
 // Commit makes the shard durable under its name, replaces an older file of it, and returns the size of the new one. Errors: ErrChecksum if the
@@ -211,6 +271,9 @@ func (w *ShardWriter) commit(trailer *proto.ShardTrailer) error {
 	if err := w.verify(trailer); err != nil {
 		return err
 	}
+	if err := w.endDirect(); err != nil {
+		return err
+	}
 	defer w.disk.load.begin(w.offset - w.settled).end()
 	if err := w.write(layout.EncodeTrailer(w.header, trailer.GetExtentSize(), w.sums)); err != nil {
 		return err
@@ -218,6 +281,7 @@ func (w *ShardWriter) commit(trailer *proto.ShardTrailer) error {
 	if err := w.disk.Calls.Sync(w.file); err != nil {
 		return w.disk.fault(err)
 	}
+	w.dropPages(w.settled, w.offset-w.offset%pageBytes)
 	unfinished := w.file.Name()
 	err := w.file.Close()
 	w.file = nil
@@ -238,7 +302,6 @@ func (w *ShardWriter) commit(trailer *proto.ShardTrailer) error {
 	if w.named != nil {
 		w.named()
 	}
-	w.disk.written.add(w.header.ID, w.offset-w.dropped)
 	return nil
 }
 
@@ -264,6 +327,10 @@ func (w *ShardWriter) verify(trailer *proto.ShardTrailer) error {
 func (w *ShardWriter) Abort() {
 	if w.disk == nil {
 		return
+	}
+	if w.direct != nil {
+		w.direct.stop()
+		w.direct = nil
 	}
 	if w.file != nil {
 		name := w.file.Name()

@@ -168,7 +168,7 @@ func TestCommitOrder(t *testing.T) {
 		t.Errorf("small shard: got %v, want %v", faults.calls, want)
 	}
 	faults.calls = nil
-	d.writeBehind = 2 << 20
+	d.writeBehind, d.cachedHead = 2<<20, 8<<20
 	large := disktest.NewShard(2, 256<<10, 6<<20)
 	if _, err := disktest.Write(d, large); err != nil {
 		t.Fatal(err)
@@ -194,10 +194,10 @@ func TestEveryCallMayFail(t *testing.T) {
 		t.Run(test.fault.Error(), func(t *testing.T) {
 			for failAt := 0; ; failAt++ {
 				d := openTestDisk(t, testConfig(filepath.Dir(disktest.NewDir(t))))
-				d.writeBehind = 1 << 20
+				d.writeBehind, d.cachedHead = 1<<20, 2<<20
 				faults := &faultyCall{failAt: failAt, fault: test.fault}
 				faults.inject(d)
-				s := disktest.NewShard(1, 64<<10, 2<<20+1)
+				s := disktest.NewShard(1, 64<<10, 4<<20+1)
 				_, err := disktest.Write(d, s)
 				if len(faults.calls) == 0 {
 					t.Fatal("the write has made no call that can fail")

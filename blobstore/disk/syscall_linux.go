@@ -78,7 +78,13 @@ func readBlocks(file *os.File, blocks []byte, offset int64) (read int, err error
 	return read, nil
 }
 
-// endDirect has a file from openDirect read through the page cache.
+// beginDirect has an open file bypass the page cache. It fails with EINVAL if the file system does not support that.
+func beginDirect(f *os.File) error {
+	_, err := unix.FcntlInt(f.Fd(), unix.F_SETFL, unix.O_DIRECT)
+	return os.NewSyscallError("fcntl", err)
+}
+
+// endDirect has a file use the page cache again.
 func endDirect(f *os.File) error {
 	_, err := unix.FcntlInt(f.Fd(), unix.F_SETFL, 0)
 	return os.NewSyscallError("fcntl", err)

@@ -8,7 +8,7 @@ import (
 	"unsafe"
 )
 
-// directAlign is the alignment of offsets, lengths and memory of direct reads. No disk has larger blocks.
+// directAlign is the alignment of offsets, lengths and memory of direct reads and writes. No disk has larger blocks.
 const directAlign = 4 << 10
 
 // uncached reads a file from the disk itself (O_DIRECT), because the page cache may still be intact where the disk is damaged. It leaves the
@@ -78,7 +78,7 @@ func (u *uncached) Close() error {
 	return u.file.Close()
 }
 
-// alignedBytes returns memory aligned for direct reads.
+// alignedBytes returns memory aligned for direct reads and writes.
 func alignedBytes(size int) []byte {
 	b := make([]byte, size+directAlign)
 	past := int(uintptr(unsafe.Pointer(unsafe.SliceData(b))) % directAlign)

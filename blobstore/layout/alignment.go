@@ -91,7 +91,7 @@ func (v *Survey) isMakeshift(l Layout) bool {
 		return true
 	}
 	takes := factor(l.Data, l.Parity)
-	if takes <= autoFactor || l.Size <= uint64(v.Rules.SmallBlobBytes) {
+	if takes <= autoFactor || v.Rules.IsSmall(l) {
 		return false
 	}
 	fresh, err := v.LayoutNow(l)

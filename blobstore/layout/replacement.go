@@ -14,7 +14,7 @@ import (
 func (v *Survey) LayoutNow(l Layout) (*proto.Layout, error) { return v.layoutOn(v.Nodes, l) }
 
 func (v *Survey) layoutOn(nodes []NodeInfo, l Layout) (*proto.Layout, error) {
-	return choose(nodes, l.Size <= uint64(v.Rules.SmallBlobBytes), l.Parity, v.Rules, v.keepsZones)
+	return choose(nodes, v.Rules.IsSmall(l), l.Parity, v.Rules, v.keepsZones)
 }
 
 // Replacement returns the layout and the holders that an extent would get if it were stored again now. Nodes that have no room

@@ -87,7 +87,7 @@ func newLayer(random *rand.Rand, nodes []blobstore.NodeInfo, size uint64) (*laye
 	upload := fmt.Sprintf("%016x", random.Uint64())
 	for left := size; left > 0; {
 		bytes := min(left, uint64(cfg.MaxExtentBytes))
-		layout, holders, err := blobstore.PlanExtent(cfg, nodes, upload, size <= uint64(cfg.SmallBlobBytes))
+		layout, holders, err := blobstore.PlanExtent(cfg, nodes, upload, size <= uint64(cfg.CopiedBlobBytes))
 		if err != nil {
 			return nil, err
 		}

@@ -94,7 +94,7 @@ func (w *wreck) mend(cfg blobstore.Config, extent *proto.Extent, by int, bytes f
 		return nil
 	}
 	w.anew += float64(shard)
-	layout, holders, err := blobstore.PlanExtent(cfg, w.nodes, string(extent.GetId()), extent.GetSize() <= uint64(cfg.SmallBlobBytes))
+	layout, holders, err := blobstore.PlanExtent(cfg, w.nodes, string(extent.GetId()), extent.GetSize() <= uint64(cfg.CopiedBlobBytes))
 	if err != nil {
 		return err
 	}

@@ -141,6 +141,8 @@ func (w *world) logger() zerolog.Logger {
 func (m *machine) tune(cfg *blobstore.Config) {
 	m.watchDisks(cfg)
 	cfg.CellBytes = 128 << 10
+	cfg.CopiedBlobBytes = 192 << 10
+	cfg.CachedShardBytes = 256 << 10
 	cfg.MaxExtentBytes = 2 << 20
 	cfg.MaxShardReads = 4
 	cfg.SweepInterval = m.world.sweepGrace / 2

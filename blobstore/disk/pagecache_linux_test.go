@@ -68,21 +68,33 @@ func writeShard(t *testing.T, d *Disk, s *disktest.Shard) {
 	}
 }
 
-// What was written stays in memory until others were.
+// The head of a shard stays in memory, whether the rest is written directly or through the page cache.
 func TestShardsLeaveMemory(t *testing.T) {
-	d := openOnDisk(t)
-	d.written.limit = 5 << 20
-	const shardBytes = 2 << 20
-	var shards []*disktest.Shard
-	for i := range 3 {
-		s := disktest.NewShard(byte(i), 64<<10, shardBytes)
-		writeShard(t, d, s)
-		shards = append(shards, s)
+	for _, others := range []int32{0, maxDirectWriters} {
+		directWriters.Add(others)
+		d := openOnDisk(t)
+		d.writeBehind = 1 << 20
+		s := disktest.NewShard(1, 64<<10, 4*cachedHeadBytes+1)
+		_, err := disktest.Write(d, s)
+		directWriters.Add(-others)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if bytes := resident(t, d.path(s.ID())); bytes < cachedHeadBytes/2 || bytes > cachedHeadBytes*3/2 {
+			t.Errorf("beside %d direct writers, %d bytes of the shard are in memory", others, bytes)
+		}
 	}
-	in := func(i int) int { return resident(t, d.path(shards[i].ID())) }
-	if in(0) > shardBytes/2 || in(1) < shardBytes/2 || in(2) < shardBytes/2 {
-		t.Errorf("in memory are %d, %d and %d bytes of three shards", in(0), in(1), in(2))
+}
+
+// forgetPages takes a shard out of memory.
+func forgetPages(t *testing.T, d *Disk, s *disktest.Shard) {
+	t.Helper()
+	file, err := os.Open(d.path(s.ID()))
+	if err != nil {
+		t.Fatal(err)
 	}
+	defer file.Close()
+	dropFromCache(file, 0, 0)
 }
 
 // markCold is for an open shard. A fast disk may bring a byte while the kernel is asked whether it has it.
@@ -97,7 +109,7 @@ func TestAnnouncedCellsEnterMemory(t *testing.T) {
 	d := openOnDisk(t)
 	s := disktest.NewShard(1, cellBytes, 3*layout.ReadAheadBytes)
 	writeShard(t, d, s)
-	d.forgetPages(s.ID())
+	forgetPages(t, d, s)
 	read := func(cell, ahead uint32) int {
 		request := &proto.ReadShardRequest{ExtentId: s.Header.GetExtentId(), ShardNumber: s.ID().Number, FirstCell: cell, Cells: 1, CellsAhead: ahead}
 		if _, _, err := d.ReadCells(request, make([]byte, cellBytes)); err != nil {

@@ -1,0 +1,106 @@
+package blobstore
+
+import (
+	"bytes"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/iotest"
+
+	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/proto"
+)
+
+// copiedBytes is Config.CopiedBlobBytes in these tests: four cells, as by default.
+const copiedBytes = 16 << 10
+
+func withCopies(cfg *Config) { cfg.CopiedBlobBytes = copiedBytes }
+
+func isMirrored(e *proto.Extent) bool { return e.GetLayout().GetDataShards() == 1 }
+
+func TestBlobsOfSeveralCellsAreCopied(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for _, nodes := range []int{1, 3, 5} {
+		c := startCluster(t, nodes, withCopies)
+		for i, size := range []int{3001, 4096, 4097, 8192, 8193, copiedBytes - 1, copiedBytes, copiedBytes + 1, copiedBytes + 2, 3 * copiedBytes} {
+			content := randomBytes(size, uint64(i))
+			for _, source := range []io.Reader{bytes.NewReader(content), iotest.DataErrReader(iotest.HalfReader(bytes.NewReader(content)))} {
+				to, extents, err := c.nodes[0].appendAll(Progress{}, source)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if digest, err := to.Digest("sha256"); err != nil || digest != sha256Digest(content) {
+					t.Errorf("%d bytes on %d nodes have the wrong digest: %v", size, nodes, err)
+				}
+				if len(extents) != 1 || isMirrored(extents[0]) != (size <= copiedBytes || nodes == 1) {
+					t.Errorf("%d bytes on %d nodes are stored as %v", size, nodes, extents)
+				}
+				for _, n := range c.nodes {
+					n.checkPull(&blob{content, extents})
+					n.checkRanges(&blob{content, extents}, random, 3)
+				}
+			}
+		}
+	}
+}
+
+func TestChunksOfALargeBlobAreNotCopied(t *testing.T) {
+	n := startCluster(t, 3, withCopies).nodes[0]
+	var progress Progress
+	for chunk := range uint64(3) {
+		to, extents, err := n.appendAll(progress, bytes.NewReader(randomBytes(copiedBytes, chunk)))
+		if err != nil || isMirrored(extents[0]) != (chunk == 0) {
+			t.Fatalf("chunk %d is stored as %v: %v", chunk, extents, err)
+		}
+		progress = to
+	}
+}
+
+func TestCopiesBeginAtTheirLevelAndRewriteNothing(t *testing.T) {
+	var level atomic.Uint32
+	level.Store(copiesLevel - 1)
+	c := startCluster(t, 3, func(cfg *Config) {
+		withCopies(cfg)
+		cfg.Level = level.Load
+	})
+	n := c.nodes[0]
+	before := n.push(copiedBytes, 1).extents[0]
+	level.Store(copiesLevel)
+	after := n.push(copiedBytes, 2).extents[0]
+	if isMirrored(before) || !isMirrored(after) {
+		t.Fatalf("the layout is %v before the level, and %v from then on", before.GetLayout(), after.GetLayout())
+	}
+	survey := layout.NewSurvey(n.store.rules(), n.Nodes())
+	for _, extent := range []*proto.Extent{before, after} {
+		if job, err := survey.Improve(extent, layout.Failure{}); job != nil || err != nil {
+			t.Errorf("an extent with the layout %v gets the job %v: %v", extent.GetLayout(), job, err)
+		}
+	}
+}
+
+func TestOnlyNodesWithoutACopyCacheIt(t *testing.T) {
+	c := startCluster(t, 3, func(cfg *Config) {
+		withCopies(cfg)
+		cfg.CacheDir, cfg.CacheBytes = t.TempDir(), 1<<20
+	})
+	b := c.nodes[0].push(copiedBytes, 1)
+	for _, n := range c.nodes {
+		for range 2 {
+			reader, err := n.store.Pull(t.Context(), sha256Digest(b.content), b.extents, 0, copiedBytes, false)
+			if err != nil {
+				t.Fatal(err)
+			}
+			content, err := io.ReadAll(reader)
+			reader.Close()
+			if err != nil || !bytes.Equal(content, b.content) {
+				t.Fatalf("%s gives other bytes: %v", n.id, err)
+			}
+		}
+		holds := slices.Contains(b.extents[0].GetHolders(), n.id)
+		if status, _ := n.store.Cache(); (status.Blobs == 0) != holds {
+			t.Errorf("%s holds a copy: %v; its cache has %d blobs", n.id, holds, status.Blobs)
+		}
+	}
+}
