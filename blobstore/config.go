@@ -41,8 +41,8 @@ type Config struct {
 	MaxExtentBytes int64
 	// SmallBlobBytes is the largest blob that is mirrored instead of being cut into k data shards. At most CellBytes.
 	SmallBlobBytes int
-	// CopiedBlobBytes raises that limit for new blobs that arrive in one request, from level 7 on. A pull of such a blob then reads one
-	// file instead of k, and often asks no other node. At most MaxCellBytes.
+	// CopiedBlobBytes raises that limit for the first request of a new blob, from level 7 on. A pull of such a blob then reads one file
+	// instead of k, and often asks no other node. It counts only if it is more than CellBytes, and SmallBlobBytes is not 0. At most MaxCellBytes.
 	CopiedBlobBytes int
 	// InlineBlobBytes is the largest blob that a client pushes into the records instead: these are on every node, but
 	// cost no file or fsync of their own. 0 disables this. At most SmallBlobBytes, and less than CellBytes and 32 KiB.
@@ -127,7 +127,7 @@ func DefaultConfig() Config {
 		CellBytes:           256 << 10,
 		MaxExtentBytes:      1 << 30,
 		SmallBlobBytes:      128 << 10,
-		CopiedBlobBytes:     1 << 20,
+		CopiedBlobBytes:     512 << 10,
 		InlineBlobBytes:     16 << 10,
 		MaxDataShards:       8,
 		Parity:              -1,
@@ -198,9 +198,7 @@ func hasDuplicates(names []string) bool {
 
 // rules returns the rules for the layout of new extents.
 func (c *Config) rules() layout.Rules {
-	return layout.Rules{
-		CellBytes: c.CellBytes, SmallBlobBytes: c.SmallBlobBytes, CopiedBlobBytes: c.CopiedBlobBytes, MaxDataShards: c.MaxDataShards, Parity: c.Parity,
-	}
+	return layout.Rules{CellBytes: c.CellBytes, SmallBlobBytes: c.SmallBlobBytes, MaxDataShards: c.MaxDataShards, Parity: c.Parity}
 }
 
 // disks returns the configuration of the node's disks.

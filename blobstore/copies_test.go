@@ -13,18 +13,18 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// copiedBytes is Config.CopiedBlobBytes in these tests: four cells, as by default.
-const copiedBytes = 16 << 10
+// copiedBytes is Config.CopiedBlobBytes in these tests: two cells, as by default.
+const copiedBytes = 8 << 10
 
 func withCopies(cfg *Config) { cfg.CopiedBlobBytes = copiedBytes }
 
 func isMirrored(e *proto.Extent) bool { return e.GetLayout().GetDataShards() == 1 }
 
-func TestBlobsOfSeveralCellsAreCopied(t *testing.T) {
+func TestSmallBlobsAreCopied(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, nodes := range []int{1, 3, 5} {
 		c := startCluster(t, nodes, withCopies)
-		for i, size := range []int{3001, 4096, 4097, 8192, 8193, copiedBytes - 1, copiedBytes, copiedBytes + 1, copiedBytes + 2, 3 * copiedBytes} {
+		for i, size := range []int{3001, 4096, 4097, copiedBytes - 1, copiedBytes, copiedBytes + 1, copiedBytes + 2, 3 * copiedBytes} {
 			content := randomBytes(size, uint64(i))
 			for _, source := range []io.Reader{bytes.NewReader(content), iotest.DataErrReader(iotest.HalfReader(bytes.NewReader(content)))} {
 				to, extents, err := c.nodes[0].appendAll(Progress{}, source)
@@ -78,6 +78,28 @@ func TestCopiesBeginAtTheirLevelAndRewriteNothing(t *testing.T) {
 			t.Errorf("an extent with the layout %v gets the job %v: %v", extent.GetLayout(), job, err)
 		}
 	}
+}
+
+// Chunks of a large blob are full copies too while there are few nodes.
+func TestOnlyCopiedBlobsStayCopies(t *testing.T) {
+	few := startCluster(t, 2, withCopies).nodes[0].push(copiedBytes, 1).extents[0]
+	c := startCluster(t, 3, withCopies)
+	n := c.nodes[0]
+	if job, err := layout.NewSurvey(n.store.rules(), n.Nodes()).Improve(few, layout.Failure{}); err != nil || job == nil {
+		t.Errorf("what two nodes have stored gets no better layout on three: %v", err)
+	}
+	b := n.push(copiedBytes-1, 2)
+	copied := b.extents[0]
+	task := &proto.RepairTask{Extent: copied, Reencode: true, Layout: &proto.Layout{DataShards: 1, ParityShards: 2}}
+	if err := n.store.replaceExtent(t.Context(), task); err != nil {
+		t.Fatal(err)
+	}
+	b.extents = c.Now(b.extents)
+	l, err := layout.Of(b.extents[0])
+	if err != nil || l.Parity != 2 || !n.store.rules().IsSmall(l) {
+		t.Errorf("with more parity, a copied blob has the layout %v: %v", l, err)
+	}
+	n.checkPull(b)
 }
 
 func TestOnlyNodesWithoutACopyCacheIt(t *testing.T) {

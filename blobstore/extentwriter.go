@@ -23,6 +23,8 @@ type extentPlan struct {
 	key string
 	// small extents are mirrored.
 	small bool
+	// copyBytes, unless 0, is the size of the one large cell that marks a small extent as a copied blob. See layout.Rules.IsSmall.
+	copyBytes int
 	// parity is the number of parity shards of the extent that this one replaces; 0 if it replaces none.
 	parity int
 	// layout is the one that the leader has planned, if any.
@@ -162,7 +164,10 @@ func (s *Store) placeOn(nodes []NodeInfo, plan extentPlan) (placement, error) {
 		return placement{}, err
 	}
 	l := layout.Layout{Data: int(chosen.GetDataShards()), Parity: int(chosen.GetParityShards()), Cell: int(chosen.GetCellBytes())}
-	if !plan.small {
+	switch {
+	case plan.copyBytes > 0:
+		l.Cell = plan.copyBytes
+	case !plan.small:
 		l.Cell = shareCell(l, s.cfg, s.appends.Load())
 	}
 	placed := placement{layout: l}

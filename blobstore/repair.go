@@ -112,6 +112,9 @@ func (s *Store) replaceExtent(ctx context.Context, task *proto.RepairTask) error
 	}
 	v := layout.NewSurvey(s.rules(), s.nodes())
 	plan := extentPlan{key: string(extent.GetId()), small: v.Rules.IsSmall(l), parity: l.Parity, patient: true}
+	if plan.small && l.Cell > s.cfg.CellBytes {
+		plan.copyBytes = l.Cell
+	}
 	if planned := task.GetLayout(); planned != nil { // The cells are those of this node's buffers.
 		plan.layout = &proto.Layout{DataShards: planned.GetDataShards(), ParityShards: planned.GetParityShards(), CellBytes: uint32(s.cfg.CellBytes)}
 	}

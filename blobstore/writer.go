@@ -180,14 +180,16 @@ func (a *appender) putBack(st *stripe, keep int) {
 	}
 }
 
-// smallBytes returns the size up to which the next extent is mirrored. The higher limit is only for the start of a new blob: a large one
-// may arrive in small chunks. It shrinks with the cells, since so many bytes must wait in memory.
+// smallBytes returns the size up to which the next extent is mirrored, if it would otherwise get this layout. The higher limit is only for
+// the start of a new blob, since a large one may arrive in small chunks. So many bytes wait in memory, so it is a stripe at most.
 func (a *appender) smallBytes(l layout.Layout) int {
 	cfg := &a.store.cfg
-	if a.hasher == nil || a.offset > 0 || cfg.Level != nil && cfg.Level() < copiesLevel {
+	copies := cfg.CopiedBlobBytes > cfg.CellBytes && cfg.SmallBlobBytes > 0 && (cfg.Level == nil || cfg.Level() >= copiesLevel)
+	startsBlob := a.hasher != nil && a.offset == 0
+	if !copies || !startsBlob || l.Mirrored() {
 		return cfg.SmallBlobBytes
 	}
-	return max(cfg.SmallBlobBytes, cfg.CopiedBlobBytes/(cfg.CellBytes/l.Cell))
+	return max(cfg.SmallBlobBytes, min(cfg.CopiedBlobBytes, l.StripeBytes()))
 }
 
 // headMemory returns how many bytes the first stripe needs: just those that have arrived if there are no more.
@@ -221,7 +223,11 @@ func (a *appender) appendExtent(ctx context.Context) ([]*proto.Extent, error) {
 		st.release()
 		return nil, err
 	}
-	w, err := a.store.openExtent(ctx, a.plan(a.ended && st.filled <= small))
+	plan := a.plan(a.ended && st.filled <= small)
+	if plan.small && plan.copyBytes == 0 && st.filled > a.store.cfg.SmallBlobBytes {
+		plan.copyBytes = a.store.cfg.CopiedBlobBytes
+	}
+	w, err := a.store.openExtent(ctx, plan)
 	if err != nil {
 		st.release()
 		return nil, err
@@ -248,7 +254,7 @@ func (a *appender) appendExtent(ctx context.Context) ([]*proto.Extent, error) {
 // plan returns the plan for the next extent.
 func (a *appender) plan(small bool) extentPlan {
 	plan := a.again
-	plan.key, plan.small, plan.avoid, plan.full = a.key, small, a.avoid, a.full
+	plan.key, plan.small, plan.avoid, plan.full = a.key, small || plan.copyBytes > 0, a.avoid, a.full
 	return plan
 }
 

@@ -134,7 +134,9 @@ func (w *directWriter) end() error {
 
 // stop drops what is left. Call either it or end, once.
 func (w *directWriter) stop() {
-	_ = w.await() // The file is given up.
+	if err := w.await(); err != nil {
+		_ = w.disk.fault(err) // The file is given up, but the disk has to rest.
+	}
 	directBlocks.Put(w.block)
 	directWriters.Add(-1)
 }

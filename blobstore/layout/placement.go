@@ -173,17 +173,16 @@ func checkNodes(nodes []NodeInfo, wanted int) error {
 type Rules struct {
 	// CellBytes is the size of a cell, and SmallBlobBytes that of the largest extent that is always mirrored.
 	CellBytes, SmallBlobBytes int
-	// CopiedBlobBytes is the size up to which an extent that is mirrored stays so.
-	CopiedBlobBytes int
 	// MaxDataShards bounds k. Parity is m; -1 derives it from the number of nodes.
 	MaxDataShards, Parity int
 	// Redundancy is the cluster's setting of that name.
 	Redundancy proto.Redundancy
 }
 
-// IsSmall reports whether a stored extent is to be mirrored.
+// IsSmall reports whether a stored extent is to be mirrored. A cell that is larger than usual marks a blob that was copied on purpose.
+// Other mirrored extents only lacked the nodes for more data shards, and may be pieces of a large blob.
 func (r Rules) IsSmall(l Layout) bool {
-	return l.Size <= uint64(r.SmallBlobBytes) || l.Mirrored() && l.Size <= uint64(r.CopiedBlobBytes)
+	return l.Size <= uint64(r.SmallBlobBytes) || l.Mirrored() && l.Cell > r.CellBytes && l.Size <= uint64(l.Cell)
 }
 
 // Choose returns the layout of a new extent. m depends on the number of nodes in the cluster, so that a node that is

@@ -14,7 +14,7 @@ import (
 
 const (
 	// probeBlobBytes is enough for a blob to be erasure-coded, and probeNoteBytes for a manifest to need a large packet.
-	probeBlobBytes = 160 << 10
+	probeBlobBytes = 520 << 10
 	probeNoteBytes = 2 << 10
 )
 

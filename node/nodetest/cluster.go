@@ -271,6 +271,7 @@ func (m *Member) Start() {
 }
 
 func (m *Member) tune(cfg *blobstore.Config) {
+	cfg.CopiedBlobBytes = 0 // Tests count on a shard on every node, also for layers that are small enough to be quick.
 	if m.Tune != nil {
 		m.Tune(cfg)
 	}

@@ -4,10 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
@@ -118,6 +120,35 @@ func testGrownClusterConvertsItsBlobs(t *testing.T) {
 	})
 	n1.Crash()
 	spares[0].wantTag("app", "v1", digest)
+	c.must(spares[0].Read(Acked{Repository: "app", Digest: Digest(Bytes(1, 300<<10))}))
+}
+
+func TestCopiesOfSmallLayersGainParity(t *testing.T) {
+	nettest.Run(t, testCopiesOfSmallLayersGainParity)
+}
+
+func testCopiesOfSmallLayersGainParity(t *testing.T) {
+	c, spares := StartWithSpares(t, 3, 2)
+	for _, m := range slices.Concat(c.Members, spares) {
+		m.Tune = func(cfg *blobstore.Config) { cfg.CopiedBlobBytes = blobstore.DefaultConfig().CopiedBlobBytes }
+	}
+	for _, m := range c.Members {
+		m.Crash()
+	}
+	for _, m := range c.Members {
+		m.Start()
+	}
+	c.WaitWhole()
+	c.Members[0].pushSeeded("app", "v1", 1, 300<<10)
+	c.awaitLayout(1, 1)
+	for _, m := range spares {
+		m.Start()
+	}
+	c.Members = append(c.Members, spares...)
+	c.awaitLayout(1, 2)
+	c.Members[0].awaitStatus("health ok")
+	c.Members[0].Crash()
+	c.Members[1].Crash()
 	c.must(spares[0].Read(Acked{Repository: "app", Digest: Digest(Bytes(1, 300<<10))}))
 }
 

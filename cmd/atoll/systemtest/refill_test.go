@@ -34,7 +34,7 @@ func TestDeadDiskAndBadSectors(t *testing.T) {
 	command(t, program(t, "atoll"), "backup", "keygen", key)
 	c := startDev(t, t.TempDir(), "--set=backup.to="+backups, "--set=backup.key-file="+key, "--set=backup.every=10s", "--set=cache-bytes=0")
 	for i := range images {
-		pushRandom(t, c.host(""), "app", byte(i), 300<<10)
+		pushRandom(t, c.host(""), "app", byte(i), 600<<10) // Each node has a shard of such a layer.
 	}
 	pushed := time.Now()
 	proctest.Eventually(t, proctest.CommandTimeout, "a backup has all images", func() bool {
