@@ -111,13 +111,13 @@ func (c *Config) validate(workload Workload) error {
 	need(c.Timeout > 0 && c.Timeout <= MaxDuration, fmt.Sprintf("timeout: the maximum is %s", MaxDuration))
 	need(len(c.Repository) <= 200 && repositoryForm.MatchString(c.Repository), fmt.Sprintf("repository: %q is not a repository name", c.Repository))
 	need(!c.Cold || workload.cold, fmt.Sprintf("%s can't be cold", workload.Name))
-	need(!c.Verify || workload.pull, fmt.Sprintf("%s pulls no blobs to verify", workload.Name))
+	need(!c.Verify || workload.pull || workload.drawsSizes, fmt.Sprintf("%s pulls no blobs to verify", workload.Name))
 	within("registries", int64(len(c.Registries)), 1, MaxRegistries)
 	names := map[string]bool{}
 	for _, registry := range c.Registries {
 		need(registry.Name != "" && !names[registry.Name], fmt.Sprintf("registry %q: names must be unique and not empty", registry.Name))
 		names[registry.Name] = true
-		need(!c.Cold || registry.Before != "" || registry.BeforeTurn != nil, fmt.Sprintf("registry %s: cold pulls need a command that empties caches before each turn", registry.Name))
+		need(!c.Cold || !workload.cold || registry.Before != "" || registry.BeforeTurn != nil, fmt.Sprintf("registry %s: cold pulls need a command that empties caches before each turn", registry.Name))
 		need(!c.Verify || len(registry.Static) == 0, fmt.Sprintf("registry %s: static files can't be verified, since their content is unknown", registry.Name))
 		wrong = append(wrong, registry.validate(workload))
 	}

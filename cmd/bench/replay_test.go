@@ -49,6 +49,7 @@ func TestTraceFollowsThePublishedFigures(t *testing.T) {
 func TestReplayAsksForManifestsAndLayers(t *testing.T) {
 	fake, urls := newFake(t, 2)
 	config := testConfig("replay", Registry{Name: "fake", URLs: urls})
+	config.Verify = true
 	report := runBench(t, config)
 	done, failed := report.Counts()
 	if asked := fake.counts(); failed > 0 || done == 0 || asked["GET manifest"] != done/2 || asked["GET blob"] != done/2 {

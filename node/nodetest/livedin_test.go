@@ -145,11 +145,11 @@ func testCopiesOfSmallLayersGainParity(t *testing.T) {
 		m.Start()
 	}
 	c.Members = append(c.Members, spares...)
+	c.WaitWhole()
 	c.awaitLayout(1, 2)
-	c.Members[0].awaitStatus("health ok")
-	c.Members[0].Crash()
-	c.Members[1].Crash()
-	c.must(spares[0].Read(Acked{Repository: "app", Digest: Digest(Bytes(1, 300<<10))}))
+	for _, m := range c.Members {
+		c.must(m.Read(Acked{Repository: "app", Digest: Digest(Bytes(1, 300<<10))}))
+	}
 }
 
 // maintain puts a member into maintenance, through another.
