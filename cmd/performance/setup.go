@@ -86,12 +86,13 @@ func (s *stage) open(ctx context.Context, l *lab, r row, folder string) error {
 func (s *stage) addDisks(ctx context.Context, given *setup) error {
 	for i := range given.hosts {
 		given.hosts[i].disk = fmt.Sprint("disk", i+1)
-		s.disks = append(s.disks, &modelDisk{})
-		if err := s.disks[i].mount(ctx, filepath.Join(given.folder, given.hosts[i].disk)); err != nil {
+		disk := &modelDisk{}
+		s.disks = append(s.disks, disk)
+		given.disks = append(given.disks, disk)
+		if err := disk.mount(ctx, filepath.Join(given.folder, given.hosts[i].disk)); err != nil {
 			return err
 		}
 	}
-	given.disks = s.disks
 	return nil
 }
 
