@@ -17,6 +17,8 @@ const (
 	followTime = 500 * time.Millisecond
 	// flushTimeout bounds writing down the last pulls.
 	flushTimeout = 250 * time.Millisecond
+	// answerTimeout bounds the wait for requests on the socket. One of them may be the node's own removal.
+	answerTimeout = 500 * time.Millisecond
 	// graceTimeout bounds the stop of other nodes' calls, after that of clients.
 	graceTimeout = 5 * time.Second
 
@@ -53,10 +55,18 @@ func (p *parts) stop(work context.Context, cancel context.CancelFunc, clients *c
 		p.floating.HandOver(work, floating.MoveTimeout) // These are the addresses that long transfers have kept here.
 	}
 	p.awaitWriters(ctx, work)
+	closeAfterAnswers(adminServer)
 	cancel()
 	operations.Close()
-	adminServer.Close()
 	p.stopRPC()
+}
+
+// closeAfterAnswers closes a server once it has answered its requests, or answerTimeout has passed.
+func closeAfterAnswers(server *http.Server) {
+	ctx, done := context.WithTimeout(context.Background(), answerTimeout)
+	defer done()
+	_ = server.Shutdown(ctx) // Close ends those that take longer.
+	server.Close()
 }
 
 // flushPulls writes down the last pulls and uses of accounts, while a cluster that is stopped as a whole still has its leader.

@@ -162,12 +162,12 @@ func (o *Operations) removalWarnings(member *atoll.Node) (warnings []string) {
 	return warnings
 }
 
-// awaitGroup waits until the leader has removed the node from the Raft group. It does not
-// wait for this node itself, which must answer before it ends.
+// awaitGroup waits until the leader has removed the node from the Raft group. Until then a quorum may need its vote, and operators
+// switch its machine off when they have the answer.
 func (o *Operations) awaitGroup(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, groupTimeout)
 	defer cancel()
-	for id != o.Self.Id && membership.InGroup(o.Replica, id) {
+	for membership.InGroup(o.Replica, id) {
 		if loop.Sleep(ctx, groupPoll) != nil {
 			return &api.Error{
 				Status: http.StatusServiceUnavailable, Code: "unavailable",
