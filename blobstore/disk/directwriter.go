@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// directBlockBytes is the most that is written at once. With a quarter of it, direct writes cost as much as the page cache.
+	// directBlockBytes is the most that is written at once. With a quarter of it, direct writes cost almost as much as the page cache.
 	directBlockBytes = 1 << 20
 	// maxDirectWriters bounds those of a process, since each holds up to two blocks. Further shards go through the page cache.
 	maxDirectWriters = 16

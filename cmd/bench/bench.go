@@ -117,7 +117,8 @@ func (c *Config) validate(workload Workload) error {
 	for _, registry := range c.Registries {
 		need(registry.Name != "" && !names[registry.Name], fmt.Sprintf("registry %q: names must be unique and not empty", registry.Name))
 		names[registry.Name] = true
-		need(!c.Cold || !workload.cold || registry.Before != "" || registry.BeforeTurn != nil, fmt.Sprintf("registry %s: cold pulls need a command that empties caches before each turn", registry.Name))
+		need(!c.Cold || !workload.cold || registry.Before != "" || registry.BeforeTurn != nil,
+			fmt.Sprintf("registry %s: cold pulls need a command that empties caches before each turn", registry.Name))
 		need(!c.Verify || len(registry.Static) == 0, fmt.Sprintf("registry %s: static files can't be verified, since their content is unknown", registry.Name))
 		wrong = append(wrong, registry.validate(workload))
 	}

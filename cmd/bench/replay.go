@@ -12,7 +12,7 @@ import (
 // Based on Production Workload Analysis" (FAST 2018), and Zhao and others, "Large-Scale Analysis of the Docker Hub Dataset" (CLUSTER 2019).
 
 // layerSizes says what share of the requested layers has at most so many bytes. The sizes at 65 % and 80 % are IBM's, and that at 90 % is
-// Docker Hub's. Neither study bounds the last tenth, so it gets that size too.
+// Docker Hub's. The largest tenth gets that size too, so that a round stays short.
 var layerSizes = []struct{ share, bytes float64 }{{0, MinSize}, {0.65, 1e6}, {0.8, 10e6}, {0.9, 63e6}, {1, 63e6}}
 
 // sizeAt interpolates layerSizes on a logarithmic scale.

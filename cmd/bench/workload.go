@@ -53,7 +53,10 @@ func Workloads() []Workload {
 		{Name: "pull-first", Summary: "push --blobs new blobs before each turn, then GET each 12 times", Bulk: true, pull: true, work: pullFirst},
 		{Name: "pull-herd", Summary: "GET one blob by all clients at once, until the last has it", Bulk: true, pull: true, cold: true, work: pullHerd},
 		{Name: "pull-range", Summary: "GET --chunk bytes from a random place of a blob", Bulk: true, pull: true, chunks: true, work: pullRange},
-		{Name: "replay", Summary: "GET manifests and --blobs layers as in published traces: 10 MB on average, not --size", Bulk: true, drawsSizes: true, work: replay},
+		{
+			Name: "replay", Summary: "GET manifests and --blobs layers as in published traces: 10 MB on average, not --size",
+			Bulk: true, drawsSizes: true, work: replay,
+		},
 		{Name: "head-tag", Summary: "HEAD a manifest by its tag", work: headTag},
 		{Name: "get-tag", Summary: "GET a manifest by its tag", work: getTag},
 		{Name: "put-tag", Summary: "PUT a new manifest to an existing tag", work: putTag},
