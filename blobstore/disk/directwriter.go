@@ -13,16 +13,14 @@ import (
 const (
 	// directBlockBytes is the most that is written at once. With a quarter of it, direct writes cost almost as much as the page cache.
 	directBlockBytes = 1 << 20
-	// maxDirectWriters bounds those of a process, since each holds up to two blocks. Further shards go through the page cache.
-	maxDirectWriters = 16
+	// crowdWriters is how many shards a node may be writing for any to be written directly. Each of those holds up to two blocks, and
+	// a crowd needs that memory for its stripes.
+	crowdWriters = 24
 	// A shard that has waited for its blocks during more than one in waitShare of its time is limited by the disk.
 	waitShare = 4
 )
 
-var (
-	directBlocks  = sync.Pool{New: func() any { return new(alignedBytes(directBlockBytes)) }}
-	directWriters atomic.Int32
-)
+var directBlocks = sync.Pool{New: func() any { return new(alignedBytes(directBlockBytes)) }}
 
 // directWriter appends to a file past the page cache (O_DIRECT), which saves the processor from providing and tracking a page for every
 // 4 KiB. It fills one block while the one before is written. It is for one goroutine, and nothing else may write or close the file until
@@ -42,15 +40,16 @@ type directWriter struct {
 	refused atomic.Bool
 }
 
-// newDirectWriter continues a file at its end, which must be aligned. It returns nil if there are too many such writers, or if the file
-// system has no direct writes.
+// newDirectWriter continues a file at its end, which must be aligned. It returns nil in a crowd, or if the file system has no direct
+// writes.
 func newDirectWriter(d *Disk, file *os.File, end int64) *directWriter {
-	if directWriters.Add(1) > maxDirectWriters || beginDirect(file) != nil {
-		directWriters.Add(-1)
+	if d.isCrowded() || beginDirect(file) != nil {
 		return nil
 	}
 	return &directWriter{disk: d, file: file, offset: end, block: directBlocks.Get().(*[]byte)}
 }
+
+func (d *Disk) isCrowded() bool { return d.nodeWriters.Load() > crowdWriters }
 
 // write takes over bytes. Its error may be that of earlier ones.
 func (w *directWriter) write(pieces [][]byte) error {
@@ -117,7 +116,7 @@ func (w *directWriter) await() error {
 // paysOff reports whether to go on with a shard of that age. If the disk is the limit, the page cache is better: it writes long runs,
 // where a spinning disk would seek between the blocks of different shards.
 func (w *directWriter) paysOff(age time.Duration) bool {
-	return !w.refused.Load() && w.waited <= age/waitShare
+	return !w.refused.Load() && !w.disk.isCrowded() && w.waited <= age/waitShare
 }
 
 // end writes what is left through the page cache, and leaves the file to do so from then on.
@@ -138,5 +137,4 @@ func (w *directWriter) stop() {
 		_ = w.disk.fault(err) // The file is given up, but the disk has to rest.
 	}
 	directBlocks.Put(w.block)
-	directWriters.Add(-1)
 }

@@ -50,17 +50,19 @@ func TestDirectWrites(t *testing.T) {
 		// blockTime is what a direct write takes. The third one writes half of its bytes and then fails with fault, if that is set.
 		blockTime time.Duration
 		fault     error
-		// others are direct writers of the process.
-		others      int32
-		least, most int
-		want        error
+		// others are the node's other writers, and more come with the third direct write.
+		others, more int32
+		least, most  int
+		want         error
 	}{
 		"a disk that keeps up":       {blockTime: 30 * time.Millisecond, least: 20, most: 20},
 		"a disk that is the limit":   {blockTime: 400 * time.Millisecond, least: 2, most: 3},
 		"a file system that refuses": {fault: syscall.EINVAL, least: 3, most: 3},
 		"a disk that fails":          {fault: syscall.EIO, least: 3, most: 3, want: ErrDisk},
 		"a disk that is full":        {fault: syscall.ENOSPC, least: 3, most: 3, want: layout.ErrNoSpace},
-		"too many writers":           {others: maxDirectWriters},
+		"almost a crowd":             {others: crowdWriters - 1, least: 20, most: 20},
+		"a crowd":                    {others: crowdWriters},
+		"a crowd that comes later":   {more: crowdWriters, least: 3, most: 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -71,15 +73,18 @@ func TestDirectWrites(t *testing.T) {
 					if !isDirect(file) {
 						return writeVector(file, pieces)
 					}
-					if direct++; direct == 3 && test.fault != nil {
+					if direct++; direct == 3 {
+						d.nodeWriters.Add(test.more)
+					}
+					if direct == 3 && test.fault != nil {
 						return errors.Join(writeVector(file, [][]byte{pieces[0][:blockBytes/2]}), test.fault)
 					}
 					return errors.Join(loop.Sleep(t.Context(), test.blockTime), writeVector(file, pieces))
 				}
 				s := disktest.NewShard(1, pieceBytes, 24*blockBytes+5000)
-				directWriters.Add(test.others)
+				d.nodeWriters.Add(test.others)
 				err := writeAtPace(d, s, pieceBytes, func() { _ = loop.Sleep(t.Context(), pieceTime) }) // The context outlives it.
-				if left := directWriters.Add(-test.others); left != 0 {
+				if left := d.nodeWriters.Add(-test.others - test.more); left != 0 {
 					t.Errorf("%d writers have kept their place", left)
 				}
 				if !errors.Is(err, test.want) || direct < test.least || direct > test.most {

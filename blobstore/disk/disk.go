@@ -64,7 +64,9 @@ type Disk struct {
 	names sync.Mutex
 	// writers has a token for each shard that is being written.
 	writers chan struct{}
-	// promised is what those writers were promised and have not written yet.
+	// nodeWriters counts them for all disks of the node.
+	nodeWriters *atomic.Int32
+	// promised is what this disk's writers were promised and have not written yet.
 	promised atomic.Int64
 	// writing is what they have written.
 	writing atomic.Int64
@@ -131,6 +133,7 @@ func newDisk(cfg Config, expected diskClaim) *Disk {
 		writeBehind: writeBehindBytes,
 		endRoom:     endRoomBytes,
 		writers:     make(chan struct{}, cfg.MaxShardWriters),
+		nodeWriters: new(atomic.Int32),
 		opened:      time.Now(),
 		fileSystem:  outside.Resource{Patience: lookupPatience},
 		lookups:     outside.Resource{Patience: lookupPatience},

@@ -60,6 +60,7 @@ func OpenAll(cfg Config, node string) (*Disks, error) {
 	for _, dir := range cfg.MoreDirs {
 		cfg.Dir = dir
 		d := newDisk(cfg, diskClaim{ID: s.known[dir], Node: node})
+		d.nodeWriters = first.nodeWriters
 		s.All = append(s.All, d)
 		opening.Go(func() {
 			if err := callInTime(&d.writes, d.attach); err != nil {

@@ -70,18 +70,16 @@ func writeShard(t *testing.T, d *Disk, s *disktest.Shard) {
 
 // The head of a shard stays in memory, whether the rest is written directly or through the page cache.
 func TestShardsLeaveMemory(t *testing.T) {
-	for _, others := range []int32{0, maxDirectWriters} {
-		directWriters.Add(others)
+	for _, others := range []int32{0, crowdWriters} {
 		d := openOnDisk(t)
+		d.nodeWriters.Add(others)
 		d.writeBehind = 1 << 20
 		s := disktest.NewShard(1, 64<<10, 4*cachedHeadBytes+1)
-		_, err := disktest.Write(d, s)
-		directWriters.Add(-others)
-		if err != nil {
+		if _, err := disktest.Write(d, s); err != nil {
 			t.Fatal(err)
 		}
 		if bytes := resident(t, d.path(s.ID())); bytes < cachedHeadBytes/2 || bytes > cachedHeadBytes*3/2 {
-			t.Errorf("beside %d direct writers, %d bytes of the shard are in memory", others, bytes)
+			t.Errorf("beside %d other writers, %d bytes of the shard are in memory", others, bytes)
 		}
 	}
 }

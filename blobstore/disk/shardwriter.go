@@ -65,6 +65,7 @@ func (d *Disk) Create(header *proto.ShardHeader) (*ShardWriter, error) {
 	default:
 		return nil, fmt.Errorf("create shard %s: %d shards are being written: %w", h.ID, cap(d.writers), ErrBusy)
 	}
+	d.nodeWriters.Add(1)
 	w := &ShardWriter{disk: d, header: h, sum: h.CellSeed(0), created: time.Now()}
 	if err := w.begin(); err != nil {
 		w.Abort()
@@ -340,6 +341,7 @@ func (w *ShardWriter) Abort() {
 	}
 	w.redeem(w.promised)
 	w.disk.writing.Add(-w.offset)
+	w.disk.nodeWriters.Add(-1)
 	<-w.disk.writers
 	w.disk = nil
 }
