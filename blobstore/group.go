@@ -131,10 +131,10 @@ func (s *Store) readerBytes() int64 {
 // size, and these add up while the number of readers changes.
 func (s *Store) groupBytes(l layout.Layout, roundTrip time.Duration) int {
 	each := s.readerBytes() / (1 + groupsAhead)
-	half := 1 << bits.Len64(uint64(each/4)) // rounded down to a power of two
 	if roundTrip < groupTime {
-		half = min(half, nearGroupBytes)
+		each /= nearShare
 	}
+	half := 1 << bits.Len64(uint64(each/4)) // rounded down to a power of two
 	return min(maxGroupBytes, max(half, l.StripeBytes()))
 }
 

@@ -14,8 +14,9 @@ import (
 const (
 	// maxGroupBytes bounds what a reader fetches at once. With k=2, messages then have 1 MiB.
 	maxGroupBytes = 2 << 20
-	// nearGroupBytes is that bound if all holders answer within groupTime. Less memory in use costs less processor time.
-	nearGroupBytes = 512 << 10
+	// nearShare is the part of its memory, one in so many bytes, that a reader uses if all holders answer within groupTime. Less memory
+	// in use costs less processor time. A reader that is alone still gets the largest groups, with which spinning disks seek less.
+	nearShare = 4
 	// groupsAhead is how many groups a reader fetches ahead of the current one at least.
 	groupsAhead = 1
 	// groupTime is how long the largest group takes at 1 GB/s. A reader fetches one ahead for each such time in a round trip.
