@@ -15,7 +15,7 @@ const (
 	// maxGroupBytes bounds what a reader fetches at once. With k=2, messages then have 1 MiB.
 	maxGroupBytes = 2 << 20
 	// nearShare is the part of its memory, one in so many bytes, that a reader uses if all holders answer within groupTime. Less memory
-	// in use costs less processor time. A reader that is alone still gets the largest groups, with which spinning disks seek less.
+	// in use costs less processor time. By default, a reader that is alone still gets the largest groups, which suit spinning disks.
 	nearShare = 4
 	// groupsAhead is how many groups a reader fetches ahead of the current one at least.
 	groupsAhead = 1

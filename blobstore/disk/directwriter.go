@@ -15,7 +15,7 @@ const (
 	directBlockBytes = 1 << 20
 	// crowdWriters is how many shards a node may be writing for any to be written directly. Each of those holds up to two blocks, and
 	// a crowd needs that memory for its stripes.
-	crowdWriters = 24
+	crowdWriters = 16
 	// A shard that has waited for its blocks during more than one in waitShare of its time is limited by the disk.
 	waitShare = 4
 )

@@ -70,6 +70,27 @@ func readable(s *disktest.Shard, all *Disks) error {
 	return run.Verify(checksums, buf)
 }
 
+func TestCrowdIsCountedOverAllDisks(t *testing.T) {
+	all := openTestDisks(t, threeDirs(t))
+	var last *ShardWriter
+	for i := range crowdWriters + 1 {
+		w, err := all.All[i%2].Create(disktest.NewShard(1, 4<<10, 1).Header)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(w.Abort)
+		last = w
+	}
+	idle := all.All[2]
+	if !idle.isCrowded() {
+		t.Error("the writers of the other disks are not counted")
+	}
+	last.Abort()
+	if idle.isCrowded() {
+		t.Error("a writer that has ended is still counted")
+	}
+}
+
 // TestDisksFillEvenly: shards go to disks in proportion to their room, and are found
 // again by the next process, whatever the order of the folders is then.
 func TestDisksFillEvenly(t *testing.T) {
