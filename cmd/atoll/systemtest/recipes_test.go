@@ -204,7 +204,8 @@ func (r *recipes) undo() {
 }
 
 func (r *recipes) refusedClients() {
-	r.run("refused.md: Why was I refused?")
+	r.run("refused.md: Why was I refused?") // atoll why
+	r.run("refused.md: Why was I refused?") // atoll check
 	r.wantQuoted("You are not logged in", r.fails(withoutLogins, "docker pull "+recipeWeb+":1.0"), r.fails(withoutLogins, "docker push "+recipeWeb+":1.0"))
 	r.wantQuoted("The login fails", r.fails(dockerLogin("ci", r.ciSecret)))
 
