@@ -120,11 +120,11 @@ func TestAlertsOfClients(t *testing.T) {
 		cfg.Registry.URL = "https://" + cfg.Registry.Listen
 	})
 	p, n2 := watch(t, c), c.Members[1]
-	p.expect("the certificates lack the nodes' addresses", "AtollRedirectsFail")
+	p.expect("the certificates lack the nodes' addresses", "AtollRedirectsFail", "AtollTwoVoters")
 	n2.Stop()
 	n2.Config.Registry.PublicURL = "https://registry.example.net"
 	n2.Start()
-	p.expect("one lacks the registry's name too", "AtollRedirectsFail", "AtollClientsCannotConnect")
+	p.expect("one lacks the registry's name too", "AtollRedirectsFail", "AtollClientsCannotConnect", "AtollTwoVoters")
 }
 
 func TestAlertsOfACluster(t *testing.T) {
@@ -381,7 +381,7 @@ func TestAlertsOfANode(t *testing.T) {
 	p.expect("it is back with half of its tags", "AtollMirrorHeld")
 	post("/mirrors/west/pause", fields{})
 
-	post("/upstreams", fields{"name": "vendor", "url": other.URL, "ttl": "0"})
+	post("/upstreams", fields{"name": "vendor", "url": other.URL, "ttl": "0", "min_age": "3d", "min_age_mode": "report"})
 	hijacked := other.Image("tool", "v1", []byte("malware")).Digest.String()
 	request("GET", "/v2/vendor/tool/manifests/v1")
 	other.Delete("tool", "v1")
