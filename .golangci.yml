@@ -1,5 +1,5 @@
 # A small set, each member with its reason. Run it as CI does:
-#   go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0 run
+#   go run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0 run
 version: "2"
 
 run:

@@ -7,7 +7,7 @@ export CI=true
 export GOFLAGS='-count=1 -trimpath -vet=off'
 export CGO_ENABLED=0
 
-golangci=github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+golangci=github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0
 
 step_times=()
 failed_steps=()

@@ -55,7 +55,7 @@ jobs:
     timeout-minutes: 300
     # The tests need Debian's packages, and root for network namespaces, mounts and a Docker engine of their own.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init --shm-size 8g
       volumes:
         - /var/lib/docker

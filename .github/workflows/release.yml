@@ -35,7 +35,7 @@ jobs:
         with:
           go-version-file: go.mod
           cache: false # Nothing that another workflow has left gets into a release.
-      - run: go install github.com/sigstore/cosign/v3/cmd/cosign@v3.1.1
+      - run: go install github.com/sigstore/cosign/v3/cmd/cosign@v3.1.7
       - name: Publish
         env:
           GH_TOKEN: ${{ github.token }}

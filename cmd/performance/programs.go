@@ -14,7 +14,7 @@ import (
 
 const (
 	distributionPackage = "github.com/distribution/distribution/v3/cmd/registry"
-	distributionVersion = "v3.1.4"
+	distributionVersion = "v3.1.5"
 )
 
 // programs are the paths of the servers that take part.

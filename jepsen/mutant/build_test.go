@@ -25,7 +25,7 @@ func main() { fmt.Println(greeting, number) }
 func tiny(t *testing.T, main string) (root string) {
 	t.Helper()
 	root = t.TempDir()
-	write(t, filepath.Join(root, "go.mod"), "module tiny\n\ngo 1.26\n")
+	write(t, filepath.Join(root, "go.mod"), "module tiny\n\ngo 1.27\n")
 	write(t, filepath.Join(root, "cmd/atoll/main.go"), main)
 	return root
 }
