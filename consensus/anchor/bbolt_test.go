@@ -11,7 +11,7 @@ import (
 )
 
 // provedVersion is the version of bbolt that this package is known to be right with.
-const provedVersion = "v1.5.0"
+const provedVersion = "v1.5.1"
 
 const howToProve = `This package writes to bbolt's files behind its back, which was proved safe for bbolt ` + provedVersion + ` only.
 Before another version is used, compare its source with that of ` + provedVersion + `:

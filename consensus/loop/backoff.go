@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/cenkalti/backoff/v5"
+	"github.com/cenkalti/backoff/v7"
 )
 
 // maxGrowths is enough to grow from a nanosecond to the longest time.Duration.

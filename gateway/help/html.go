@@ -5,8 +5,16 @@ import (
 	"path"
 	"strings"
 
-	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/extension"
+	"github.com/yuin/goldmark/v2/renderer/html"
+	"github.com/yuin/goldmark/v2/text"
 )
+
+// manualRenderer aligns cells by attributes, since the web UI's Content-Security-Policy allows no inline style.
+var manualRenderer = html.New(html.WithExtensions(
+	extension.NewTableHTMLRenderer(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute)),
+))
 
 // sourceCode is where links lead that leave the manual, such as those to a DESIGN.md.
 const sourceCode = "https://github.com/atollregistry/atoll/blob/main/"
@@ -17,19 +25,19 @@ func (s Section) Address() string { return strings.TrimSuffix("help?page="+s.Pag
 // HTML renders the section for the web UI, without its heading.
 func (s Section) HTML() template.HTML {
 	source := []byte(s.Markdown)
-	document := parse(source)
-	document.RemoveChild(document, document.FirstChild())
+	document := manualParser.Parse(source)
+	document.RemoveChild(document.FirstChild())
 	for _, heading := range nodesOf[*ast.Heading](document) {
-		heading.SetAttributeString("id", anchorOf(wordsOf(heading, source)))
+		heading.SetAttribute("id", text.NewMultiLineValue(anchorOf(wordsOf(heading, source)), text.IdentityDecoder))
 	}
 	for _, link := range nodesOf[*ast.Link](document) {
-		link.Destination = []byte(addressOf(string(link.Destination)))
+		link.Destination = text.NewSingleLineValue(addressOf(link.Destination.Value(source)), text.IdentityDecoder)
 	}
 	for _, image := range nodesOf[*ast.Image](document) {
-		image.Destination = []byte("static/manual/" + string(image.Destination))
+		image.Destination = text.NewSingleLineValue("static/manual/"+image.Destination.Value(source), text.IdentityDecoder)
 	}
 	var page strings.Builder
-	if err := converter.Renderer().Render(&page, source, document); err != nil {
+	if err := manualRenderer.Render(&page, source, document); err != nil {
 		panic(err) // Writing to memory does not fail.
 	}
 	return template.HTML(page.String()) //nolint:gosec // The manual is ours, and goldmark leaves out raw HTML.

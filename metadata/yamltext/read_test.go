@@ -1,6 +1,7 @@
 package yamltext
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -41,6 +42,21 @@ func TestDecode(t *testing.T) {
 		err := Decode(text, &into)
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%q: %v, want %q", text, err, want)
+		}
+	}
+}
+
+// Stored rules and nodes' settings may have these forms, which YAML 1.2 forbids or reads otherwise. So does version 4 of the library.
+func TestLooseFormsKeepTheirMeaning(t *testing.T) {
+	for text, want := range map[string]string{
+		"a: [x]# no space before the comment": "[x]",
+		"a: {prefix: sso:, b: c}":             "map[b:c prefix:sso:]",
+		"a: [sso:]":                           "[sso:]",
+		"a:\n- b: {c: 1,\n  d: 2}":            "[map[b:map[c:1 d:2]]]",
+	} {
+		var got struct{ A any }
+		if err := Decode(text, &got); err != nil || fmt.Sprint(got.A) != want {
+			t.Errorf("%q: got %v, %v, want %s", text, got.A, err, want)
 		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -26,7 +25,7 @@ func withExample(cmd *cobra.Command, err error) error {
 	return fmt.Errorf("%w\nsee '%s --help'", err, cmd.CommandPath())
 }
 
-// explainFlag replaces the flag library's words, and those of strconv.
+// explainFlag replaces the flag library's words.
 func explainFlag(cmd *cobra.Command, err error) error {
 	// A word that can't be an argument is a mistyped command, and the flag may well be one of the command that was meant.
 	if args := cmd.Flags().Args(); len(args) > 0 && cmd.HasSubCommands() && (cmd.Annotations[groupsOthers] != "" || cmd.ValidateArgs(args[:1]) != nil) {
@@ -45,7 +44,7 @@ func explainFlag(cmd *cobra.Command, err error) error {
 	allowed := map[string]string{
 		"bool": input.Bool.Allowed(), "int": input.Number.Allowed(), "uint32": "a whole number, 0 or more", "uint64": "a whole number, 0 or more", "duration": input.Duration.Allowed(),
 	}[invalid.GetFlag().Value.Type()]
-	if number := (*strconv.NumError)(nil); allowed == "" || invalid.GetFlag().Value.Type() != "duration" && !errors.As(err, &number) {
+	if allowed == "" {
 		return err
 	}
 	return fmt.Errorf("--%s: %q is not %s", invalid.GetFlag().Name, invalid.GetValue(), allowed)

@@ -5,8 +5,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/util"
+	"github.com/yuin/goldmark/v2/ast"
 )
 
 // anchorPrefix keeps the ids of headings apart from those of the page.
@@ -35,20 +34,22 @@ func (a anchors) idOf(heading *ast.Heading, source []byte) string {
 	return anchorPrefix + id
 }
 
-// wordsOf returns a heading's text without its markup and images.
-func wordsOf(heading *ast.Heading, source []byte) string {
-	var words []byte
-	_ = ast.Walk(heading, func(node ast.Node, entering bool) (ast.WalkStatus, error) { // It returns no error.
-		if !entering || node.Kind() == ast.KindImage {
+// wordsOf returns the text of a heading or an image, without markup and the images in it.
+func wordsOf(parent ast.Node, source []byte) string {
+	var words strings.Builder
+	_ = ast.Walk(parent, func(node ast.Node, entering bool) (ast.WalkStatus, error) { // It returns no error.
+		if !entering || node != parent && node.Kind() == ast.KindImage {
 			return ast.WalkSkipChildren, nil
 		}
 		switch node := node.(type) {
 		case *ast.Text:
-			words = append(words, node.Value(source)...)
+			words.WriteString(node.Value.Value(source))
+		case *ast.CodeSpan:
+			words.WriteString(node.Value.Value(source))
 		case *ast.AutoLink:
-			words = append(words, node.Label(source)...)
+			words.WriteString(node.Label.Value(source))
 		}
 		return ast.WalkContinue, nil
 	})
-	return string(util.ResolveEntityNames(words))
+	return words.String()
 }

@@ -3,16 +3,14 @@ package markdown
 import (
 	"bytes"
 	"regexp"
-	"slices"
 	"strings"
 
-	"github.com/yuin/goldmark"
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/extension"
-	"github.com/yuin/goldmark/parser"
-	"github.com/yuin/goldmark/renderer"
-	"github.com/yuin/goldmark/text"
-	"github.com/yuin/goldmark/util"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/extension"
+	"github.com/yuin/goldmark/v2/parser"
+	"github.com/yuin/goldmark/v2/renderer/html"
+	"github.com/yuin/goldmark/v2/text"
+	"github.com/yuin/goldmark/v2/util"
 )
 
 const (
@@ -26,28 +24,34 @@ const (
 	headingsAbove = 2
 )
 
-// converter knows CommonMark with GitHub's tables, strikethrough and bare addresses. It has no parsers for HTML, which thus stays text.
-var converter = goldmark.New(
-	goldmark.WithParser(parser.NewParser(
-		parser.WithBlockParsers(
-			util.Prioritized(parser.NewSetextHeadingParser(), 100), util.Prioritized(parser.NewThematicBreakParser(), 200),
-			util.Prioritized(parser.NewListParser(), 300), util.Prioritized(parser.NewListItemParser(), 400),
-			util.Prioritized(parser.NewCodeBlockParser(), 500), util.Prioritized(parser.NewATXHeadingParser(), 600),
-			util.Prioritized(parser.NewFencedCodeBlockParser(), 700), util.Prioritized(parser.NewBlockquoteParser(), 800),
-			util.Prioritized(parser.NewParagraphParser(), 1000),
-		),
-		parser.WithInlineParsers(
-			util.Prioritized(parser.NewCodeSpanParser(), 100), util.Prioritized(parser.NewLinkParser(), 200),
-			util.Prioritized(parser.NewAutoLinkParser(), 300), util.Prioritized(parser.NewEmphasisParser(), 500),
-		),
-		parser.WithParagraphTransformers(append(parser.DefaultParagraphTransformers(), util.Prioritized(smallTables{}, 200))...),
-		parser.WithASTTransformers(util.Prioritized(extension.NewTableASTTransformer(), 0), util.Prioritized(restrict{}, 100)),
-	)),
-	goldmark.WithExtensions(extension.Strikethrough, extension.Linkify),
-	goldmark.WithRendererOptions(renderer.WithNodeRenderers( // The Content-Security-Policy allows no style attribute.
-		util.Prioritized(extension.NewTableHTMLRenderer(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute)), 500),
-	)),
+// readmeParser knows CommonMark with GitHub's tables, strikethrough and bare addresses. It has no parsers for HTML,
+// which thus stays text.
+var readmeParser = parser.New(
+	parser.WithDefaultParsers(false),
+	parser.WithBlockParsers(
+		util.Prioritized(parser.NewSetextHeadingParser(), 100), util.Prioritized(parser.NewThematicBreakParser(), 200),
+		util.Prioritized(parser.NewListParser(), 300), util.Prioritized(parser.NewListItemParser(), 400),
+		util.Prioritized(parser.NewCodeBlockParser(), 500), util.Prioritized(parser.NewATXHeadingParser(), 600),
+		util.Prioritized(parser.NewFencedCodeBlockParser(), 700), util.Prioritized(parser.NewBlockquoteParser(), 800),
+		util.Prioritized(parser.NewParagraphParser(), 1000),
+	),
+	parser.WithInlineParsers(
+		util.Prioritized(parser.NewCodeSpanParser(), 100), util.Prioritized(parser.NewLinkParser(), 200),
+		util.Prioritized(parser.NewAutoLinkParser(), 300), util.Prioritized(parser.NewEmphasisParser(), 500),
+	),
+	parser.WithParagraphTransformers(
+		util.Prioritized(parser.LinkReferenceParagraphTransformer, 100),
+		util.Prioritized[parser.ParagraphTransformer](limitTables{}, 150), // Tables are made at 200.
+	),
+	parser.WithASTTransformers(util.Prioritized[parser.ASTTransformer](restrict{}, 100)),
+	parser.WithExtensions(extension.NewTableParser(), extension.NewStrikethroughParser(), extension.NewLinkifyParser()),
 )
+
+// readmeRenderer aligns cells by attributes, since the Content-Security-Policy allows no inline style.
+var readmeRenderer = html.New(html.WithExtensions(
+	extension.NewTableHTMLRenderer(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute)),
+	extension.NewStrikethroughHTMLRenderer(),
+))
 
 // frontMatter matches the YAML with which the README of a model begins. Its first line that is no comment has a key.
 var frontMatter = regexp.MustCompile(`\A---\r?\n((?:#.*\n|\r?\n)*[\w-]+:(?:.*\n)+?)---(?:\r?\n|\z)`)
@@ -80,21 +84,25 @@ func isShallow(source string) bool {
 	return true
 }
 
-// smallTables makes tables of paragraphs until the README has maxCells.
-type smallTables struct{}
+// limitTables lets paragraphs become tables until the README has maxCells.
+type limitTables struct{}
 
 var cellsKey = parser.NewContextKey()
 
-func (smallTables) Transform(paragraph *ast.Paragraph, reader text.Reader, context parser.Context) {
-	lines, columns := paragraph.Lines(), 0
-	for _, line := range lines.Sliced(0, lines.Len()) {
-		columns = max(columns, bytes.Count(line.Value(reader.Source()), []byte("|")))
+func (limitTables) Transform(paragraph *ast.Paragraph, reader text.Reader, context parser.Context) {
+	lines, columns := paragraph.Source(), 0
+	for _, line := range lines {
+		columns = max(columns, bytes.Count(line.Bytes(reader.Source()), []byte("|")))
 	}
 	cells, _ := context.Get(cellsKey).(int)
-	if cells += columns * lines.Len(); columns > 0 && cells <= maxCells {
+	if cells += columns * len(lines); cells <= maxCells {
 		context.Set(cellsKey, cells)
-		extension.NewTableParagraphTransformer().Transform(paragraph, reader, context)
+		return
 	}
+	// Once a paragraph has been replaced, no further transformer sees it or its replacement.
+	plain := ast.NewParagraph()
+	plain.SetSource(lines)
+	paragraph.Parent().ReplaceChild(paragraph, plain)
 }
 
 // restrict turns images into links, takes away links that lead to anything but the web, mail or a heading, and lowers headings.
@@ -108,61 +116,65 @@ func (restrict) Transform(document *ast.Document, reader text.Reader, _ parser.C
 		}
 		return ast.WalkContinue, nil
 	})
-	headings := anchors{}
+	source, headings := reader.Source(), anchors{}
 	for _, node := range nodes {
 		switch node := node.(type) {
 		case *ast.Heading:
 			node.Level = min(node.Level+headingsAbove, 6)
-			node.SetAttributeString("id", []byte(headings.idOf(node, reader.Source())))
-		case *ast.FencedCodeBlock: // Its language would become a class, and could be any of the page's.
-			plain := ast.NewCodeBlock()
-			plain.SetLines(node.Lines())
-			node.Parent().ReplaceChild(node.Parent(), node, plain)
+			node.SetAttribute("id", text.NewMultiLineValue(headings.idOf(node, source), text.IdentityDecoder))
+		case *ast.CodeBlock: // Its language would become a class, and could be any of the page's.
+			node.Info = text.SingleLineValue{}
 		case *ast.Image:
-			if !node.HasChildren() {
-				node.AppendChild(node, ast.NewString([]byte("image")))
+			if wordsOf(node, source) == "" {
+				node.AppendChild(ast.NewText(literal("image")))
 			}
-			relink(node, node.Destination)
+			relink(node, node.Destination.Value(source))
 		case *ast.Link:
-			relink(node, node.Destination)
+			relink(node, node.Destination.Value(source))
 		case *ast.AutoLink:
-			if node.AutoLinkType == ast.AutoLinkURL && !leadsOutside(node.URL(reader.Source())) {
-				node.Parent().ReplaceChild(node.Parent(), node, ast.NewString(node.Label(reader.Source())))
+			if leadsOutside(node.Destination.Value(source)) {
+				node.SetAttribute("rel", linkRelation)
 			} else {
-				node.SetAttributeString("rel", []byte(linkRelation))
+				node.Parent().ReplaceChild(node, ast.NewText(node.Label))
 			}
 		}
 	}
 }
 
-const linkRelation = "nofollow noreferrer"
+var linkRelation = text.NewMultiLineValue("nofollow noreferrer", text.IdentityDecoder)
+
+// literal returns a value in which escapes and entities are not resolved again.
+func literal(value string) text.SingleLineValue {
+	return text.NewSingleLineValue(value, text.IdentityDecoder)
+}
 
 // relink replaces a link or an image by a plain link with the same words, or by the words alone.
-func relink(node ast.Node, address []byte) {
-	parent, link := node.Parent(), ast.NewLink()
-	switch anchor, isAnchor := bytes.CutPrefix(address, []byte("#")); {
+func relink(node ast.Node, address string) {
+	parent := node.Parent()
+	var link *ast.Link
+	switch anchor, isAnchor := strings.CutPrefix(address, "#"); {
 	case len(address) > maxAddressBytes || parent.Kind() == ast.KindLink: // a badge is an image in a link
 	case isAnchor:
-		link.Destination = slices.Concat([]byte("#"+anchorPrefix), bytes.ToLower(anchor))
+		link = ast.NewLink(literal("#" + anchorPrefix + strings.ToLower(anchor)))
 	case leadsOutside(address):
-		link.Destination = address
-		link.SetAttributeString("rel", []byte(linkRelation))
+		link = ast.NewLink(literal(address))
+		link.SetAttribute("rel", linkRelation)
+	}
+	if link != nil && node.HasChildren() {
+		parent.InsertBefore(node, link)
 	}
 	for node.HasChildren() {
-		if link.Destination == nil {
-			parent.InsertBefore(parent, node, node.FirstChild())
+		if link == nil {
+			parent.InsertBefore(node, node.FirstChild())
 		} else {
-			link.AppendChild(link, node.FirstChild())
+			link.AppendChild(node.FirstChild())
 		}
 	}
-	if link.HasChildren() {
-		parent.InsertBefore(parent, node, link)
-	}
-	parent.RemoveChild(parent, node)
+	parent.RemoveChild(node)
 }
 
 // leadsOutside reports whether an address is one of the web or of mail. A relative one names a file of the source code, which is not here.
-func leadsOutside(address []byte) bool {
-	start := strings.ToLower(string(address[:min(len(address), len("https://"))]))
+func leadsOutside(address string) bool {
+	start := strings.ToLower(address[:min(len(address), len("https://"))])
 	return strings.HasPrefix(start, "https://") || strings.HasPrefix(start, "http://") || strings.HasPrefix(start, "mailto:")
 }

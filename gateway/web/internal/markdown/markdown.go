@@ -80,8 +80,12 @@ func convert(source string) (result template.HTML) {
 			result = asText(source)
 		}
 	}()
+	common := asCommonMark(source)
+	if !isShallow(common) {
+		return asText(source)
+	}
 	var written boundedBuffer
-	if common := asCommonMark(source); !isShallow(common) || converter.Convert([]byte(common), &written) != nil {
+	if content := []byte(common); readmeRenderer.Render(&written, content, readmeParser.Parse(content)) != nil {
 		return asText(source)
 	}
 	return template.HTML(written.content.String()) //nolint:gosec // goldmark has escaped all text, and restrict has checked the links.

@@ -20,6 +20,7 @@ func TestRendering(t *testing.T) {
 		"<script>\nalert(1)\n</script>":          "&lt;script&gt;\nalert(1)\n&lt;/script&gt;",
 		"![logo](https://example.com/a.png)":     `<a href="https://example.com/a.png"` + rel + `>logo</a>`,
 		"![](https://example.com/a.png)":         `>image</a>`,
+		"[![](https://a.test)](http://b.test)":   `<a href="http://b.test"` + rel + `>image</a>`,
 		"![logo](logo.png)":                      `<p>logo</p>`,
 		"[![CI](https://a.test)](http://b.test)": `<p><a href="http://b.test"` + rel + `>CI</a></p>`,
 		"[run](javascript:alert(1))":             `<p>run</p>`,
@@ -69,7 +70,7 @@ func checkHarmless(t *testing.T, source, rendered string) {
 			harmless := map[string]bool{
 				"rel": true, "align": true, "start": true, "id": strings.HasPrefix(a.Val, anchorPrefix),
 				"class": a.Val == "notes",
-				"href":  strings.HasPrefix(a.Val, "#"+anchorPrefix) || leadsOutside([]byte(a.Val)),
+				"href":  strings.HasPrefix(a.Val, "#"+anchorPrefix) || leadsOutside(a.Val),
 			}
 			if !harmless[a.Key] {
 				t.Errorf("%q has %s=%q", source, a.Key, a.Val)
