@@ -9,8 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/gateway/errcode"
@@ -232,7 +231,7 @@ func (g *gateway) storeManifest(ctx context.Context, put *proto.PutManifest, con
 	put.Manifest.StoredAsBlob = true
 	// Annotations can be as large as the content, so they stay out of the record. listReferrers reads them from the blob.
 	put.Manifest.Annotations = nil
-	from := blobstore.Progress{UploadID: uuid.NewString()}
+	from := blobstore.Progress{UploadID: uuid.New().String()}
 	_, extents, _, err := g.blobs.Append(ctx, from, bytes.NewReader(content), nil)
 	if err != nil {
 		return err

@@ -1,10 +1,8 @@
 package metadata
 
 import (
-	"fmt"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/atollregistry/atoll/proto"
 )
@@ -56,10 +54,7 @@ func (v view) recoveries() ([]*proto.Recovery, error) {
 // RecoverCommand returns the log entry that turns a state into that of the cluster with the given id. Error:
 // ErrInvalid.
 func RecoverCommand(clusterID string, recovery *proto.Recovery, now time.Time) ([]byte, error) {
-	id, err := uuid.NewV7()
-	if err != nil {
-		return nil, fmt.Errorf("make request id: %w", err)
-	}
+	id := uuid.NewV7()
 	return encodeCommand(&proto.Command{
 		RequestId: id[:], TimeUnixMs: now.UnixMilli(),
 		Body: &proto.Command_RecoverCluster{RecoverCluster: &proto.RecoverCluster{ClusterId: clusterID, Recovery: recovery}},

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/rs/zerolog"
 	pb "google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -312,10 +312,7 @@ func (s *Store) stamp(ctx context.Context, command *proto.Command) ([]byte, erro
 	if err := checkLevel(command, level); err != nil {
 		return nil, err
 	}
-	id, err := uuid.NewV7()
-	if err != nil {
-		return nil, fmt.Errorf("make request id: %w", err)
-	}
+	id := uuid.NewV7()
 	applied, _ := s.machine.Applied()
 	command.RequestId = id[:]
 	command.TimeUnixMs = s.commandTime().UnixMilli()
@@ -323,10 +320,11 @@ func (s *Store) stamp(ctx context.Context, command *proto.Command) ([]byte, erro
 		command.TimeUnixMs = max(command.GetTimeUnixMs(), s.cfg.Now().UnixMilli())
 	}
 	command.NotAfterIndex = applied + requestWindow
-	if command, err = s.sealCommand(command); err != nil {
+	sealed, err := s.sealCommand(command)
+	if err != nil {
 		return nil, err
 	}
-	return encodeCommand(command)
+	return encodeCommand(sealed)
 }
 
 // knownResult decodes the answer to a command. If a retry was refused as too old, the outcome is unknown: an earlier

@@ -5,8 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // An upload gets a record only with its first bytes, so that beginning one costs no command. Until then its id proves
@@ -44,7 +43,7 @@ func newUploadID(repository, owner string, now time.Time) string {
 // is not one of theirs.
 func uploadBegun(id, repository, owner string) (unixMS int64, ok bool) {
 	parsed, err := uuid.Parse(id)
-	if err != nil || parsed.String() != id || parsed.Version() != uploadIDVersion {
+	if err != nil || parsed.String() != id || parsed[6]>>4 != uploadIDVersion {
 		return 0, false
 	}
 	if [uploadCheckBytes]byte(parsed[len(parsed)-uploadCheckBytes:]) != uploadCheck(parsed, repository, owner) {

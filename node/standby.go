@@ -9,8 +9,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
@@ -109,7 +109,7 @@ func newSiteBlobs(c *core) siteBlobs {
 }
 
 func (b siteBlobs) WriteManifest(ctx context.Context, content []byte) ([]*atoll.Extent, error) {
-	_, extents, _, err := b.Append(ctx, blobstore.Progress{UploadID: uuid.NewString()}, bytes.NewReader(content), nil)
+	_, extents, _, err := b.Append(ctx, blobstore.Progress{UploadID: uuid.New().String()}, bytes.NewReader(content), nil)
 	return extents, err
 }
 

@@ -18,9 +18,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 
 	"github.com/golang-jwt/jwt/v5"
-	"github.com/google/uuid"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api/keys"
@@ -257,7 +257,7 @@ func (x *theft) useNodeCA() keyUse {
 	authority, err := identity.ParseAuthority(x.state.LocalAuthority())
 	x.must(err)
 	key := x.newKey()
-	issued, err := authority.Issue(identity.Certified{Name: "n9", ID: uuid.NewString()}, time.Hour, key.Public())
+	issued, err := authority.Issue(identity.Certified{Name: "n9", ID: uuid.New().String()}, time.Hour, key.Public())
 	x.must(err)
 	return x.useAtClusterPort(tls.Certificate{Certificate: issued.GetChain(), PrivateKey: key})
 }

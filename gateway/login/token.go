@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strconv"
 	"time"
+	"uuid"
 
 	"github.com/golang-jwt/jwt/v5"
-	"github.com/google/uuid"
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/atollregistry/atoll/gateway/internal/bounded"
@@ -132,7 +132,7 @@ func (t *Tokens) Issue(kind TokenKind, claims Claims, life time.Duration) (token
 	}
 	now := t.now()
 	claims.RegisteredClaims = jwt.RegisteredClaims{
-		Issuer: tokenIssuer, Audience: jwt.ClaimStrings{t.service + kind.audience}, Subject: claims.Subject, ID: uuid.NewString(),
+		Issuer: tokenIssuer, Audience: jwt.ClaimStrings{t.service + kind.audience}, Subject: claims.Subject, ID: uuid.New().String(),
 		IssuedAt: jwt.NewNumericDate(now), NotBefore: jwt.NewNumericDate(now.Add(-tokenSkew)), ExpiresAt: jwt.NewNumericDate(now.Add(life)),
 	}
 	unsigned := jwt.NewWithClaims(jwt.SigningMethodEdDSA, claims)

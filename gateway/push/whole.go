@@ -3,15 +3,14 @@ package push
 import (
 	"context"
 	"io"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/atollregistry/atoll/blobstore"
 )
 
 // StoreBlob stores a whole blob that no client sends, and leaves no upload behind if it fails.
 func (r *Receiver) StoreBlob(ctx context.Context, repository, digest string, content io.Reader) error {
-	p := &Push{Repository: repository, Progress: blobstore.Progress{UploadID: uuid.NewString()}}
+	p := &Push{Repository: repository, Progress: blobstore.Progress{UploadID: uuid.New().String()}}
 	defer p.End()
 	if err := p.PrepareHash(digest); err != nil {
 		return err

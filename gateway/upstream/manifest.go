@@ -9,8 +9,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/blobstore"
@@ -203,7 +203,7 @@ func (u *Upstreams) keepManifest(ctx context.Context, q question, manifest *prot
 	var err error
 	if manifest.Content = content; len(content) > metadata.MaxInlineManifest {
 		manifest.Content, manifest.Annotations, manifest.StoredAsBlob = nil, nil, true
-		_, put.Extents, _, err = u.Blobs.Append(ctx, blobstore.Progress{UploadID: uuid.NewString()}, bytes.NewReader(content), nil)
+		_, put.Extents, _, err = u.Blobs.Append(ctx, blobstore.Progress{UploadID: uuid.New().String()}, bytes.NewReader(content), nil)
 	}
 	if err == nil {
 		err = u.Store.AsCacheOf(q.Upstream).PutManifest(ctx, put)

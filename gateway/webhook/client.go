@@ -15,8 +15,7 @@ import (
 	"net/http"
 	"os"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/outbound"
@@ -151,7 +150,7 @@ func explain(err error) string {
 func (w *Webhooks) Test(ctx context.Context, hook *proto.Webhook) *proto.WebhookAnswer {
 	c := w.newClient(hook)
 	defer c.close()
-	return c.send(ctx, w.newEvent(uuid.NewString(), actionTest, &proto.Change{
+	return c.send(ctx, w.newEvent(uuid.New().String(), actionTest, &proto.Change{
 		TimeUnixMs: time.Now().UnixMilli(), Repository: "atoll/test", Tag: "test", Account: metadata.AccountOf(ctx), Request: metadata.ClientRequestOf(ctx),
 	})).WebhookAnswer
 }

@@ -3,12 +3,12 @@ package webhook
 import (
 	"cmp"
 	"crypto/fips140"
+	"crypto/sha1"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -162,10 +162,16 @@ func (e event) trust() *trustChange {
 	return change
 }
 
-// idOf uses SHA-1 only to make a name, which FIPS 140-3 is not about.
-func idOf(parts ...any) (id string) {
-	fips140.WithoutEnforcement(func() { id = uuid.NewSHA1(uuid.Nil, fmt.Appendln(nil, parts...)).String() })
-	return id
+// idOf returns the name-based UUID of some values (RFC 9562, section 5.5), in the nil namespace. Receivers recognize a
+// repeated event by it, so every release must compute the same. SHA-1 only makes a name, which FIPS 140-3 is not about.
+func idOf(parts ...any) string {
+	namespace := uuid.Nil()
+	var sum [sha1.Size]byte
+	fips140.WithoutEnforcement(func() { sum = sha1.Sum(fmt.Appendln(namespace[:], parts...)) })
+	id := uuid.UUID(sum[:])
+	id[6] = 0x50 | id[6]&0x0f // version 5
+	id[8] = 0x80 | id[8]&0x3f // the variant of RFC 9562
+	return id.String()
 }
 
 func (e event) time() time.Time { return time.UnixMilli(e.GetTimeUnixMs()).UTC() }

@@ -6,8 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata"
@@ -49,7 +48,7 @@ func (w *Webhooks) SendProblems(ctx context.Context, source ProblemSource) {
 			if !isNews || !announces && len(lasting) > 0 {
 				continue
 			}
-			e := w.newEvent(uuid.NewString(), metadata.TopicProblem, &proto.Change{TimeUnixMs: time.Now().UnixMilli()})
+			e := w.newEvent(uuid.New().String(), metadata.TopicProblem, &proto.Change{TimeUnixMs: time.Now().UnixMilli()})
 			e.problems = slices.SortedFunc(maps.Values(lasting), func(a, b string) int { // as in the status, which has the worst first
 				return slices.Index(problems, a) - slices.Index(problems, b)
 			})

@@ -5,8 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -76,7 +75,7 @@ func (w *Webhooks) WantsPulls(repository string) bool {
 
 // Pulled reports the pull of a manifest, described like its push. It never waits.
 func (w *Webhooks) Pulled(pull *proto.Change) {
-	e := w.newEvent(uuid.NewString(), actionPull, pull)
+	e := w.newEvent(uuid.New().String(), actionPull, pull)
 	for _, q := range w.pulls.wanting(pull.GetRepository()) {
 		select {
 		case q.waiting <- e:

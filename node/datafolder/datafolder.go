@@ -9,8 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/atollregistry/atoll/consensus/durable"
 	"github.com/atollregistry/atoll/consensus/linux"
@@ -129,7 +128,7 @@ func (f *Folder) ReadIdentity(name string) error {
 	if id.Format != identityFormat {
 		return fmt.Errorf("data folder %s has format %d, this atoll knows format %d: use the version that wrote it", f.Path, id.Format, identityFormat)
 	}
-	if uuid.Validate(id.ID) != nil {
+	if _, err := uuid.Parse(id.ID); err != nil {
 		return fmt.Errorf("read %s: file is damaged: id %q is not a UUID", file, id.ID)
 	}
 	if id.Name != name {
@@ -148,7 +147,7 @@ func (f *Folder) create(name string) error {
 				f.Path, IdentityFile, ShardsDir)
 		}
 	}
-	return f.WriteIdentity(Identity{Format: identityFormat, ID: uuid.NewString(), Name: name})
+	return f.WriteIdentity(Identity{Format: identityFormat, ID: uuid.New().String(), Name: name})
 }
 
 // SetCluster records which cluster the folder belongs to, and ends a recovery or rejoin.

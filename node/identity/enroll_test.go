@@ -15,8 +15,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/consensus"
@@ -152,7 +152,7 @@ func (m *testMember) enrolling(name string, token Token) *enrollment {
 		m.t.Fatal(err)
 	}
 	return &enrollment{
-		token: token, addresses: []string{m.address}, node: Certified{Name: name, ID: uuid.NewString()}, key: key,
+		token: token, addresses: []string{m.address}, node: Certified{Name: name, ID: uuid.New().String()}, key: key,
 		dial: (&net.Dialer{}).DialContext, log: zerolog.Nop(),
 	}
 }
@@ -253,7 +253,7 @@ func TestBadQuestions(t *testing.T) {
 		m.wantRefusal(e, strings.TrimSpace(name))
 	}
 
-	member := &atoll.Node{Id: uuid.NewString(), Name: "n5"}
+	member := &atoll.Node{Id: uuid.New().String(), Name: "n5"}
 	if err := m.store.PutNode(t.Context(), member, ""); err != nil {
 		t.Fatal(err)
 	}

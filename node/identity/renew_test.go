@@ -7,8 +7,8 @@ import (
 	"errors"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/rs/zerolog"
 	"google.golang.org/grpc"
 
@@ -36,7 +36,7 @@ func TestRenewalWithoutAnAnswer(t *testing.T) {
 	self := &atoll.Node{Id: m.folder.Identity.ID, Name: "n1"}
 	if err := errors.Join(
 		m.store.PutNode(t.Context(), self, ""),
-		m.store.PutNode(t.Context(), &atoll.Node{Id: uuid.NewString(), Name: "n2", ClusterAddress: "127.0.0.1:1"}, ""),
+		m.store.PutNode(t.Context(), &atoll.Node{Id: uuid.New().String(), Name: "n2", ClusterAddress: "127.0.0.1:1"}, ""),
 	); err != nil {
 		t.Fatal(err)
 	}

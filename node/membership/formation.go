@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/rs/zerolog"
 	"google.golang.org/grpc/status"
 	pb "google.golang.org/protobuf/proto"
@@ -317,7 +317,7 @@ func (f *Formation) nameCluster(ctx context.Context) error {
 	if err := f.Store.CatchUp(ctx); err != nil || f.Store.ClusterID() != "" {
 		return err
 	}
-	return f.Store.InitCluster(ctx, uuid.NewString())
+	return f.Store.InitCluster(ctx, uuid.New().String())
 }
 
 // handOverAuthority puts the authority that this node has created into the state, where

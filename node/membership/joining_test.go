@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/rs/zerolog"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -56,7 +56,7 @@ func TestNameIsTakenOver(t *testing.T) {
 	own, joining := m.Enrol("n2")
 	listener := listen(t, own, nil)
 	address := listener.GRPC.Addr().String()
-	former := &atoll.Node{Id: uuid.NewString(), Name: "n2", ClusterAddress: address}
+	former := &atoll.Node{Id: uuid.New().String(), Name: "n2", ClusterAddress: address}
 	if err := m.Store.PutNode(t.Context(), former, ""); err != nil {
 		t.Fatal(err)
 	}

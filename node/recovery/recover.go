@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/consensus"
@@ -104,7 +104,7 @@ func (r *Recovery) openState(log zerolog.Logger) (err error) {
 func (r *Recovery) Recover(done func(step string)) (clusterID string, err error) {
 	next := r.folder.Identity
 	if next.Recovering == nil {
-		next.Recovering = &datafolder.Recovering{ClusterID: uuid.NewString()}
+		next.Recovering = &datafolder.Recovering{ClusterID: uuid.New().String()}
 		if err := r.folder.WriteIdentity(next); err != nil {
 			return "", err
 		}

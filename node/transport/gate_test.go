@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/rs/zerolog"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -20,8 +20,8 @@ import (
 )
 
 func TestGate(t *testing.T) {
-	member, leaving, removed := identity.Certified{Name: "n1", ID: uuid.NewString()}, identity.Certified{Name: "n2", ID: uuid.NewString()}, identity.Certified{Name: "n3", ID: uuid.NewString()}
-	stranger, fromFile := identity.Certified{Name: "n4", ID: uuid.NewString()}, identity.Certified{Name: "n3"}
+	member, leaving, removed := identity.Certified{Name: "n1", ID: uuid.New().String()}, identity.Certified{Name: "n2", ID: uuid.New().String()}, identity.Certified{Name: "n3", ID: uuid.New().String()}
+	stranger, fromFile := identity.Certified{Name: "n4", ID: uuid.New().String()}, identity.Certified{Name: "n3"}
 	nodes := []*atoll.Node{
 		{Id: member.ID, Name: "n1", ClusterAddress: "a:1"},
 		{Id: removed.ID, Name: "n3", ClusterAddress: "a:3", State: atoll.NodeState_NODE_STATE_REMOVED},
@@ -66,7 +66,7 @@ func TestGate(t *testing.T) {
 	}{
 		{member, member.ID, true}, {member, leaving.ID, false}, {member, "", true},
 		{stranger, stranger.ID, true}, {stranger, member.ID, false},
-		{identity.Certified{Name: "n1"}, member.ID, true}, {fromFile, member.ID, false}, {identity.Certified{Name: "new"}, uuid.NewString(), true},
+		{identity.Certified{Name: "n1"}, member.ID, true}, {fromFile, member.ID, false}, {identity.Certified{Name: "new"}, uuid.New().String(), true},
 	} {
 		if err := g.CheckNode(test.node, test.id); (err == nil) != test.want || err != nil && !errors.Is(err, identity.ErrOtherCertificate) {
 			t.Errorf("%+v as %q: %v", test.node, test.id, err)
@@ -162,7 +162,7 @@ func TestDialledNodeMustBeTheOne(t *testing.T) {
 		{"the node itself", identity.Certified{ID: node.ID, Name: "n2"}, true},
 		{"whoever is there", identity.Certified{}, true},
 		{"another node", identity.Certified{ID: other.ID, Name: "n3"}, false},
-		{"the node before it was wiped", identity.Certified{ID: uuid.NewString(), Name: "n2"}, false},
+		{"the node before it was wiped", identity.Certified{ID: uuid.New().String(), Name: "n2"}, false},
 		{"another name", identity.Certified{ID: node.ID, Name: "n9"}, false},
 	} {
 		pool := NewPool(m.Keys.TLS(), (&net.Dialer{}).DialContext, func() string { return "" }, func(string) identity.Certified { return identity.Certified{} })

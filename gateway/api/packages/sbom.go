@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/package-url/packageurl-go"
 
 	"github.com/atollregistry/atoll/gateway/api"
@@ -43,7 +43,7 @@ func (r *routes) sbom(ctx context.Context, in *GetSBOMInput) (*sbomAnswer, error
 	case listing.State == NotExamined && len(listing.Packages) == 0:
 		return nil, &api.Error{Status: http.StatusConflict, Code: "not_examined", Message: "the image is not examined: " + listing.Reason}
 	}
-	document := sbom{Contents: &listing.Contents, release: r.release, id: uuid.NewString(), created: time.Now().UTC().Format(time.RFC3339)}
+	document := sbom{Contents: &listing.Contents, release: r.release, id: uuid.New().String(), created: time.Now().UTC().Format(time.RFC3339)}
 	content, mediaType, extension := document.spdx, "application/spdx+json", "spdx.json"
 	if in.Format == "cyclonedx" {
 		content, mediaType, extension = document.cycloneDX, "application/vnd.cyclonedx+json", "cdx.json"

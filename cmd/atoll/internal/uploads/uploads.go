@@ -6,8 +6,8 @@ import (
 	"io"
 	"strings"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
@@ -55,7 +55,7 @@ func newCancelCommand() *cobra.Command {
 		PreRunE: imagename.InLastArgument(reference.ToDelete),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			in.Repository = patternOf(args[0])
-			if uuid.Validate(args[0]) == nil {
+			if _, err := uuid.Parse(args[0]); err == nil {
 				in.Repository, in.ID = "**", args[0]
 			}
 			return cli.Show(cmd, uploads.CancelUploads, in, func(w io.Writer, done *uploads.CancelledUploads) error {
