@@ -188,15 +188,18 @@ func TestManyHeaders(t *testing.T) {
 		}
 		return b.String() + "\r\n"
 	}
+	const most = connection.MaxHeaderLines - 2 // Host and Connection count too.
 	for _, test := range []struct {
 		count  int
 		header string
 		status int
 	}{
-		{1000, "X-%d: a\r\n", http.StatusOK},
-		{1000, "Authorization: %d\r\n", http.StatusOK},
-		{1000, "Accept: a/%d\r\n", http.StatusOK},
-		{1000, "X-Forwarded-For: 10.0.0.%d\r\n", http.StatusOK},
+		{most, "X-%d: a\r\n", http.StatusOK},
+		{most, "Authorization: %d\r\n", http.StatusOK},
+		{most, "Accept: a/%d\r\n", http.StatusOK},
+		{most, "X-Forwarded-For: 10.0.0.%d\r\n", http.StatusOK},
+		{most + 1, "X-%d: a\r\n", http.StatusRequestHeaderFieldsTooLarge},
+		{most + 1, "Accept: a/%d\r\n", http.StatusRequestHeaderFieldsTooLarge},
 		{100_000, "X-%d: a\r\n", http.StatusRequestHeaderFieldsTooLarge},
 		{100_000, "a:%d\r\n", http.StatusRequestHeaderFieldsTooLarge},
 	} {

@@ -52,6 +52,7 @@ func TestLimitsOfRequests(t *testing.T) {
 		{"bytes of a page of referrers", maxReferrersBytes, "the page has fewer, and a `Link` to the next"},
 		{"repositories that are looked at for a blob to mount, without `from`", maxMountSources, "the client pushes the blob"},
 		{"bytes of a request's header", connection.MaxHeaderBytes, fmt.Sprint(http.StatusRequestHeaderFieldsTooLarge)},
+		{"lines of a request's header", connection.MaxHeaderLines, fmt.Sprint(http.StatusRequestHeaderFieldsTooLarge)},
 		{"bytes of a form that asks for a token", maxTokenFormBytes, refused(refusal.ErrTokenRequest)},
 		{"bytes of the scopes in a token", maxAccessBytes, "it covers their repositories by common prefixes, as far as the account may use them"},
 	} {

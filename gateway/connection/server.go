@@ -20,6 +20,8 @@ const (
 	idleTimeout = 150 * time.Second
 	// MaxHeaderBytes has room for 1024 ranges, about 25 KB, and long tokens.
 	MaxHeaderBytes = 128 << 10
+	// MaxHeaderLines is net/http's own limit. Clients send fewer than 20, and each proxy adds a few.
+	MaxHeaderLines = http.DefaultMaxHeaderValueCount
 )
 
 // NewServer returns an HTTP server for the gateway's handler. It starts nothing. With a TLS configuration, which
