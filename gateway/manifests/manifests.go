@@ -2,6 +2,7 @@
 package manifests
 
 import (
+	"encoding/json/jsontext"
 	"fmt"
 	"mime"
 	"strings"
@@ -56,21 +57,19 @@ func isNonDistributable(mediaType string) bool {
 		mediaType == "application/vnd.docker.image.rootfs.foreign.diff.tar"
 }
 
-// parsedManifest is the part of a manifest's JSON that the registry needs.
+// parsedManifest is the part of a manifest's JSON that the registry needs. A field with null counts as missing.
 type parsedManifest struct {
-	schemaVersion int64
-	mediaType     string
-	artifactType  string
-	config        *parsedDescriptor
-	// layers and manifests are nil if missing or null.
-	layers    []parsedDescriptor
-	manifests []parsedDescriptor
-	// fsLayers says that it has those of docker's schema 1.
-	fsLayers    bool
-	subject     *parsedDescriptor
-	annotations map[string]string
-	// fields are the top-level names.
-	fields map[string]struct{}
+	SchemaVersion int64              `json:"schemaVersion"`
+	MediaType     parsedType         `json:"mediaType"`
+	ArtifactType  parsedType         `json:"artifactType"`
+	Config        *parsedDescriptor  `json:"config"`
+	Layers        []parsedDescriptor `json:"layers"`
+	Manifests     parsedList         `json:"manifests"`
+	// FSLayers are those of docker's schema 1.
+	FSLayers    *jsontext.Value   `json:"fsLayers"`
+	Subject     *parsedDescriptor `json:"subject"`
+	Annotations map[string]string `json:"annotations"`
+	Others      otherFields       `json:",embed"`
 }
 
 // parsedDescriptor is a descriptor; external says that it has URLs.
@@ -100,10 +99,10 @@ func Parse(content []byte, contentType string) (*proto.Manifest, error) {
 		return nil, Invalid(problem)
 	}
 	manifest := &proto.Manifest{
-		MediaType: mediaType, Size: uint64(len(content)), ArtifactType: parsed.artifactType, Annotations: parsed.annotations,
+		MediaType: mediaType, Size: uint64(len(content)), ArtifactType: string(parsed.ArtifactType), Annotations: parsed.Annotations,
 	}
-	if parsed.subject != nil {
-		manifest.Subject = parsed.subject.digest
+	if parsed.Subject != nil {
+		manifest.Subject = parsed.Subject.digest
 	}
 	if isIndexType(mediaType) {
 		parsed.linkIndex(manifest)
@@ -123,7 +122,7 @@ func Annotations(content []byte) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return parsed.annotations, nil
+	return parsed.Annotations, nil
 }
 
 // Invalid returns an ErrManifestInvalid with a message for the client.
@@ -132,14 +131,14 @@ func Invalid(problem string) error { return refusal.New(refusal.ErrManifestInval
 // resolveType returns the manifest's type. Content-Type and mediaType must agree, so that nobody reads it as something
 // else.
 func (m *parsedManifest) resolveType(contentType string) (mediaType, problem string) {
-	mediaType = m.mediaType
+	mediaType = string(m.MediaType)
 	if contentType != "" {
 		sent, _, err := mime.ParseMediaType(contentType)
 		if err != nil {
 			return "", fmt.Sprintf("Content-Type %q is not a media type", clip(contentType))
 		}
-		if m.mediaType != "" && m.mediaType != sent {
-			return "", fmt.Sprintf("mediaType is %q but Content-Type is %q", clip(m.mediaType), clip(sent))
+		if mediaType != "" && mediaType != sent {
+			return "", fmt.Sprintf("mediaType is %q but Content-Type is %q", clip(mediaType), clip(sent))
 		}
 		mediaType = sent
 	}
@@ -157,34 +156,34 @@ func (m *parsedManifest) resolveType(contentType string) (mediaType, problem str
 func (m *parsedManifest) checkShape(mediaType string) (problem string) {
 	index, foreign := isIndexType(mediaType), ""
 	switch {
-	case m.fsLayers:
+	case m.FSLayers != nil:
 		foreign = "fsLayers"
-	case index && m.config != nil:
+	case index && m.Config != nil:
 		foreign = "config"
-	case index && m.layers != nil:
+	case index && m.Layers != nil:
 		foreign = "layers"
-	case !index && m.manifests != nil:
+	case !index && m.Manifests.entries != nil:
 		foreign = "manifests"
 	}
-	switch _, listed := m.fields["manifests"]; {
+	switch descriptors := len(m.Layers) + len(m.Manifests.entries); {
 	case foreign != "":
 		return fmt.Sprintf("a manifest of type %q has no %q", mediaType, foreign)
-	case m.schemaVersion != 2:
+	case m.SchemaVersion != 2:
 		return "schemaVersion is not 2"
-	case index && !listed:
+	case index && !m.Manifests.named:
 		return `"manifests" is missing`
-	case !index && m.config == nil:
+	case !index && m.Config == nil:
 		return `"config" is missing`
-	case len(m.layers)+len(m.manifests) > MaxReferences:
-		return fmt.Sprintf("a manifest may have at most %d descriptors; this one has %d", MaxReferences, len(m.layers)+len(m.manifests))
+	case descriptors > MaxReferences:
+		return fmt.Sprintf("a manifest may have at most %d descriptors; this one has %d", MaxReferences, descriptors)
 	}
 	return ""
 }
 
 // linkImage records what an image manifest refers to: config and layers.
 func (m *parsedManifest) linkImage(manifest *proto.Manifest) {
-	seen := make(map[string]struct{}, len(m.layers)+1)
-	for _, d := range append([]parsedDescriptor{*m.config}, m.layers...) {
+	seen := make(map[string]struct{}, len(m.Layers)+1)
+	for _, d := range append([]parsedDescriptor{*m.Config}, m.Layers...) {
 		if _, twice := seen[d.digest]; twice {
 			continue
 		}
@@ -193,7 +192,7 @@ func (m *parsedManifest) linkImage(manifest *proto.Manifest) {
 	}
 	if manifest.ArtifactType == "" {
 		// "Listing Referrers" of the OCI distribution specification.
-		manifest.ArtifactType = m.config.mediaType
+		manifest.ArtifactType = m.Config.mediaType
 	}
 }
 
@@ -201,8 +200,8 @@ func (m *parsedManifest) linkImage(manifest *proto.Manifest) {
 // which must exist, as in the cache indexes of BuildKit. A descriptor without a type may be either, and is recorded as
 // both.
 func (m *parsedManifest) linkIndex(manifest *proto.Manifest) {
-	seen := make(map[string]struct{}, len(m.manifests))
-	for _, d := range m.manifests {
+	seen := make(map[string]struct{}, len(m.Manifests.entries))
+	for _, d := range m.Manifests.entries {
 		if _, twice := seen[d.digest]; twice {
 			continue
 		}

@@ -19,6 +19,12 @@ func digestsOf(descriptors []*proto.Descriptor) (digests []string) {
 	return digests
 }
 
+// indexWithTokens returns a valid index with so many names, values and brackets.
+func indexWithTokens(count int) string {
+	const others = 11
+	return indexJSON(`,"x":[` + strings.Repeat("1,", count-others) + `1]`)
+}
+
 func TestParseManifestLinks(t *testing.T) {
 	layer := func(mediaType, digest string) string { return descriptorJSON(mediaType, digest) }
 	const tarType = "application/vnd.oci.image.layer.v1.tar"
@@ -57,6 +63,10 @@ func TestParseManifestLinks(t *testing.T) {
 		{name: "null in the place of what an image has not", contentType: OCIManifestType, content: imageJSON(`,"manifests":null,"fsLayers":null,"annotations":{"a":null}`),
 			blobs: []string{digestA}, artifactType: "application/vnd.oci.image.config.v1+json"},
 		{name: "null in the place of what an index has not", contentType: OCIIndexType, content: indexJSON(`,"config":null,"layers":null`)},
+		{name: "null in the place of an index's list", contentType: OCIIndexType, content: `{"schemaVersion":2,"manifests":null}`},
+		{name: "lone surrogate", contentType: OCIIndexType, content: indexJSON(`,"annotations":{"a":"\ud800"}`)},
+		{name: "deepest nesting", contentType: OCIIndexType, content: indexJSON(`,"x":` + strings.Repeat("[", MaxDepth) + strings.Repeat("]", MaxDepth))},
+		{name: "most tokens", contentType: OCIIndexType, content: indexWithTokens(MaxTokens)},
 		{name: "unknown fields", contentType: OCIIndexType, content: indexJSON(`,"x":{"config":1,"manifests":{"a":[[1]]},"A":1,"a":2}`)},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -97,6 +107,10 @@ func TestParseManifestRefuses(t *testing.T) {
 		{"another case below", OCIManifestType, imageJSON(`,"layers":[{"mediaType":"a","Digest":"` + digestA + `","size":1}]`), `layers.0: field "Digest"`},
 		{"Kelvin sign", OCIManifestType, imageJSON(`,"ſubject":{}`), `must be written "subject"`},
 		{"too deep", OCIManifestType, imageJSON(`,"x":` + deep), "nested deeper"},
+		{"value too deep", OCIManifestType, imageJSON(`,"x":` + strings.Repeat("[", MaxDepth) + "1" + strings.Repeat("]", MaxDepth)), "nested deeper"},
+		{"too many tokens", OCIIndexType, indexWithTokens(MaxTokens + 1), "names, values and brackets"},
+		{"lone surrogates that clients read alike", OCIIndexType, indexJSON(`,"\ud800":1,"\udc00":2`), "duplicate field"},
+		{"cut off", OCIIndexType, `{"schemaVersion":2,"manifests":[`, "not valid JSON"},
 		{"image and index", OCIManifestType, imageJSON(`,"manifests":[]`), `has no "manifests"`},
 		{"image and schema 1", DockerManifestType, imageJSON(`,"fsLayers":[]`), `has no "fsLayers"`},
 		{"index and image", OCIIndexType, indexJSON(`,"layers":[]`), `has no "layers"`},
@@ -128,9 +142,9 @@ func TestParseManifestRefuses(t *testing.T) {
 		{"urls not an array", OCIManifestType, imageJSON(`,"layers":[{"mediaType":"a","digest":"` + digestA + `","size":1,"urls":"x"}]`), "urls: not an array"},
 		{"url not text", OCIManifestType, imageJSON(`,"layers":[{"mediaType":"a","digest":"` + digestA + `","size":1,"urls":[1]}]`), "urls.0: not a string"},
 		{"annotations not an object", OCIManifestType, imageJSON(`,"annotations":[]`), "annotations: not an object"},
-		{"annotation not text", OCIManifestType, imageJSON(`,"annotations":{"a":1}`), `annotations: "a" is not a string`},
+		{"annotation not text", OCIManifestType, imageJSON(`,"annotations":{"a":1}`), "annotations.a: not a string"},
 		{"long media type", OCIManifestType, imageJSON(`,"artifactType":"` + strings.Repeat("a", 256) + `"`), "artifactType: longer than"},
-		{"many layers", OCIManifestType, imageJSON(`,"layers":[` + strings.Repeat(descriptorJSON("a", digestB)+",", MaxReferences) + descriptorJSON("a", digestB) + `]`), "more than 4096"},
+		{"many layers", OCIManifestType, imageJSON(`,"layers":[` + strings.Repeat(descriptorJSON("a", digestB)+",", MaxReferences) + descriptorJSON("a", digestB) + `]`), "at most 4096 descriptors"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			_, err := Parse([]byte(test.content), test.contentType)
@@ -196,7 +210,7 @@ func FuzzDecodeManifest(f *testing.F) {
 		if err := json.Unmarshal(content, &loose); err != nil {
 			t.Fatalf("accepted what encoding/json refuses: %v", err)
 		}
-		if parsed.schemaVersion != int64(loose.SchemaVersion) || parsed.mediaType != loose.MediaType || parsed.artifactType != loose.ArtifactType {
+		if parsed.SchemaVersion != int64(loose.SchemaVersion) || string(parsed.MediaType) != loose.MediaType || string(parsed.ArtifactType) != loose.ArtifactType {
 			t.Errorf("got %+v, encoding/json %+v", parsed, loose)
 		}
 		same := func(what string, mine []parsedDescriptor, theirs []looseDescriptor) {
@@ -205,17 +219,17 @@ func FuzzDecodeManifest(f *testing.F) {
 				t.Errorf("%s: got %v, encoding/json %v", what, mine, theirs)
 			}
 		}
-		same("layers", parsed.layers, loose.Layers)
-		same("manifests", parsed.manifests, loose.Manifests)
+		same("layers", parsed.Layers, loose.Layers)
+		same("manifests", parsed.Manifests.entries, loose.Manifests)
 		one := func(what string, mine *parsedDescriptor, theirs *looseDescriptor) {
 			if (mine == nil) != (theirs == nil) || (mine != nil && *mine != theirs.parsed()) {
 				t.Errorf("%s: got %v, encoding/json %v", what, mine, theirs)
 			}
 		}
-		one("config", parsed.config, loose.Config)
-		one("subject", parsed.subject, loose.Subject)
-		if len(parsed.annotations) != len(loose.Annotations) {
-			t.Errorf("%d annotations, encoding/json %d", len(parsed.annotations), len(loose.Annotations))
+		one("config", parsed.Config, loose.Config)
+		one("subject", parsed.Subject, loose.Subject)
+		if len(parsed.Annotations) != len(loose.Annotations) {
+			t.Errorf("%d annotations, encoding/json %d", len(parsed.Annotations), len(loose.Annotations))
 		}
 		for _, contentType := range []string{"", OCIManifestType, OCIIndexType, DockerManifestType, DockerListType} {
 			_, _ = Parse(content, contentType)
