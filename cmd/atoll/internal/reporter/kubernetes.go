@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"net"
@@ -149,8 +150,8 @@ func (l *list) readPage(client *http.Client, request *http.Request) (next string
 		l.gaps = append(l.gaps, "the service account may not list "+gap+": add that to its ClusterRole")
 		return "", nil
 	}
-	decoder := json.NewDecoder(response.Body)
-	if begin, _ := decoder.Token(); response.StatusCode != http.StatusOK || begin != json.Delim('{') {
+	decoder := newDecoder(response.Body)
+	if begin, _ := decoder.ReadToken(); response.StatusCode != http.StatusOK || begin.Kind() != jsontext.KindBeginObject {
 		return "", fmt.Errorf("it answered %s, and no list: check that the service account may list them in all namespaces", response.Status)
 	}
 	return l.readObject(decoder)

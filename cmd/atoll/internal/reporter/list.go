@@ -147,7 +147,7 @@ func (l *list) read(name string, file io.Reader) error {
 	default:
 		err = l.readLines(text)
 	}
-	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
+	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return fmt.Errorf("%s is cut off: check the command that has written it", name)
 	}
 	if err != nil {

@@ -112,8 +112,12 @@ func TestNoPartPassesForTheWhole(t *testing.T) {
 	for name, form := range forms {
 		text := strings.TrimSpace(expand(form.text))
 		for end := 1; end < len(text); end++ {
-			if _, err := linesOf(text[:end]); err == nil && (name != "lines" || text[end-1] != '\n') {
+			_, err := linesOf(text[:end])
+			if err == nil && (name != "lines" || text[end-1] != '\n') {
 				t.Fatalf("%s is taken up to %q", name, text[:end])
+			}
+			if err != nil && !strings.Contains(err.Error(), "cut off") {
+				t.Fatalf("%s up to %q: %v", name, text[:end], err)
 			}
 		}
 	}

@@ -3,19 +3,21 @@ package sbom
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
+	"encoding/json/jsontext"
 	"strings"
 )
 
 // jsonReader walks through an SBOM in JSON. The formats have few keys in common, so it need not know which one it reads.
 type jsonReader struct {
 	*reader
-	decoder *json.Decoder
+	decoder *jsontext.Decoder
 	depth   int
 }
 
 func (r *reader) readJSON(content []byte) error {
-	j := &jsonReader{reader: r, decoder: json.NewDecoder(bytes.NewReader(content))}
+	// An SBOM is only shown, so what its tool got wrong in one text does not hide the rest.
+	decoder := jsontext.NewDecoder(bytes.NewBuffer(content), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	j := &jsonReader{reader: r, decoder: decoder}
 	var name, version string
 	var document func(key string) error
 	document = func(key string) error {
@@ -73,8 +75,8 @@ func (j *jsonReader) readPackage() error {
 
 // readLicense reads a text, or an object of CycloneDX or Syft.
 func (j *jsonReader) readLicense(p *Package) error {
-	var raw json.RawMessage
-	if err := j.decoder.Decode(&raw); err != nil {
+	raw, err := j.decoder.ReadValue()
+	if err != nil {
 		return err
 	}
 	var text string
@@ -93,53 +95,58 @@ func (j *jsonReader) readLicense(p *Package) error {
 
 func (j *jsonReader) readReference(p *Package) error {
 	var reference struct{ ReferenceType, ReferenceLocator string }
-	err := lenient(j.decoder.Decode(&reference))
+	raw, err := j.decoder.ReadValue()
+	_ = json.Unmarshal(raw, &reference) // What has another form is no reference.
 	if reference.ReferenceType == "purl" && p.URL == "" {
 		p.URL = reference.ReferenceLocator
 	}
 	return err
 }
 
-// lenient passes over a value of the wrong type, after which a decoder can go on.
-func lenient(err error) error {
-	if _, mistyped := errors.AsType[*json.UnmarshalTypeError](err); mistyped {
-		return nil
+// text reads a string, and passes over any other value.
+func (j *jsonReader) text(into *string) error {
+	if j.decoder.PeekKind() != jsontext.KindString {
+		return j.skip()
 	}
+	token, err := j.decoder.ReadToken()
+	*into = token.String()
 	return err
 }
 
-func (j *jsonReader) text(into *string) error { return lenient(j.decoder.Decode(into)) }
-
-func (j *jsonReader) skip() error { return lenient(j.decoder.Decode(&struct{}{})) }
+func (j *jsonReader) skip() error {
+	_, err := j.decoder.ReadValue()
+	return err
+}
 
 // object has read take the value of each key.
 func (j *jsonReader) object(read func(key string) error) error {
-	return j.within('{', func() error {
-		token, err := j.decoder.Token()
+	return j.within(jsontext.KindBeginObject, jsontext.KindEndObject, func() error {
+		key, err := j.decoder.ReadToken()
 		if err != nil {
 			return err
 		}
-		key, _ := token.(string) // The decoder allows no other key.
-		return read(key)
+		return read(key.String())
 	})
 }
 
 // array has read take each element.
-func (j *jsonReader) array(read func() error) error { return j.within('[', read) }
+func (j *jsonReader) array(read func() error) error {
+	return j.within(jsontext.KindBeginArray, jsontext.KindEndArray, read)
+}
 
 // within calls read until an object or an array ends. A plain value in its place, such as null, counts as an empty one.
-func (j *jsonReader) within(opening json.Delim, read func() error) error {
-	token, err := j.decoder.Token()
-	if _, opens := token.(json.Delim); err != nil || !opens {
+func (j *jsonReader) within(opening, closing jsontext.Kind, read func() error) error {
+	token, err := j.decoder.ReadToken()
+	if err != nil || token.Kind() != jsontext.KindBeginObject && token.Kind() != jsontext.KindBeginArray {
 		return err
 	}
-	if token != opening {
+	if token.Kind() != opening {
 		return errNoSBOM
 	}
 	if j.depth++; j.depth > 2*maxDepth {
 		return errTooDeep
 	}
-	for j.decoder.More() {
+	for j.decoder.PeekKind() != closing {
 		if err := j.ctx.Err(); err != nil {
 			return err
 		}
@@ -148,6 +155,6 @@ func (j *jsonReader) within(opening json.Delim, read func() error) error {
 		}
 	}
 	j.depth--
-	_, err = j.decoder.Token()
+	_, err = j.decoder.ReadToken()
 	return err
 }
