@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/atollregistry/atoll/consensus/brief"
 )
 
 const (
@@ -14,6 +16,8 @@ const (
 	maxConfigBytes = 1 << 20
 	// maxConfigValues bounds the values in it: small ones take many times their size in memory.
 	maxConfigValues = 50_000
+	// maxPathBytes bounds the path of a wrong value in a message. It has the config's own keys.
+	maxPathBytes = 100
 )
 
 // Config says how to run an image.
@@ -82,7 +86,7 @@ func parseConfig(content []byte, layers int) (parsed parsedConfig, problem strin
 	var c configJSON
 	var mistyped *json.UnmarshalTypeError
 	if err := json.Unmarshal(content, &c); errors.As(err, &mistyped) {
-		problem = fmt.Sprintf("a part of the config is not shown: %s is of the wrong type", mistyped.Field)
+		problem = fmt.Sprintf("a part of the config is not shown: %s is of the wrong type", brief.Text(mistyped.Field, maxPathBytes, "..."))
 	} else if err != nil {
 		return parsed, "the config is no JSON: " + err.Error()
 	}

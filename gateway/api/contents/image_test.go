@@ -96,6 +96,7 @@ func TestHostileConfigs(t *testing.T) {
 		{"empty", "", "the config is no JSON", nil},
 		{"a list", "[]", "wrong type", nil},
 		{"wrong types", `{"history":7,"config":{"Env":"A=b","Labels":{"a":"b"}}}`, "wrong type", map[string]string{"a": "b"}},
+		{"wrong type of a long name", `{"config":{"Labels":{"` + long + `":1}}}`, "... is of the wrong type", nil},
 		{"deep", strings.Repeat("[", 20_000), "the config is no JSON", nil},
 		{"many values", `{"history":[` + strings.Repeat("{},", 100_000) + `{}]}`, "more than 50000 values", nil},
 		{"large", `{"a":"` + strings.Repeat(long, 11) + `"}`, "bytes, and is not shown", nil},
