@@ -12,7 +12,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/upkeep"
 	"github.com/atollregistry/atoll/consensus/outside"
@@ -96,7 +95,7 @@ func (s *Store) confirmOnDisk(ctx context.Context, d *Disk, id layout.ShardID) e
 func (s *Store) confirmOn(ctx context.Context, node string, shards []*proto.ShardRef, bytes int64) ([]bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout+time.Duration(bytes/upkeep.SlowBytesPerSecond)*time.Second)
 	defer cancel()
-	answer, err := askFiles(ctx, s, node, &proto.ConfirmShardsRequest{Shards: shards}, fileService.Confirm, proto.ShardFilesClient.Confirm)
+	answer, err := s.askFiles(ctx, node, &proto.ConfirmShardsRequest{Shards: shards}, fileService.Confirm, proto.ShardFilesClient.Confirm)
 	if status.Code(err) == codes.Unimplemented { // For a holder of 0.5.0 or before, the record has to do.
 		return slices.Repeat([]bool{true}, len(shards)), nil
 	}
@@ -119,7 +118,7 @@ func (f fileService) Find(ctx context.Context, request *proto.FindShardsRequest)
 // filesOfOrigin returns the files here that descend from the same extent as one with this id. They share its folder.
 func (s *Store) filesOfOrigin(extentID []byte) (files []*proto.ShardFile) {
 	for _, d := range s.disks.Serving() {
-		found, err := disk.Use(d, func() ([]*proto.ShardFile, error) { return filesOfOriginOn(d, extentID) })
+		found, err := d.Get(func() ([]*proto.ShardFile, error) { return filesOfOriginOn(d, extentID) })
 		if err != nil {
 			s.log.Warn().Err(err).Msg("cannot search a disk for shards")
 		}
@@ -152,7 +151,7 @@ func (s *Store) findFiles(ctx context.Context, request *proto.FindShardsRequest)
 	found := map[string][]*proto.ShardFile{}
 	for _, node := range s.cluster.Nodes() {
 		asked.Go(func() {
-			answer, _ := askFiles(ctx, s, node.ID, request, fileService.Find, proto.ShardFilesClient.Find) // The others may have enough.
+			answer, _ := s.askFiles(ctx, node.ID, request, fileService.Find, proto.ShardFilesClient.Find) // The others may have enough.
 			mu.Lock()
 			defer mu.Unlock()
 			found[node.ID] = answer.GetFiles()
@@ -168,7 +167,7 @@ func (s *Store) Lookalikes(ctx context.Context, size uint64) []*proto.Extent {
 }
 
 // askFiles calls a method of a node's ShardFiles service, which may be this node's.
-func askFiles[In, Out any](ctx context.Context, s *Store, node string, request In,
+func (s *Store) askFiles[In, Out any](ctx context.Context, node string, request In,
 	own func(fileService, context.Context, In) (Out, error), other func(proto.ShardFilesClient, context.Context, In, ...grpc.CallOption) (Out, error),
 ) (none Out, _ error) {
 	if node == s.cluster.Self() {

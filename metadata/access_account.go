@@ -99,7 +99,7 @@ func (c *commandTx) putAccount(command *proto.PutAccount) error {
 		return err
 	}
 	key := keyOf(command.GetAccount().GetName())
-	current, err := findRecord[*proto.Account](c.view, bucketAccounts, key)
+	current, err := c.view.findRecord[*proto.Account](bucketAccounts, key)
 	if err != nil {
 		return err
 	}
@@ -229,7 +229,7 @@ func (c *commandTx) deleteAccount(command *proto.DeleteAccount) error {
 
 // account returns an account, or ErrAccountUnknown.
 func (v view) account(name string) (*proto.Account, error) {
-	account, err := findRecord[*proto.Account](v, bucketAccounts, keyOf(name))
+	account, err := v.findRecord[*proto.Account](bucketAccounts, keyOf(name))
 	if err == nil && account == nil {
 		return nil, ErrAccountUnknown
 	}
@@ -249,14 +249,14 @@ func SubjectOf(account *proto.Account) policy.Subject {
 // shown. Errors: ErrAccountUnknown, ErrUnavailable.
 func (s *Store) Account(ctx context.Context, name string) (*proto.Account, error) {
 	name, _ = policy.FoldName(name)
-	return readCurrent(ctx, s, func(v view) (*proto.Account, error) { return v.account(name) })
+	return s.readCurrent(ctx, func(v view) (*proto.Account, error) { return v.account(name) })
 }
 
 // LocalAccount is Account from this node's state, without asking other nodes. Errors:
 // ErrAccountUnknown, ErrCorrupt, ErrClosed.
 func (s *Store) LocalAccount(name string) (*proto.Account, error) {
 	name, _ = policy.FoldName(name)
-	return readLocal(s, func(v view) (*proto.Account, error) { return v.account(name) })
+	return s.readLocal(func(v view) (*proto.Account, error) { return v.account(name) })
 }
 
 // Accounts returns at most limit accounts with names after the given one, sorted by name, and whether there
@@ -280,7 +280,7 @@ func (s *Store) Accounts(ctx context.Context, after string, limit int) (accounts
 // VisitLocalAccounts calls visit for each account in this node's state, sorted by name, without asking other nodes. visit runs in a
 // transaction, and must not wait. The state may change meanwhile. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) VisitLocalAccounts(visit func(*proto.Account)) error {
-	return visitRecords(s, bucketAccounts, func(_ string, account *proto.Account) { visit(account) })
+	return s.visitRecords(bucketAccounts, func(_ string, account *proto.Account) { visit(account) })
 }
 
 // PutAccount creates an account if previous is nil; otherwise it changes the account if that still equals

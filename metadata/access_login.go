@@ -78,7 +78,7 @@ func (c *commandTx) dropLogin(login *proto.LoginRecord) error {
 
 // loginsOf returns the records of a subject, newest first.
 func (v view) loginsOf(subject string) (logins []*proto.LoginRecord, err error) {
-	logins, err = recordsIn[*proto.LoginRecord](v, bucketLogins, span{Prefix: keyOf(subject, "")})
+	logins, err = v.recordsIn[*proto.LoginRecord](bucketLogins, span{Prefix: keyOf(subject, "")})
 	slices.SortFunc(logins, func(a, b *proto.LoginRecord) int { return cmp.Compare(b.GetRecordedUnixMs(), a.GetRecordedUnixMs()) })
 	return logins, err
 }
@@ -119,7 +119,7 @@ func (s *Store) LocalLogin(subject, id string) (*proto.LoginRecord, error) {
 	if s.Level() < loginsLevel {
 		return nil, ErrLoginUnknown
 	}
-	login, err := localRecord[*proto.LoginRecord](s, bucketLogins, keyOf(subject, id))
+	login, err := s.localRecord[*proto.LoginRecord](bucketLogins, keyOf(subject, id))
 	if err != nil {
 		return nil, fmt.Errorf("look up login: %w", err)
 	}
@@ -135,7 +135,7 @@ func (s *Store) LocalLastLogin(subject string) (*proto.LoginRecord, error) {
 		return nil, fmt.Errorf("%w: logins are recorded from level %d on, and it has level %d: 'atoll upgrade' shows what it is waiting for",
 			ErrLevel, loginsLevel, level)
 	}
-	logins, err := readLocal(s, func(v view) ([]*proto.LoginRecord, error) { return v.loginsOf(subject) })
+	logins, err := s.readLocal(func(v view) ([]*proto.LoginRecord, error) { return v.loginsOf(subject) })
 	if err != nil {
 		return nil, fmt.Errorf("look up last login: %w", err)
 	}

@@ -9,7 +9,7 @@ func (s *Store) VisitLocalLastLogins(visit func(*proto.LoginRecord)) error {
 		return nil
 	}
 	var newest *proto.LoginRecord // of the subject whose records are being read: they are next to each other
-	err := visitRecords(s, bucketLogins, func(_ string, login *proto.LoginRecord) {
+	err := s.visitRecords(bucketLogins, func(_ string, login *proto.LoginRecord) {
 		switch {
 		case newest == nil:
 		case newest.GetSubject() != login.GetSubject():

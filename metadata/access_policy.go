@@ -93,7 +93,7 @@ func (v view) currentPolicy() (*proto.Policy, error) {
 
 // Policy returns the cluster's policy. Error: ErrUnavailable.
 func (s *Store) Policy(ctx context.Context) (*proto.Policy, error) {
-	return readCurrent(ctx, s, view.currentPolicy)
+	return s.readCurrent(ctx, view.currentPolicy)
 }
 
 // LocalPolicy returns the compiled policy from this node's state, without asking other nodes. It is never nil.

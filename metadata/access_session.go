@@ -173,7 +173,7 @@ func (s *Store) LocalSession(secret string, now time.Time) (*proto.Session, erro
 	if !IsSessionSecret(secret) || s.Level() < sessionsLevel {
 		return nil, ErrSessionUnknown
 	}
-	session, err := localRecord[*proto.Session](s, bucketSessions, hashSession(secret))
+	session, err := s.localRecord[*proto.Session](bucketSessions, hashSession(secret))
 	if err != nil {
 		return nil, fmt.Errorf("look up session: %w", err)
 	}

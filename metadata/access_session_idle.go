@@ -15,7 +15,7 @@ func init() {
 }
 
 func (c *commandTx) renewSession(command *proto.RenewSession) error {
-	session, err := findRecord[*proto.Session](c.view, bucketSessions, command.GetSha256())
+	session, err := c.view.findRecord[*proto.Session](bucketSessions, command.GetSha256())
 	if err != nil || renewedExpiry(session, c.loginTime()) <= session.GetExpiresUnixMs() {
 		return err
 	}

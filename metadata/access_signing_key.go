@@ -33,7 +33,7 @@ func (c *commandTx) putSigningKey(command *proto.PutSigningKey) error {
 	if err != nil {
 		return err
 	}
-	if err := makeRoomForKey(c, bucketSigningKeys, "signing key", keys, key.GetId(), signingKeysKept); err != nil {
+	if err := c.makeRoomForKey(bucketSigningKeys, "signing key", keys, key.GetId(), signingKeysKept); err != nil {
 		return err
 	}
 	return c.put(bucketSigningKeys, signingKeyKey(key.GetId()), &proto.SigningKey{
@@ -53,7 +53,7 @@ func newestKeyID[K numberedKey](keys []K) uint32 {
 }
 
 // makeRoomForKey checks that id follows the newest key, and removes the oldest keys until fewer than kept remain.
-func makeRoomForKey[K numberedKey](c *commandTx, b bucket, noun string, keys []K, id uint32, kept int) error {
+func (c *commandTx) makeRoomForKey[K numberedKey](b bucket, noun string, keys []K, id uint32, kept int) error {
 	if newest := newestKeyID(keys); id != newest+1 {
 		return refuse(proto.Refusal_REFUSAL_KEY_KNOWN, "%s %d does not follow the newest, %d", noun, id, newest)
 	}
@@ -69,7 +69,7 @@ func signingKeyKey(id uint32) []byte { return binary.BigEndian.AppendUint32(nil,
 
 // signingKeys returns the keys, newest first.
 func (v view) signingKeys() (keys []*proto.SigningKey, err error) {
-	keys, err = recordsIn[*proto.SigningKey](v, bucketSigningKeys, span{})
+	keys, err = v.recordsIn[*proto.SigningKey](bucketSigningKeys, span{})
 	slices.Reverse(keys)
 	return keys, err
 }
@@ -77,7 +77,7 @@ func (v view) signingKeys() (keys []*proto.SigningKey, err error) {
 // SigningKeys returns the keys in this node's state, newest first, without asking other nodes. To look for a missing
 // key, call CatchUp and try again. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) SigningKeys() ([]*proto.SigningKey, error) {
-	keys, err := readLocal(s, view.signingKeys)
+	keys, err := s.readLocal(view.signingKeys)
 	return allOpened(s.SealKeys(), keys), err
 }
 

@@ -35,7 +35,7 @@ func (c *commandTx) putTokenKey(command *proto.PutTokenKey) error {
 	if err != nil {
 		return err
 	}
-	if err := makeRoomForKey(c, bucketTokenKeys, "token key", keys, key.GetId(), tokenKeysKept); err != nil {
+	if err := c.makeRoomForKey(bucketTokenKeys, "token key", keys, key.GetId(), tokenKeysKept); err != nil {
 		return err
 	}
 	c.republish = true
@@ -46,7 +46,7 @@ func (c *commandTx) putTokenKey(command *proto.PutTokenKey) error {
 
 // tokenKeys returns the keys, newest first.
 func (v view) tokenKeys() (keys []*proto.TokenKey, err error) {
-	keys, err = recordsIn[*proto.TokenKey](v, bucketTokenKeys, span{})
+	keys, err = v.recordsIn[*proto.TokenKey](bucketTokenKeys, span{})
 	slices.Reverse(keys)
 	return keys, err
 }

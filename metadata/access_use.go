@@ -128,7 +128,7 @@ func (s *Store) recordedUse(name string) (int64, error) {
 	if s.Level() < AccountOriginLevel {
 		return 0, nil
 	}
-	use, err := localRecord[*proto.AccountUse](s, bucketAccountUse, keyOf(name))
+	use, err := s.localRecord[*proto.AccountUse](bucketAccountUse, keyOf(name))
 	return use.GetUsedUnixMs(), err
 }
 
@@ -138,7 +138,7 @@ func (s *Store) defineAccountUse(define defineFunc) error {
 		return nil
 	}
 	return s.machine.view(func(v view) error {
-		uses, err := recordsIn[*proto.AccountUse](v, bucketAccountUse, span{})
+		uses, err := v.recordsIn[*proto.AccountUse](bucketAccountUse, span{})
 		for batch := range slices.Chunk(uses, accountUseBatch) {
 			define("from "+batch[0].GetName(), &proto.RecordAccountUse{Uses: batch})
 		}

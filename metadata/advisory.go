@@ -143,7 +143,7 @@ func (c *commandTx) announceFindings(state *proto.Advisories, command *proto.Ann
 }
 
 func (v view) advisories() (*proto.Advisories, error) {
-	return recordOrEmpty[*proto.Advisories](v, bucketCluster, []byte(keyAdvisories))
+	return v.recordOrEmpty[*proto.Advisories](bucketCluster, []byte(keyAdvisories))
 }
 
 // feedsInUse returns the digests of a repository's manifests that must stay: the active feed, and those that are being compared.
@@ -181,7 +181,7 @@ func (v view) spareFeed(repository, digest string) error {
 
 // LocalAdvisories returns which feed is active by this node's state.
 func (s *Store) LocalAdvisories() (*proto.Advisories, error) {
-	return readLocal(s, view.advisories)
+	return s.readLocal(view.advisories)
 }
 
 // ActivateFeed makes a feed the active one, or none. Errors: ErrChanged, ErrManifestUnknown, ErrInvalid, ErrLevel, ErrUnavailable,

@@ -95,7 +95,7 @@ func (r *entryRefusals) load(dir string) error {
 }
 
 func (r *entryRefusals) publish(v view) error {
-	recorded, err := findRecord[*proto.RefusedEntries](v, bucketCluster, []byte(keyRefusedEntries))
+	recorded, err := v.findRecord[*proto.RefusedEntries](bucketCluster, []byte(keyRefusedEntries))
 	if err == nil {
 		r.recorded.Store(recorded)
 	}
@@ -145,7 +145,7 @@ func (c *commandTx) carryOutUnlessRefused(entry consensus.Entry, command *proto.
 
 // recordRefusal notes a refused entry in the state and on the trail.
 func (c *commandTx) recordRefusal(name *proto.EntryName, command *proto.Command) error {
-	recorded, err := recordOrEmpty[*proto.RefusedEntries](c.view, bucketCluster, []byte(keyRefusedEntries))
+	recorded, err := c.view.recordOrEmpty[*proto.RefusedEntries](bucketCluster, []byte(keyRefusedEntries))
 	if err != nil {
 		return err
 	}

@@ -115,7 +115,7 @@ func (v view) awaitedListOf(level uint32) (*proto.AwaitedName, error) {
 	if level < AwaitedLevel {
 		return nil, nil
 	}
-	return findRecord[*proto.AwaitedName](v, bucketAwaited, keyOf(awaitedList, "", ""))
+	return v.findRecord[*proto.AwaitedName](bucketAwaited, keyOf(awaitedList, "", ""))
 }
 
 // listed returns an entry of a repository, or nil.
@@ -123,7 +123,7 @@ func (v view) listed(kind, repository, name string) (*proto.AwaitedName, error) 
 	if counts, err := v.Has(bucketAwaited, keyOf(AwaitedRepository, repository, "")); err != nil || !counts {
 		return nil, err
 	}
-	return findRecord[*proto.AwaitedName](v, bucketAwaited, keyOf(kind, repository, name))
+	return v.findRecord[*proto.AwaitedName](bucketAwaited, keyOf(kind, repository, name))
 }
 
 // awaited returns the entry of a name that an unfinished restore may still bring, or nil. While the list is being written, any name
@@ -210,7 +210,7 @@ func (c *commandTx) noteRuleChange(change *proto.Change) error {
 		return err
 	}
 	entry := &proto.AwaitedName{Kind: rule.kind, Name: change.GetSubject(), Written: !rule.removes}
-	before, err := findRecord[*proto.AwaitedName](c.view, bucketAwaited, awaitedKey(entry))
+	before, err := c.view.findRecord[*proto.AwaitedName](bucketAwaited, awaitedKey(entry))
 	if err != nil {
 		return err
 	}
@@ -239,7 +239,7 @@ func (c *commandTx) giveUpAwaited(repository string) error {
 	case entry.GetKind() == "": // The list is not whole yet.
 		err = c.checkArrived(repository, "", "")
 	default:
-		err = scanRecords(c.view, bucketAwaited, span{Prefix: keyOf(AwaitedTag, repository, "")}, func(_ []byte, tag *proto.AwaitedName) error {
+		err = c.view.scanRecords(bucketAwaited, span{Prefix: keyOf(AwaitedTag, repository, "")}, func(_ []byte, tag *proto.AwaitedName) error {
 			if c.policy.Immutable(repository, tag.GetName()) {
 				return refuseImmutable(repository, tag.GetName())
 			}
@@ -281,7 +281,7 @@ func (s *Store) explainAbsence(repository, reference string, err error) error {
 	if !IsAbsent(err) || s.IsPrimary() && s.UnfinishedRestore() == nil {
 		return err
 	}
-	mayArrive, failure := readLocal(s, func(v view) (bool, error) {
+	mayArrive, failure := s.readLocal(func(v view) (bool, error) {
 		if site := s.LocalSite(); site.GetRole() == proto.SiteRole_SITE_ROLE_STANDBY && !site.GetYielded() {
 			progress, err := v.standbyProgress()
 			return progress.GetCompleteIndex() == 0 || s.UnfinishedRestore().GetLogIndex() > 0, err
@@ -303,7 +303,7 @@ func (s *Store) explainAbsence(repository, reference string, err error) error {
 // Want asks the restore to bring an awaited tag or digest next. Errors: ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) Want(ctx context.Context, repository, reference string) error {
 	wanted := &proto.AwaitedName{Kind: AwaitedWanted, Repository: repository, Name: reference}
-	isNew, err := readLocal(s, func(v view) (bool, error) {
+	isNew, err := s.readLocal(func(v view) (bool, error) {
 		entry, err := v.awaited(s.Level(), repository, reference)
 		if err != nil || entry.GetName() == "" {
 			return false, err
@@ -320,7 +320,7 @@ func (s *Store) Want(ctx context.Context, repository, reference string) error {
 // BeginAwaiting prepares the list of a backup, before NoteRestore. It returns true if an earlier run of that restore has written all of
 // it. Errors: ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) BeginAwaiting(ctx context.Context, backup string, resume bool) (whole bool, _ error) {
-	list, err := readCurrent(ctx, s, func(v view) (*proto.AwaitedName, error) { return v.awaitedListOf(s.Level()) })
+	list, err := s.readCurrent(ctx, func(v view) (*proto.AwaitedName, error) { return v.awaitedListOf(s.Level()) })
 	if err != nil {
 		return false, err
 	}
@@ -365,7 +365,7 @@ func (s *Store) Awaited(ctx context.Context, kind, repository, after string) (na
 		if counts, err := v.Has(bucketAwaited, keyOf(AwaitedRepository, repository, "")); err != nil || !counts && repository != "" {
 			return err
 		}
-		return scanRecords(v, bucketAwaited, within, func(_ []byte, name *proto.AwaitedName) error {
+		return v.scanRecords(bucketAwaited, within, func(_ []byte, name *proto.AwaitedName) error {
 			if names = append(names, name); len(names) == MaxAwaitedAtOnce {
 				return errStop
 			}

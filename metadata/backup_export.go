@@ -91,7 +91,7 @@ func (a *Archive) ExportTimeOf(repository, reference string) (*proto.Import, err
 	if strings.Contains(reference, ":") {
 		b = bucketManifests
 	}
-	return readLocal(a.Store, func(v view) (*proto.Import, error) {
+	return a.Store.readLocal(func(v view) (*proto.Import, error) {
 		value, _, err := v.Value(b, key)
 		if err != nil {
 			return nil, err

@@ -236,7 +236,7 @@ func (s *Store) Blobs(after string, limit int) (blobs []*proto.Blob, err error) 
 
 // LacksBlob reports whether this node's state has no record of a blob. It reports false if the state can't be read.
 func (s *Store) LacksBlob(digest string) bool {
-	record, err := localRecord[*proto.BlobRecord](s, bucketBlobs, keyOf(digest))
+	record, err := s.localRecord[*proto.BlobRecord](bucketBlobs, keyOf(digest))
 	return err == nil && record == nil
 }
 

@@ -95,7 +95,7 @@ func outageBetween(from, until int64) Outages {
 }
 
 func (v view) outagesIn(b bucket) (Outages, error) {
-	record, err := recordOrEmpty[*proto.Outages](v, b, []byte(keyOutages))
+	record, err := v.recordOrEmpty[*proto.Outages](b, []byte(keyOutages))
 	return record.GetOutages(), err
 }
 
@@ -158,7 +158,7 @@ func (c *commandTx) importOutages(outages Outages) error {
 
 // ExportOutages sends the archive's outages. The last one begins with the backup, and ends when it is imported.
 func (a *Archive) ExportOutages(send func(*proto.Import) error) error {
-	outages, err := readLocal(a.Store, func(v view) (Outages, error) { return v.outages(math.MaxInt64) })
+	outages, err := a.Store.readLocal(func(v view) (Outages, error) { return v.outages(math.MaxInt64) })
 	if err != nil {
 		return err
 	}
@@ -168,7 +168,7 @@ func (a *Archive) ExportOutages(send func(*proto.Import) error) error {
 // LocalOutages returns the outages up to now, without asking other nodes. If the state can't be read, all time is an outage, so
 // nothing has any age.
 func (s *Store) LocalOutages(now time.Time) Outages {
-	outages, err := readLocal(s, func(v view) (Outages, error) { return s.outages(v, now) })
+	outages, err := s.readLocal(func(v view) (Outages, error) { return s.outages(v, now) })
 	if err != nil {
 		return Outages{{UntilUnixMs: now.UnixMilli()}}
 	}

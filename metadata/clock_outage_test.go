@@ -77,7 +77,7 @@ func TestOutageCountsForNoAge(t *testing.T) {
 			if dropped += s.expire(); dropped > 0 {
 				t.Errorf("%d records went after nine minutes of service", dropped)
 			}
-			replicated, err := readLocal(s.Store, func(v view) (Outages, error) { return v.outagesIn(bucketCluster) })
+			replicated, err := s.Store.readLocal(func(v view) (Outages, error) { return v.outagesIn(bucketCluster) })
 			if err != nil || len(replicated) != int(levels[1]-3) {
 				t.Errorf("the state has the outages %v: %v", replicated, err)
 			}

@@ -45,7 +45,7 @@ var errRedateLater = errors.New("redate later")
 
 // redating returns nil unless a search is under way.
 func (v view) redating() (*proto.Redating, error) {
-	return findRecord[*proto.Redating](v, bucketCluster, []byte(keyRedating))
+	return v.findRecord[*proto.Redating](bucketCluster, []byte(keyRedating))
 }
 
 // beginRedating starts the search anew, after the state's clock has gone back from a wrong time.

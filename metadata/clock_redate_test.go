@@ -41,7 +41,7 @@ func TestCorrectedClockKeepsTheOrderOfTags(t *testing.T) {
 	if slices.ContainsFunc(found.Images, func(image ImageFacts) bool { return image.Pushed.After(s.now) }) {
 		t.Errorf("images are dated ahead: %v", found.Images)
 	}
-	if progress, err := readLocal(s.Store, view.redating); err != nil || progress != nil {
+	if progress, err := s.Store.readLocal(view.redating); err != nil || progress != nil {
 		t.Errorf("the search is at %v: %v", progress, err)
 	}
 	checkInvariants(t, s.machine)

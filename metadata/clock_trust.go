@@ -32,7 +32,7 @@ const (
 
 // LocalClock returns the state's clock, without asking other nodes. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) LocalClock() (time.Time, error) {
-	clock, err := readLocal(s, view.clock)
+	clock, err := s.readLocal(view.clock)
 	return timeOf(clock), err
 }
 
@@ -75,7 +75,7 @@ func (s *Store) correctedClock(members int, reports []CheckpointReport) (int64, 
 	if trusted {
 		most = mostOfTrusted
 	}
-	likely, err := readLocal(s, func(v view) (bool, error) { return s.isLikelyCorrection(v, most, trusted) })
+	likely, err := s.readLocal(func(v view) (bool, error) { return s.isLikelyCorrection(v, most, trusted) })
 	if err != nil || !likely {
 		return 0, err
 	}

@@ -52,12 +52,12 @@ func (c *commandTx) putFloatingAddresses(command *proto.PutFloatingAddresses) er
 }
 
 func (v view) floatingAddresses() (*proto.FloatingAddresses, error) {
-	return recordOrEmpty[*proto.FloatingAddresses](v, bucketCluster, []byte(keyFloatingAddresses))
+	return v.recordOrEmpty[*proto.FloatingAddresses](bucketCluster, []byte(keyFloatingAddresses))
 }
 
 // LocalFloatingAddresses returns a copy of the record, without asking other nodes. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) LocalFloatingAddresses() (*proto.FloatingAddresses, error) {
-	return readLocal(s, view.floatingAddresses)
+	return s.readLocal(view.floatingAddresses)
 }
 
 // PutFloatingAddresses replaces the record whose revision next has. Errors: ErrChanged, ErrInvalid, ErrLevel, ErrUnavailable,

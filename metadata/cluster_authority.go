@@ -52,7 +52,7 @@ func (c *commandTx) putAuthority(command *proto.PutAuthority) error {
 // authority returns the cluster's authority. Its revision is 0 if there is none, and nodes get their
 // certificates from files.
 func (v view) authority() (*proto.ClusterAuthority, error) {
-	return recordOrEmpty[*proto.ClusterAuthority](v, bucketCluster, []byte(keyAuthority))
+	return v.recordOrEmpty[*proto.ClusterAuthority](bucketCluster, []byte(keyAuthority))
 }
 
 // Authority returns the cluster's authority, with revision 0 if there is none. It is secret, and shared: callers

@@ -55,7 +55,7 @@ func (s *Store) Checkpoint(ctx context.Context, members int, reports []Checkpoin
 	var err error
 	checkpoint.ClockUnixMs, err = s.correctedClock(members, reports)
 	if err == nil && s.Level() >= outagesLevel {
-		checkpoint.Outages, err = readLocal(s, func(v view) (Outages, error) { return v.outagesIn(state.LocalBucket) })
+		checkpoint.Outages, err = s.readLocal(func(v view) (Outages, error) { return v.outagesIn(state.LocalBucket) })
 	}
 	if err == nil {
 		err = s.submit(ctx, checkpoint)

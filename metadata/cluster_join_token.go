@@ -185,19 +185,19 @@ func (c *commandTx) expireJoinTokens(limit int) (int, error) {
 
 // joinTokens returns all tokens, sorted by id.
 func (v view) joinTokens() (tokens []*proto.JoinToken, err error) {
-	return recordsIn[*proto.JoinToken](v, bucketJoinTokens, span{})
+	return v.recordsIn[*proto.JoinToken](bucketJoinTokens, span{})
 }
 
 // JoinTokens returns all join tokens on record, including expired and used ones, sorted by id. Error: ErrUnavailable.
 func (s *Store) JoinTokens(ctx context.Context) ([]*proto.JoinToken, error) {
-	return readCurrent(ctx, s, view.joinTokens)
+	return s.readCurrent(ctx, view.joinTokens)
 }
 
 // KnowsJoinToken reports whether a token has this id and this hash of its secret, by the newest records, whether or not
 // it is still valid. It saves the cluster a log entry for each wrong secret. Error: ErrUnavailable.
 func (s *Store) KnowsJoinToken(ctx context.Context, id string, sum []byte) (known bool, err error) {
-	return readCurrent(ctx, s, func(v view) (bool, error) {
-		token, err := findRecord[*proto.JoinToken](v, bucketJoinTokens, keyOf(id))
+	return s.readCurrent(ctx, func(v view) (bool, error) {
+		token, err := v.findRecord[*proto.JoinToken](bucketJoinTokens, keyOf(id))
 		return token != nil && isSecretOf(token, sum), err
 	})
 }

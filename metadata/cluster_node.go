@@ -138,7 +138,7 @@ func (c *commandTx) removeNode(id string) error {
 
 // requireNode returns the record of a node, and refuses the command if there is none.
 func (c *commandTx) requireNode(id string) (*proto.Node, error) {
-	node, err := findRecord[*proto.Node](c.view, bucketNodes, keyOf(id))
+	node, err := c.view.findRecord[*proto.Node](bucketNodes, keyOf(id))
 	if err == nil && node == nil {
 		return nil, refuse(proto.Refusal_REFUSAL_NODE_UNKNOWN, "node %q", id)
 	}
@@ -253,7 +253,7 @@ func countsShards(node *proto.Node) bool {
 
 // nodes returns all nodes, including removed ones, sorted by id.
 func (v view) nodes() (nodes []*proto.Node, err error) {
-	return recordsIn[*proto.Node](v, bucketNodes, span{})
+	return v.recordsIn[*proto.Node](bucketNodes, span{})
 }
 
 // clusterID returns the cluster's id, or an empty string if it has none yet.
@@ -264,7 +264,7 @@ func (v view) clusterID() (string, error) {
 
 // Nodes returns all nodes, including removed ones, sorted by id. Error: ErrUnavailable.
 func (s *Store) Nodes(ctx context.Context) ([]*proto.Node, error) {
-	return readCurrent(ctx, s, view.nodes)
+	return s.readCurrent(ctx, view.nodes)
 }
 
 // LocalNodes returns all nodes that this node knows, including removed ones, sorted by id, without asking other nodes.

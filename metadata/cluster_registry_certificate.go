@@ -46,14 +46,14 @@ func (c *commandTx) putRegistryCertificate(command *proto.PutRegistryCertificate
 }
 
 func (v view) registryCertificate() (*proto.RegistryCertificate, error) {
-	return recordOrEmpty[*proto.RegistryCertificate](v, bucketCluster, []byte(keyRegistryCertificate))
+	return v.recordOrEmpty[*proto.RegistryCertificate](bucketCluster, []byte(keyRegistryCertificate))
 }
 
 // RegistryCertificate returns the certificate for clients from this node's state, with revision 0 if there is none. It
 // does not ask other nodes, since clients are served without a quorum, too. It is secret. Errors: ErrCorrupt,
 // ErrClosed.
 func (s *Store) RegistryCertificate() (*proto.RegistryCertificate, error) {
-	record, err := readLocal(s, view.registryCertificate)
+	record, err := s.readLocal(view.registryCertificate)
 	return opened(s.SealKeys(), record), err
 }
 

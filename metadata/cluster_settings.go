@@ -109,7 +109,7 @@ func (s *Store) changeSettings(ctx context.Context, edit func(*proto.Settings)) 
 	if err := s.CatchUp(ctx); err != nil {
 		return err
 	}
-	stored, err := readLocal(s, view.settings)
+	stored, err := s.readLocal(view.settings)
 	if err != nil {
 		return err
 	}

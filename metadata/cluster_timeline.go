@@ -91,7 +91,7 @@ func checkTimelineEntry(entry *proto.TimelineEntry, lastID uint64) error {
 
 // trimTimeline removes the entries that ended first. Open ones stay, since the leader would write them again.
 func (c *commandTx) trimTimeline() error {
-	entries, err := recordsIn[*proto.TimelineEntry](c.view, bucketTimeline, span{})
+	entries, err := c.view.recordsIn[*proto.TimelineEntry](bucketTimeline, span{})
 	excess := len(entries) - maxTimelineEntries
 	if err != nil || excess <= 0 {
 		return err
@@ -110,15 +110,15 @@ func (c *commandTx) trimTimeline() error {
 }
 
 func (v view) timeline() (timeline Timeline, err error) {
-	timeline.Basis, err = recordOrEmpty[*proto.TimelineBasis](v, bucketCluster, []byte(keyTimelineBasis))
+	timeline.Basis, err = v.recordOrEmpty[*proto.TimelineBasis](bucketCluster, []byte(keyTimelineBasis))
 	if err == nil && timeline.Basis.Revision > 0 { // Below the level there is no bucket.
-		timeline.Entries, err = recordsIn[*proto.TimelineEntry](v, bucketTimeline, span{})
+		timeline.Entries, err = v.recordsIn[*proto.TimelineEntry](bucketTimeline, span{})
 	}
 	return timeline, err
 }
 
 // LocalTimeline returns a copy of the timeline, without asking other nodes. Errors: ErrCorrupt, ErrClosed.
-func (s *Store) LocalTimeline() (Timeline, error) { return readLocal(s, view.timeline) }
+func (s *Store) LocalTimeline() (Timeline, error) { return s.readLocal(view.timeline) }
 
 // PutTimeline changes the timeline whose revision the basis has. Errors: ErrChanged, ErrInvalid, ErrLevel, ErrUnavailable,
 // ErrOutcomeUnknown.

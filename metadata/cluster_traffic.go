@@ -39,7 +39,7 @@ func (c *commandTx) addTraffic(command *proto.AddTraffic) error {
 }
 
 func (v view) traffic() (*proto.TrafficDay, error) {
-	return recordOrEmpty[*proto.TrafficDay](v, bucketCluster, []byte(keyTraffic))
+	return v.recordOrEmpty[*proto.TrafficDay](bucketCluster, []byte(keyTraffic))
 }
 
 // LocalTraffic returns what the cluster has served, without asking other nodes. Errors: ErrLevel, ErrCorrupt, ErrClosed.
@@ -47,7 +47,7 @@ func (s *Store) LocalTraffic() (*proto.TrafficDay, error) {
 	if err := checkLevel(&proto.Command{Body: &proto.Command_AddTraffic{AddTraffic: &proto.AddTraffic{}}}, s.Level()); err != nil {
 		return nil, err
 	}
-	return readLocal(s, view.traffic)
+	return s.readLocal(view.traffic)
 }
 
 // AddTraffic records the periods that are not on record yet. Errors: ErrLevel, ErrUnavailable, ErrOutcomeUnknown.

@@ -76,7 +76,7 @@ func (s *Store) deleteImage(ctx context.Context, d Deletion) ([]Spared, error) {
 	}
 	if absent != nil && !d.Forever && done.Tags+done.Images == 0 {
 		// A script may name an index and then its platforms, which have gone with it.
-		deleted, err := readCurrent(ctx, s, func(v view) (*proto.DeletedManifest, error) { return v.deleted(d.Repository, d.Reference) })
+		deleted, err := s.readCurrent(ctx, func(v view) (*proto.DeletedManifest, error) { return v.deleted(d.Repository, d.Reference) })
 		if err != nil || deleted == nil || deleted.GetSingledOut() {
 			return nil, cmp.Or(err, absent)
 		}
@@ -105,7 +105,7 @@ func (s *Store) deleteTagForever(ctx context.Context, d Deletion) ([]Spared, err
 	if err != nil || len(digests) == 0 {
 		return nil, cmp.Or(err, absent)
 	}
-	former, err := readCurrent(ctx, s, func(v view) (map[string][]string, error) { return s.formerTags(v, repository) })
+	former, err := s.readCurrent(ctx, func(v view) (map[string][]string, error) { return s.formerTags(v, repository) })
 	if err != nil {
 		return nil, err
 	}
@@ -190,7 +190,7 @@ func (s *Store) pruneFamilies(ctx context.Context, d Deletion, families []*famil
 	}
 	prune := func(parents ...bucket) error {
 		for _, f := range families {
-			targets, err := readCurrent(ctx, s, func(v view) ([]*proto.Target, error) { return s.unneeded(v, f, parents...) })
+			targets, err := s.readCurrent(ctx, func(v view) ([]*proto.Target, error) { return s.unneeded(v, f, parents...) })
 			if err == nil {
 				err = p.run(ctx, targets)
 			}

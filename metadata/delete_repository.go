@@ -165,7 +165,7 @@ func (s *Store) deleteRepository(ctx context.Context, repository string, forever
 // checkNoImmutable refuses a repository that has an immutable tag, or signatures of an immutable image in another.
 func (s *Store) checkNoImmutable(ctx context.Context, repository string) error {
 	judge := func(v view) *commandTx { return &commandTx{view: v, policy: s.LocalPolicy(), level: s.Level()} }
-	protects, err := readCurrent(ctx, s, func(v view) (bool, error) { return judge(v).mayProtect(repository), nil })
+	protects, err := s.readCurrent(ctx, func(v view) (bool, error) { return judge(v).mayProtect(repository), nil })
 	if err != nil || !protects {
 		return err
 	}

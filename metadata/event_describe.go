@@ -14,7 +14,7 @@ import (
 const maxDetailBytes = 8 << 10
 
 func (s *Store) policyDetails(command *proto.Command) ([]string, error) {
-	current, err := readLocal(s, view.currentPolicy)
+	current, err := s.readLocal(view.currentPolicy)
 	if err != nil {
 		return nil, err
 	}

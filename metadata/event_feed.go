@@ -99,7 +99,7 @@ func (s *Store) NewestPlace() ChangePlace {
 
 // OldestPlace returns the place after which all changes are on record.
 func (s *Store) OldestPlace() (ChangePlace, error) {
-	return readLocal(s, s.FeedFor("").beginning)
+	return s.readLocal(s.FeedFor("").beginning)
 }
 
 func (f Feed) beginning(v view) (ChangePlace, error) {

@@ -53,7 +53,7 @@ func (c *commandTx) evictChanges(command *proto.EvictChanges) error {
 	var evicted [][]byte
 	var newest *proto.EvictedChange
 	for _, place := range command.GetPlaces() {
-		change, err := findRecord[*proto.Change](c.view, bucketChanges, place)
+		change, err := c.view.findRecord[*proto.Change](bucketChanges, place)
 		if err != nil {
 			return err
 		}
@@ -87,7 +87,7 @@ func (c *commandTx) adoptEviction(change *proto.Change) error {
 		return nil
 	}
 	key := evictedKey(change.GetProject())
-	evicted, err := recordOrEmpty[*proto.EvictedChange](c.view, bucketEvictedChanges, key)
+	evicted, err := c.view.recordOrEmpty[*proto.EvictedChange](bucketEvictedChanges, key)
 	if err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (v view) lastEvicted(key []byte) (*proto.EvictedChange, error) {
 	if level, err := v.Level(); err != nil || level < sharesLevel {
 		return nil, err
 	}
-	return findRecord[*proto.EvictedChange](v, bucketEvictedChanges, key)
+	return v.findRecord[*proto.EvictedChange](bucketEvictedChanges, key)
 }
 
 // changesGone returns how many changes are no longer on record.
@@ -127,7 +127,7 @@ func (v view) changesGone() (uint64, error) {
 
 // oldestChange returns nil if none is on record.
 func (v view) oldestChange() (oldest *proto.Change, err error) {
-	err = scanRecords(v, bucketChanges, span{}, func(_ []byte, change *proto.Change) error {
+	err = v.scanRecords(bucketChanges, span{}, func(_ []byte, change *proto.Change) error {
 		oldest = change
 		return errStop
 	})

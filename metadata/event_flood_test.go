@@ -71,7 +71,7 @@ func TestAFloodEvictsItsOwnChanges(t *testing.T) {
 	newest, err := s.Trail(t.Context(), TrailQuery{Limit: 1})
 	noError(t, err)
 	noError(t, restored.Import(t.Context(), &proto.Import{Changes: []*proto.Change{newest[0].Change}}))
-	if since, err := readLocal(restored, func(v view) (int64, error) { return v.completeSince("ci") }); err != nil || since < now.Add(-time.Hour).UnixMilli() {
+	if since, err := restored.readLocal(func(v view) (int64, error) { return v.completeSince("ci") }); err != nil || since < now.Add(-time.Hour).UnixMilli() {
 		t.Errorf("after a restore, history counts as complete since %d: %v", since, err)
 	}
 

@@ -161,7 +161,7 @@ func (v view) expiresChange(after ChangePlace, before int64) (expires bool, err 
 	if before == 0 {
 		return false, nil
 	}
-	err = scanRecords(v, bucketChanges, span{After: after.key()}, func(_ []byte, first *proto.Change) error {
+	err = v.scanRecords(bucketChanges, span{After: after.key()}, func(_ []byte, first *proto.Change) error {
 		expires = first.GetTimeUnixMs() < before
 		return errStop
 	})

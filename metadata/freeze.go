@@ -38,7 +38,7 @@ func (c *commandTx) freeze() (*proto.Freeze, error) {
 	if c.level < freezeLevel {
 		return &proto.Freeze{}, nil
 	}
-	return recordOrEmpty[*proto.Freeze](c.view, freezeTable.bucket, keyOf(freezeName))
+	return c.view.recordOrEmpty[*proto.Freeze](freezeTable.bucket, keyOf(freezeName))
 }
 
 func (c *commandTx) setFreeze(command *proto.SetFreeze) error {

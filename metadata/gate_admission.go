@@ -161,7 +161,7 @@ func (v view) addInherited(c *gate.Case, enough func(*gate.Case) bool) error {
 	left := maxIndexesAbove
 	return walk([]string{c.Digest}, func(digest string) ([]string, error) {
 		if digest != c.Digest {
-			above, err := findRecord[*proto.Admission](v, bucketAdmissions, keyOf(c.Repository, digest))
+			above, err := v.findRecord[*proto.Admission](bucketAdmissions, keyOf(c.Repository, digest))
 			c.Inherited = append(c.Inherited, above.GetProofs()...)
 			if err != nil || len(above.GetProofs()) > 0 && enough(c) {
 				return nil, cmp.Or(err, errStop)
@@ -229,7 +229,7 @@ func (s *Store) defineAdmissions(define defineFunc) error {
 		batch, size = &proto.Admit{}, 0
 	}
 	defer flush()
-	return visitRecords(s, bucketAdmissions, func(key string, admission *proto.Admission) {
+	return s.visitRecords(bucketAdmissions, func(key string, admission *proto.Admission) {
 		size += len(key) + pb.Size(admission)
 		admission.Repository, admission.Digest = splitRepositoryKey(key)
 		batch.Admissions = append(batch.Admissions, admission)

@@ -55,7 +55,7 @@ func (v view) banAmong(bans []*proto.Ruling, repository, digest string, now time
 
 // LocalBanAmong returns one of some bans that is about a manifest of a repository or its history, or nil.
 func (s *Store) LocalBanAmong(bans []*proto.Ruling, repository, digest string) (*proto.Ruling, error) {
-	return readLocal(s, func(v view) (*proto.Ruling, error) { return v.banAmong(bans, repository, digest, s.cfg.Now()) })
+	return s.readLocal(func(v view) (*proto.Ruling, error) { return v.banAmong(bans, repository, digest, s.cfg.Now()) })
 }
 
 // LayerSearch finds images by their layers, in this node's state.

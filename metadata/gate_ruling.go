@@ -190,7 +190,7 @@ func (v view) allRulings() (all []*proto.Ruling, _ error) {
 	if level, err := v.Level(); err != nil || level < GatesLevel {
 		return nil, err
 	}
-	return recordsIn[*proto.Ruling](v, bucketRulings, span{})
+	return v.recordsIn[*proto.Ruling](bucketRulings, span{})
 }
 
 func (m *Machine) publishRulings(v view) error {

@@ -265,7 +265,7 @@ func (s *Store) expireBefore(ctx context.Context, command *proto.Expire, rounds 
 	for range rounds {
 		// This node's state is good enough: what is not in it yet waits for the next interval. Proposing without a look
 		// would write to the log of an idle cluster forever.
-		due, err := readLocal(s, func(v view) (bool, error) { return v.expires(command) })
+		due, err := s.readLocal(func(v view) (bool, error) { return v.expires(command) })
 		if err != nil {
 			return dropped, fmt.Errorf("expire records: %w", err)
 		}

@@ -87,7 +87,7 @@ func (v view) linkFate(repository, digest string, command *proto.Expire) (fate, 
 func (v view) anyStays(repository, blob string) (kept bool, _ error) {
 	manifests, namingErr := v.digestsIn(repository, blob, bucketBlobReferences)
 	err := walk(manifests, func(digest string) ([]string, error) {
-		manifest, err := findRecord[*proto.Manifest](v, bucketManifests, keyOf(repository, digest))
+		manifest, err := v.findRecord[*proto.Manifest](bucketManifests, keyOf(repository, digest))
 		if err != nil || manifest == nil {
 			return nil, err
 		}

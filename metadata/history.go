@@ -39,7 +39,7 @@ func (v view) deleted(repository, digest string) (*proto.DeletedManifest, error)
 	if level, err := v.Level(); err != nil || level < historyLevel {
 		return nil, err
 	}
-	return findRecord[*proto.DeletedManifest](v, bucketDeleted, keyOf(repository, digest))
+	return v.findRecord[*proto.DeletedManifest](bucketDeleted, keyOf(repository, digest))
 }
 
 // anyManifest returns a manifest of the repository or of its history, without content, or nil.

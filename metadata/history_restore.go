@@ -236,7 +236,7 @@ func (s *Store) RestoreTag(ctx context.Context, wanted TagRestore) (digest strin
 		}
 	}
 	// Now that the image is there, retention takes no more of its members.
-	lost, err := readCurrent(ctx, s, func(v view) ([]*proto.Target, error) {
+	lost, err := s.readCurrent(ctx, func(v view) ([]*proto.Target, error) {
 		return s.lostMembers(v, wanted.Repository, command.GetDigest())
 	})
 	if err == nil {
@@ -355,7 +355,7 @@ func (s *Store) lastDeletion(ctx context.Context, repository string) (targets []
 	if !isName(repository) {
 		return nil, nil
 	}
-	begins, err := readLocal(s, s.historyBegins)
+	begins, err := s.readLocal(s.historyBegins)
 	if err != nil {
 		return nil, err
 	}

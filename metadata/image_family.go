@@ -86,7 +86,7 @@ func (v view) digestsIn(repository, digest string, buckets ...bucket) (all []str
 }
 
 func (v view) tagTarget(repository, name string) (*proto.Target, error) {
-	tag, err := findRecord[*proto.Tag](v, bucketTags, keyOf(repository, name))
+	tag, err := v.findRecord[*proto.Tag](bucketTags, keyOf(repository, name))
 	return &proto.Target{Tag: name, Digest: tag.GetDigest(), PushedUnixMs: tag.GetUpdatedUnixMs()}, err
 }
 

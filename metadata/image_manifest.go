@@ -356,7 +356,7 @@ func (s *Store) DeleteManifest(ctx context.Context, repository, digest string, w
 
 func (s *Store) deleteManifest(ctx context.Context, repository, digest string, wanted *proto.Precondition, forever bool) error {
 	for {
-		many, err := readLocal(s, func(v view) (bool, error) {
+		many, err := s.readLocal(func(v view) (bool, error) {
 			_, more, err := v.Suffixes(bucketTagsByManifest, span{Prefix: keyOf(repository, digest, "")}, tagsAtOnce)
 			return more, err
 		})

@@ -99,7 +99,7 @@ func (s *Store) lostParts(v view, repository string, index *proto.Manifest, arri
 
 // LostParts returns the parts that a stored index has lost, from this node's state. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) LostParts(repository string, index *proto.Manifest) ([]string, error) {
-	return readLocal(s, func(v view) ([]string, error) {
+	return s.readLocal(func(v view) ([]string, error) {
 		_, lost, err := s.lostParts(v, repository, index, index.GetCreatedUnixMs())
 		return lost, err
 	})

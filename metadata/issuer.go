@@ -59,7 +59,7 @@ func (c *commandTx) putIssuer(command *proto.PutIssuer) error {
 	if _, err := issuerTable.checkPut(c, next, next.GetRevision()); err != nil {
 		return err
 	}
-	others, err := recordsIn[*proto.Issuer](c.view, issuerTable.bucket, span{})
+	others, err := c.view.recordsIn[*proto.Issuer](issuerTable.bucket, span{})
 	if err != nil {
 		return err
 	}

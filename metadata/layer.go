@@ -52,7 +52,7 @@ func leaveOutInventory(part *proto.Import) {
 
 // layer returns a layer's state, or nil if it has none. The level must have layers.
 func (v view) layer(digest string) (*proto.LayerState, error) {
-	return findRecord[*proto.LayerState](v, bucketLayers, keyOf(digest))
+	return v.findRecord[*proto.LayerState](bucketLayers, keyOf(digest))
 }
 
 // changeLayer replaces a layer's state, and drops the old one's list. Either may be nil.

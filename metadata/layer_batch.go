@@ -47,7 +47,7 @@ func (s *Store) PutLayerStates(ctx context.Context, puts []*proto.PutLayerState)
 
 // LocalLayerBlob returns a layer's blob from this node's state. Error: ErrBlobUnknown.
 func (s *Store) LocalLayerBlob(digest string) (*proto.Blob, error) {
-	return readLocal(s, func(v view) (*proto.Blob, error) {
+	return s.readLocal(func(v view) (*proto.Blob, error) {
 		known, err := v.Has(bucketBlobs, keyOf(digest))
 		if err != nil {
 			return nil, err

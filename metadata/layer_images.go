@@ -113,7 +113,7 @@ func (v view) lastUse(repository, digest string) (ImagePlace, error) {
 // ErrRepositoryUnknown.
 func (s *Store) LocalLayeredImage(repository, digest string) (image LayeredImage, err error) {
 	states := s.newLayerStates()
-	return readLocal(s, func(v view) (LayeredImage, error) {
+	return s.readLocal(func(v view) (LayeredImage, error) {
 		manifest, err := v.manifest(repository, digest)
 		if err != nil {
 			return LayeredImage{}, err
@@ -162,7 +162,7 @@ func (s *Store) LocalLayeredImages(repository, after string) (images []LayeredIm
 // page appends the images among some manifests, and returns the digest to go on after; nil at the end.
 func (l *layerStates) page(v view, repository string, keys span, images []LayeredImage) (_ []LayeredImage, next []byte, err error) {
 	seen := 0
-	err = scanRecords(v, bucketManifests, keys, func(_ []byte, manifest *proto.Manifest) error {
+	err = v.scanRecords(bucketManifests, keys, func(_ []byte, manifest *proto.Manifest) error {
 		if _, isImage := layersOf(manifest); isImage {
 			image, err := l.image(v, repository, manifest)
 			if err != nil {
@@ -181,7 +181,7 @@ func (l *layerStates) page(v view, repository string, keys span, images []Layere
 
 // LocalTagsOf returns at most limit tags that point at a manifest, or at an index that lists it, from this node's state.
 func (s *Store) LocalTagsOf(repository, digest string, limit int) ([]string, error) {
-	return readLocal(s, func(v view) ([]string, error) { return v.tagsOf(repository, digest, limit) })
+	return s.readLocal(func(v view) ([]string, error) { return v.tagsOf(repository, digest, limit) })
 }
 
 func (v view) tagsOf(repository, digest string, limit int) (tags []string, err error) {

@@ -51,7 +51,7 @@ func (s *Store) HasPullOrder() (bool, error) {
 	if s.Level() < pullOrderLevel {
 		return false, nil
 	}
-	pending, err := readLocal(s, func(v view) (bool, error) { return v.Has(bucketCluster, []byte(keyPullOrder)) })
+	pending, err := s.readLocal(func(v view) (bool, error) { return v.Has(bucketCluster, []byte(keyPullOrder)) })
 	return !pending, err
 }
 
@@ -136,7 +136,7 @@ func (l *layerStates) addRunning(v view, after ImagePlace, slice *ImageSlice) er
 	for _, digest := range digests[:min(len(digests), layeredImagesPage)] {
 		slice.Read++
 		slice.Next = &ImagePlace{PulledUnixMs: runningPlace, Repository: after.Repository, Digest: digest}
-		manifest, err := findRecord[*proto.Manifest](v, bucketManifests, keyOf(after.Repository, digest))
+		manifest, err := v.findRecord[*proto.Manifest](bucketManifests, keyOf(after.Repository, digest))
 		var image LayeredImage
 		if manifest != nil {
 			image, err = l.image(v, after.Repository, manifest)

@@ -249,7 +249,7 @@ func (s *Store) LocalQueuedDigests(queue LayerQueue, limit int) (digests []strin
 
 // LocalProjectOfBlob returns the first element of the name of a repository that has a blob; empty if none has.
 func (s *Store) LocalProjectOfBlob(digest string) (string, error) {
-	return readLocal(s, func(v view) (string, error) {
+	return s.readLocal(func(v view) (string, error) {
 		repositories, _, err := v.Suffixes(bucketRepositoriesByBlob, span{Prefix: keyOf(digest, "")}, 1)
 		return policy.ProjectName(cmp.Or(repositories...)), err
 	})

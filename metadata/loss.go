@@ -64,7 +64,7 @@ func (c *commandTx) reviewLosses(command *proto.ReviewLosses) error {
 
 // markUnreadable records the outcome of reading a blob, in a Loss that the next review completes or drops. A refill overrules that outcome.
 func (c *commandTx) markUnreadable(digest string, unreadable bool) error {
-	loss, err := findRecord[*proto.Loss](c.view, bucketLosses, keyOf(digest))
+	loss, err := c.view.findRecord[*proto.Loss](bucketLosses, keyOf(digest))
 	if err != nil || loss.GetRefilledFrom() != "" {
 		return err
 	}
@@ -79,7 +79,7 @@ func (c *commandTx) currentLoss(digest string) (*proto.Loss, error) {
 	if err != nil || len(lost) == 0 {
 		return nil, err
 	}
-	loss, err := findRecord[*proto.Loss](c.view, bucketLosses, keyOf(digest))
+	loss, err := c.view.findRecord[*proto.Loss](bucketLosses, keyOf(digest))
 	if loss == nil || loss.GetRefilledFrom() != "" {
 		loss = &proto.Loss{Digest: digest, SinceUnixMs: c.now}
 	}
@@ -101,7 +101,7 @@ func (v view) extentsToRefill(digest string) (blob *proto.BlobRecord, lost []*pr
 	if level, err := v.Level(); err != nil || level < unreadableLevel {
 		return blob, nil, err
 	}
-	loss, err := findRecord[*proto.Loss](v, bucketLosses, keyOf(digest))
+	loss, err := v.findRecord[*proto.Loss](bucketLosses, keyOf(digest))
 	if loss.GetUnreadable() {
 		lost, err = v.bareExtents(blob.GetExtentIds())
 	}
@@ -110,7 +110,7 @@ func (v view) extentsToRefill(digest string) (blob *proto.BlobRecord, lost []*pr
 
 // lostExtents returns a blob's record, which is nil if there is none, and those of its extents that are lost.
 func (v view) lostExtents(digest string) (blob *proto.BlobRecord, lost []*proto.Extent, err error) {
-	if blob, err = findRecord[*proto.BlobRecord](v, bucketBlobs, keyOf(digest)); err != nil {
+	if blob, err = v.findRecord[*proto.BlobRecord](bucketBlobs, keyOf(digest)); err != nil {
 		return nil, nil, err
 	}
 	extents, err := v.bareExtents(blob.GetExtentIds())
@@ -198,7 +198,7 @@ func (s *Store) LocalLosses(after string, limit int) (losses []*proto.Loss, err 
 		return nil, nil
 	}
 	err = s.machine.view(func(v view) error {
-		return scanRecords(v, bucketLosses, span{After: []byte(after)}, func(_ []byte, loss *proto.Loss) error {
+		return v.scanRecords(bucketLosses, span{After: []byte(after)}, func(_ []byte, loss *proto.Loss) error {
 			if len(losses) == limit {
 				return errStop
 			}
@@ -214,7 +214,7 @@ func (s *Store) AllLocalLosses() (losses []*proto.Loss, err error) {
 	if s.Level() < LossLevel {
 		return nil, nil
 	}
-	err = visitRecords(s, bucketLosses, func(_ string, loss *proto.Loss) { losses = append(losses, loss) })
+	err = s.visitRecords(bucketLosses, func(_ string, loss *proto.Loss) { losses = append(losses, loss) })
 	return losses, err
 }
 
@@ -223,7 +223,7 @@ func (s *Store) LocalLoss(digest string) (*proto.Loss, error) {
 	if s.Level() < LossLevel || !isName(digest) {
 		return nil, nil
 	}
-	return localRecord[*proto.Loss](s, bucketLosses, keyOf(digest))
+	return s.localRecord[*proto.Loss](bucketLosses, keyOf(digest))
 }
 
 // IsWanted reports whether others should send a blob: it is lost, and the cluster's own sources have failed.
@@ -240,7 +240,7 @@ func (s *Store) IsLost(digest string) bool {
 
 // LostExtents returns those of a blob's extents that need a refill, according to this node's state. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) LostExtents(digest string) ([]*proto.Extent, error) {
-	return readLocal(s, func(v view) ([]*proto.Extent, error) {
+	return s.readLocal(func(v view) ([]*proto.Extent, error) {
 		_, lost, err := v.extentsToRefill(digest)
 		return lost, err
 	})

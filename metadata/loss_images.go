@@ -116,7 +116,7 @@ func DetailsOfLoss(change *proto.Change) (tags, tried []string) {
 
 // ImagesWith returns at most limit images that need a blob, from this node's state. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) ImagesWith(blob string, limit int) ([]BrokenImage, error) {
-	return readLocal(s, func(v view) ([]BrokenImage, error) { return v.imagesWith(blob, limit) })
+	return s.readLocal(func(v view) ([]BrokenImage, error) { return v.imagesWith(blob, limit) })
 }
 
 // ImageNamesWith returns the Names of the first images that need a blob. Errors: ErrCorrupt, ErrClosed.
@@ -157,12 +157,12 @@ func (s *Store) IsBroken(repository string, manifest *proto.Manifest) (bool, err
 
 // holdsWithDisksBack reports whether damage is found by the records, and also if the disks return that are out of reach.
 func (s *Store) holdsWithDisksBack(isDamaged func(v view, lacksDisk map[string]bool) (bool, error)) (bool, error) {
-	damaged, err := readLocal(s, func(v view) (bool, error) { return isDamaged(v, nil) })
+	damaged, err := s.readLocal(func(v view) (bool, error) { return isDamaged(v, nil) })
 	if err != nil || !damaged || s.cfg.LackingDisks == nil {
 		return damaged, err
 	}
 	lacksDisk := s.cfg.LackingDisks()
-	return readLocal(s, func(v view) (bool, error) { return isDamaged(v, lacksDisk) })
+	return s.readLocal(func(v view) (bool, error) { return isDamaged(v, lacksDisk) })
 }
 
 func (v view) lacksShards(nodes []*proto.Node) (lacks bool, err error) {
@@ -184,7 +184,7 @@ func (v view) breaksImages(blob string, lacksDisk map[string]bool) (bool, error)
 	_, lost, err := v.lostExtents(blob)
 	for _, extent := range lost {
 		for number, holder := range extent.GetHolders() {
-			node, err := findRecord[*proto.Node](v, bucketNodes, keyOf(holder))
+			node, err := v.findRecord[*proto.Node](bucketNodes, keyOf(holder))
 			isGone := node == nil || node.GetState() == proto.NodeState_NODE_STATE_REMOVED
 			if err != nil || isGone || isDamaged(extent, number) && !lacksDisk[holder] {
 				return err == nil, err
@@ -199,7 +199,7 @@ func (s *Store) isBroken(v view, repository string, top *proto.Manifest, lacksDi
 	err = walk([]string{top.GetDigest()}, func(digest string) (_ []string, err error) {
 		manifest := top
 		if digest != top.GetDigest() {
-			manifest, err = findRecord[*proto.Manifest](v, bucketManifests, keyOf(repository, digest))
+			manifest, err = v.findRecord[*proto.Manifest](bucketManifests, keyOf(repository, digest))
 		}
 		looks++
 		if err != nil || manifest == nil || looks > 1+maxExaminedParts {

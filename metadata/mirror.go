@@ -92,7 +92,7 @@ func (c *commandTx) advanceMirror(command *proto.AdvanceMirror) error {
 
 // mirrorProgress returns nil if there is no mirror of that name and id.
 func (v view) mirrorProgress(name string, id uint64) (*proto.MirrorProgress, error) {
-	progress, err := findRecord[*proto.MirrorProgress](v, bucketMirrorProgress, keyOf(name))
+	progress, err := v.findRecord[*proto.MirrorProgress](bucketMirrorProgress, keyOf(name))
 	if err != nil || progress.GetId() != id {
 		return nil, err
 	}
@@ -115,7 +115,7 @@ func (s *Store) Mirror(ctx context.Context, name string) (*proto.Mirror, error) 
 
 // MirrorProgress returns how a mirror is doing by this node's state, or nil if it is gone.
 func (s *Store) MirrorProgress(mirror *proto.Mirror) (*proto.MirrorProgress, error) {
-	return readLocal(s, func(v view) (*proto.MirrorProgress, error) { return v.mirrorProgress(mirror.GetName(), mirror.GetId()) })
+	return s.readLocal(func(v view) (*proto.MirrorProgress, error) { return v.mirrorProgress(mirror.GetName(), mirror.GetId()) })
 }
 
 // PutMirror creates a mirror, or changes the revision that it names. Errors: ErrChanged, ErrInvalid, ErrLevel, ErrUnavailable,

@@ -212,7 +212,7 @@ func (v view) project(name string) (*proto.Project, error) {
 	if level, err := v.Level(); err != nil || level < ProjectsLevel {
 		return nil, err
 	}
-	return findRecord[*proto.Project](v, bucketProjects, keyOf(name))
+	return v.findRecord[*proto.Project](bucketProjects, keyOf(name))
 }
 
 // eachProject visits all projects by name.
@@ -220,7 +220,7 @@ func (v view) eachProject(visit func(*proto.Project)) error {
 	if level, err := v.Level(); err != nil || level < ProjectsLevel {
 		return err
 	}
-	return scanRecords(v, bucketProjects, span{}, func(_ []byte, p *proto.Project) error {
+	return v.scanRecords(bucketProjects, span{}, func(_ []byte, p *proto.Project) error {
 		visit(p)
 		return nil
 	})

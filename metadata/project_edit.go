@@ -13,7 +13,7 @@ import (
 
 // LocalProject returns a project from this node's state, or nil. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) LocalProject(name string) (*proto.Project, error) {
-	return readLocal(s, func(v view) (*proto.Project, error) { return v.project(name) })
+	return s.readLocal(func(v view) (*proto.Project, error) { return v.project(name) })
 }
 
 // VisitLocalProjects calls visit for each project in this node's state, sorted by name. visit runs in a transaction, and must not wait.

@@ -45,7 +45,7 @@ func (c *commandTx) robotsOf(project string) (names []string, _ error) {
 		names, _, err = c.Suffixes(bucketRobotsByProject, span{Prefix: keyOf(project, "")}, math.MaxInt)
 		return names, err
 	}
-	err = scanRecords(c.view, bucketAccounts, span{}, func(_ []byte, account *proto.Account) error {
+	err = c.view.scanRecords(bucketAccounts, span{}, func(_ []byte, account *proto.Account) error {
 		if account.GetProject() == project {
 			names = append(names, account.GetName())
 		}

@@ -94,8 +94,8 @@ func (s *Store) LocalProvenance() ([]*proto.Provenance, error) {
 	if s.Level() < provenanceLevel {
 		return nil, nil
 	}
-	return readLocal(s, func(v view) ([]*proto.Provenance, error) {
-		return recordsIn[*proto.Provenance](v, bucketProvenance, span{})
+	return s.readLocal(func(v view) ([]*proto.Provenance, error) {
+		return v.recordsIn[*proto.Provenance](bucketProvenance, span{})
 	})
 }
 

@@ -84,7 +84,7 @@ func (v view) holdsManifest(repository, digest string) (bool, error) {
 	if runs, err := v.runs(repository, digest); err != nil || runs {
 		return runs, err
 	}
-	live, liveErr := findRecord[*proto.Manifest](v, bucketManifests, keyOf(repository, digest))
+	live, liveErr := v.findRecord[*proto.Manifest](bucketManifests, keyOf(repository, digest))
 	deleted, deletedErr := v.deleted(repository, digest)
 	if err := cmp.Or(liveErr, deletedErr); err != nil {
 		return false, err
@@ -117,7 +117,7 @@ func (v view) digestOf(repository, reference string) (string, error) {
 	if isDigest(reference) {
 		return reference, nil
 	}
-	tag, err := findRecord[*proto.Tag](v, bucketTags, keyOf(repository, reference))
+	tag, err := v.findRecord[*proto.Tag](bucketTags, keyOf(repository, reference))
 	return tag.GetDigest(), err
 }
 

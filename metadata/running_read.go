@@ -27,7 +27,7 @@ func (s *Store) LocalRunning(prefix string, after *proto.RunningImage, wanted fu
 		for s.Level() >= RunningLevel {
 			var page []*proto.RunningImage
 			err := s.machine.view(func(v view) error {
-				return scanRecords(v, bucketRunning, rest, func(_ []byte, image *proto.RunningImage) error {
+				return v.scanRecords(bucketRunning, rest, func(_ []byte, image *proto.RunningImage) error {
 					if page = append(page, image); len(page) == runningAtOnce {
 						return errStop
 					}
@@ -54,7 +54,7 @@ func (s *Store) LocalRunning(prefix string, after *proto.RunningImage, wanted fu
 
 // LocalReportedNames returns a tag or digest, and those under which its image is on lists. With earlier, a tag's former images count too.
 func (s *Store) LocalReportedNames(repository, reference string, earlier bool) ([]string, error) {
-	return readLocal(s, func(v view) ([]string, error) {
+	return s.readLocal(func(v view) ([]string, error) {
 		current, err := v.digestOf(repository, reference)
 		digests := []string{current}
 		if err == nil && earlier && s.Level() >= RunningLevel {
@@ -75,10 +75,10 @@ func (s *Store) LocalReportedNames(repository, reference string, earlier bool) (
 
 // LocalPlaces returns where a manifest runs, like "prod: shop/deployment/web". A list that is cut short ends with "and more".
 func (s *Store) LocalPlaces(repository, digest string) ([]string, error) {
-	return readLocal(s, func(v view) (places []string, _ error) {
+	return s.readLocal(func(v view) (places []string, _ error) {
 		names, err := v.reportedNames(repository, digest)
 		for i := 0; i < len(names) && err == nil; i++ {
-			err = scanRecords(v, bucketRunning, span{Prefix: keyOf(repository, names[i], "")}, func(_ []byte, image *proto.RunningImage) error {
+			err = v.scanRecords(bucketRunning, span{Prefix: keyOf(repository, names[i], "")}, func(_ []byte, image *proto.RunningImage) error {
 				if len(image.GetPlaces()) == 0 {
 					places = append(places, image.GetReporter())
 				}
@@ -101,7 +101,7 @@ func (s *Store) LocalPlaces(repository, digest string) ([]string, error) {
 
 // LocalHoldsTag reports whether reports keep a tag from rules.
 func (s *Store) LocalHoldsTag(repository, tag string) (bool, error) {
-	return readLocal(s, func(v view) (bool, error) { return v.holdsTag(repository, tag) })
+	return s.readLocal(func(v view) (bool, error) { return v.holdsTag(repository, tag) })
 }
 
 // LocalManifestsOf returns the manifests of a repository and its history that a tag, a digest or an engine's ID of an image stands for.
@@ -128,7 +128,7 @@ func (s *Store) LocalManifestsOf(repository, name string) (digests []string, err
 
 // LocalConfigs returns the digests of the configs of an image's platforms.
 func (s *Store) LocalConfigs(repository, digest string) ([]string, error) {
-	return readLocal(s, func(v view) (configs []string, _ error) {
+	return s.readLocal(func(v view) (configs []string, _ error) {
 		manifests, err := v.manifestWithParts(repository, digest)
 		for _, manifest := range manifests {
 			if blobs := manifest.GetBlobs(); len(blobs) > 0 && artifact.KindOf(manifest) == artifact.Image {
@@ -149,7 +149,7 @@ type Stock struct {
 
 // LocalStock returns how much a repository has of the image with a tag or digest.
 func (s *Store) LocalStock(repository, reference string) (Stock, error) {
-	return readLocal(s, func(v view) (stock Stock, _ error) {
+	return s.readLocal(func(v view) (stock Stock, _ error) {
 		digest, digestErr := v.digestOf(repository, reference)
 		manifests, err := v.manifestWithParts(repository, digest)
 		stock.Manifest = manifests[digest]

@@ -136,7 +136,7 @@ func (c *commandTx) adoptRunning(image *proto.RunningImage, from *proto.Followed
 	if image != nil {
 		return c.setRunning(image, true)
 	}
-	old, err := findRecord[*proto.RunningImage](c.view, bucketRunning, from.GetKey().GetKey())
+	old, err := c.view.findRecord[*proto.RunningImage](bucketRunning, from.GetKey().GetKey())
 	if err != nil || old == nil {
 		return err
 	}

@@ -49,7 +49,7 @@ func (s *Store) CountBlobsAndDisks(ctx context.Context, unhealthy func(nodeID st
 			return BlobCensus{}, fmt.Errorf("count blobs: %w", err)
 		}
 	}
-	total, err := readLocal(s, func(v view) (uint64, error) { return v.Number(bucketCluster, keyBlobCount) })
+	total, err := s.readLocal(func(v view) (uint64, error) { return v.Number(bucketCluster, keyBlobCount) })
 	if err != nil {
 		return BlobCensus{}, fmt.Errorf("count blobs: %w", err)
 	}

@@ -57,14 +57,14 @@ func (m *Machine) shardsMissingFrom(later *state.Copy) (departed []*proto.ShardR
 // extentsOfOwner returns the ids of all extents of the blob, upload or list of packages that owns an extent; none if that is gone.
 func (v view) extentsOfOwner(owned *proto.ExtentRecord) ([][]byte, error) {
 	if digest := owned.GetBlobDigest(); digest != "" {
-		blob, err := findRecord[*proto.BlobRecord](v, bucketBlobs, keyOf(digest))
+		blob, err := v.findRecord[*proto.BlobRecord](bucketBlobs, keyOf(digest))
 		return blob.GetExtentIds(), err
 	}
 	if digest := owned.GetLayerDigest(); digest != "" {
-		layer, err := findRecord[*proto.LayerState](v, bucketLayers, keyOf(digest))
+		layer, err := v.findRecord[*proto.LayerState](bucketLayers, keyOf(digest))
 		return layer.GetList().GetExtentIds(), err
 	}
-	upload, err := findRecord[*proto.UploadRecord](v, bucketUploads, keyOf(owned.GetUploadId()))
+	upload, err := v.findRecord[*proto.UploadRecord](bucketUploads, keyOf(owned.GetUploadId()))
 	if err != nil || upload == nil {
 		return nil, err
 	}
@@ -102,7 +102,7 @@ func (s *Store) Follow(digest string, id []byte) func(context.Context) ([]*proto
 // lookup waits for the newest records, since those of a node that lags name the shards that have just been missed.
 func (s *Store) lookup(owned *proto.ExtentRecord, offset uint64) func(context.Context) ([]*proto.Extent, error) {
 	return func(ctx context.Context) ([]*proto.Extent, error) {
-		return readCurrent(ctx, s, func(v view) ([]*proto.Extent, error) { return v.ownersExtentsFrom(owned, offset) })
+		return s.readCurrent(ctx, func(v view) ([]*proto.Extent, error) { return v.ownersExtentsFrom(owned, offset) })
 	}
 }
 

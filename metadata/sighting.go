@@ -82,7 +82,7 @@ func (c *commandTx) noteSightings(command *proto.NoteSightings) error {
 		if i == MaxSightingsAtOnce || !isNamed || pb.Size(next) > maxSightingBytes {
 			return invalid("sighting %d, of %.300q", i+1, next.GetRepository())
 		}
-		old, err := findRecord[*proto.Sighting](c.view, bucketSightings, sightingKey(next))
+		old, err := c.view.findRecord[*proto.Sighting](bucketSightings, sightingKey(next))
 		switch {
 		case err != nil:
 		case c.command.GetFromBackup():
@@ -130,7 +130,7 @@ func (c *commandTx) replaceSighting(old, next *proto.Sighting) (err error) {
 }
 
 func (c *commandTx) adoptSighting(next *proto.Sighting, from *proto.FollowedRecord) error {
-	old, err := findRecord[*proto.Sighting](c.view, bucketSightings, from.GetKey().GetKey())
+	old, err := c.view.findRecord[*proto.Sighting](bucketSightings, from.GetKey().GetKey())
 	if err != nil {
 		return err
 	}

@@ -25,8 +25,8 @@ func (s *Store) LocalSighting(repository, reference, source string) (*proto.Sigh
 	if s.Level() < SightingsLevel {
 		return sighting, nil
 	}
-	stored, err := readLocal(s, func(v view) (*proto.Sighting, error) {
-		return findRecord[*proto.Sighting](v, bucketSightings, sightingKey(sighting))
+	stored, err := s.readLocal(func(v view) (*proto.Sighting, error) {
+		return v.findRecord[*proto.Sighting](bucketSightings, sightingKey(sighting))
 	})
 	return cmp.Or(stored, sighting), err
 }
@@ -52,7 +52,7 @@ func (s *Store) LocalSightedAfter(repository string) (string, error) {
 	if s.Level() < SightingsLevel {
 		return "", nil
 	}
-	return readLocal(s, func(v view) (string, error) {
+	return s.readLocal(func(v view) (string, error) {
 		keys, _, err := v.Suffixes(bucketSightings, span{After: behindKeysOf(repository)}, 1)
 		next, _ := splitRepositoryKey(cmp.Or(keys...))
 		return next, err
@@ -99,11 +99,11 @@ func (v view) isWithdrawn(repository, digest string) (bool, error) {
 	if level, err := v.Level(); err != nil || level < SightingsLevel {
 		return false, err
 	}
-	all, err := recordsIn[*proto.Sighting](v, bucketSightings, span{Prefix: keyOf(repository, digest, "")})
+	all, err := v.recordsIn[*proto.Sighting](bucketSightings, span{Prefix: keyOf(repository, digest, "")})
 	return slices.ContainsFunc(all, func(s *proto.Sighting) bool { return s.GetWithdrawnUnixMs() != 0 }), err
 }
 
 // LocalIsWithdrawn reports whether the upstream of an image, or the source of its mirror, has withdrawn it.
 func (s *Store) LocalIsWithdrawn(repository, digest string) (bool, error) {
-	return readLocal(s, func(v view) (bool, error) { return v.isWithdrawn(repository, digest) })
+	return s.readLocal(func(v view) (bool, error) { return v.isWithdrawn(repository, digest) })
 }

@@ -23,7 +23,7 @@ var keyStandbyProgress = declareKey("standby-progress", StandbyLevel, &proto.Sta
 func init() { declareCommand((*commandTx).adoptRecords, commandKind{level: StandbyLevel}) }
 
 func (v view) standbyProgress() (*proto.StandbyProgress, error) {
-	return recordOrEmpty[*proto.StandbyProgress](v, bucketCluster, []byte(keyStandbyProgress))
+	return v.recordOrEmpty[*proto.StandbyProgress](bucketCluster, []byte(keyStandbyProgress))
 }
 
 // adoptRecords refuses the late command of an earlier leader, which would bring old values back.
@@ -93,7 +93,7 @@ func (c *commandTx) copyRecord(from *proto.FollowedRecord) error {
 
 // LocalStandbyProgress returns how far this standby has come.
 func (s *Store) LocalStandbyProgress() (*proto.StandbyProgress, error) {
-	return readLocal(s, view.standbyProgress)
+	return s.readLocal(view.standbyProgress)
 }
 
 // Adopt makes records equal to the primary's, in as many commands as that takes, and raises the sequence of the progress. The progress
@@ -129,7 +129,7 @@ func (s *Store) sealFollowed(followed *proto.FollowedRecord) error {
 	if err := pb.Unmarshal(followed.GetValue(), record); err != nil {
 		return fmt.Errorf("%w: the primary's record %q of the kind %q can't be decoded", ErrInvalid, key, k.name())
 	}
-	_, err := readLocal(s, func(v view) (bool, error) { return v.Record(bucket(k.Bucket), key, own) })
+	_, err := s.readLocal(func(v view) (bool, error) { return v.Record(bucket(k.Bucket), key, own) })
 	if err != nil {
 		return err
 	}
@@ -220,7 +220,7 @@ func (v view) hasSoundBlob(digest string) (bool, error) {
 
 // LocalHasSoundBlob reports whether this node knows that the cluster can read a blob.
 func (s *Store) LocalHasSoundBlob(digest string) bool {
-	sound, err := readLocal(s, func(v view) (bool, error) { return v.hasSoundBlob(digest) })
+	sound, err := s.readLocal(func(v view) (bool, error) { return v.hasSoundBlob(digest) })
 	return err == nil && sound
 }
 
@@ -228,7 +228,7 @@ func (s *Store) LocalHasSoundBlob(digest string) bool {
 func (s *Store) LocalLostLayer() (digest string, _ error) {
 	lost, err := s.FindLostBlobs(context.Background())
 	for _, digest := range slices.Sorted(maps.Keys(lost)) {
-		linked, err := readLocal(s, func(v view) (bool, error) { return v.HasPrefix(bucketRepositoriesByBlob, keyOf(digest, "")) })
+		linked, err := s.readLocal(func(v view) (bool, error) { return v.HasPrefix(bucketRepositoriesByBlob, keyOf(digest, "")) })
 		if err != nil || linked {
 			return digest, err
 		}

@@ -22,9 +22,9 @@ func (s *Store) LocalShortNameDoubt(cached string) (string, error) {
 	if isPrimary(site) {
 		return "", nil
 	}
-	return readLocal(s, func(v view) (string, error) {
+	return s.readLocal(func(v view) (string, error) {
 		progress, progressErr := v.standbyProgress()
-		repository, err := findRecord[*proto.Repository](v, bucketRepositories, keyOf(cached))
+		repository, err := v.findRecord[*proto.Repository](bucketRepositories, keyOf(cached))
 		if err := errors.Join(progressErr, err); err != nil || wasThereWhenWhole(repository, site, progress) {
 			return "", err
 		}

@@ -70,7 +70,7 @@ func sumOfHashes(hashes []*proto.KeyHash) (sum uint64) {
 // LocalRangeHashes describes the next records of a kind. After the last record comes an empty range without an end.
 func (s *Store) LocalRangeHashes(kind string, after []byte) (*proto.RangeHashes, error) {
 	const limit = rangeRecords * rangesAtOnce
-	hashes, err := readLocal(s, func(v view) ([]*proto.KeyHash, error) { return v.ownHashes(kind, s.LocalSite(), after, nil, limit) })
+	hashes, err := s.readLocal(func(v view) ([]*proto.KeyHash, error) { return v.ownHashes(kind, s.LocalSite(), after, nil, limit) })
 	described := &proto.RangeHashes{Kind: kind, After: after}
 	for part := range slices.Chunk(hashes, rangeRecords) {
 		described.Ranges = append(described.Ranges, &proto.KeyHash{Key: part[len(part)-1].GetKey(), Hash: sumOfHashes(part)})
@@ -111,7 +111,7 @@ func (r *recordsReader) compare() error {
 
 // LocalDifference returns the keys in a listed range whose records this cluster lacks or has otherwise, and those that only it has.
 func (s *Store) LocalDifference(kind string, listing *proto.RangeListing) (lacking, extra []*proto.FollowedKey, _ error) {
-	own, err := readLocal(s, func(v view) ([]*proto.KeyHash, error) {
+	own, err := s.readLocal(func(v view) ([]*proto.KeyHash, error) {
 		return v.ownHashes(kind, s.LocalSite(), listing.GetAfter(), listing.GetLast(), math.MaxInt)
 	})
 	unmatched := map[string]uint64{}

@@ -100,7 +100,7 @@ func shareUsage(usage *proto.Usage, _ *proto.Site) bool {
 
 func (c *commandTx) adoptUsage(shared *proto.Usage, from *proto.FollowedRecord) error {
 	key := from.GetKey().GetKey()
-	own, err := findRecord[*proto.Usage](c.view, bucketUsage, key)
+	own, err := c.view.findRecord[*proto.Usage](bucketUsage, key)
 	if err != nil || own == nil || shared == nil {
 		return err
 	}

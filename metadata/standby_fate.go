@@ -20,7 +20,7 @@ const maxKeeps = 2048
 func (s *Store) DescribeOwn(ctx context.Context, keys []*proto.FollowedKey) (records []*proto.StrandedRecord, _ error) {
 	var names []recordName
 	for _, key := range keys {
-		record, err := readLocal(s, func(v view) (*proto.StrandedRecord, error) { return s.describeOwn(v, key) })
+		record, err := s.readLocal(func(v view) (*proto.StrandedRecord, error) { return s.describeOwn(v, key) })
 		if err != nil {
 			return nil, err
 		}
@@ -131,7 +131,7 @@ func (s *Store) noteReported(record *proto.StrandedRecord) error {
 		return nil
 	}
 	return s.machine.view(func(v view) error {
-		listed, err := findRecord[*proto.StrandedRecord](v, bucketStranded, strandedKey(record))
+		listed, err := v.findRecord[*proto.StrandedRecord](bucketStranded, strandedKey(record))
 		record.Reported = listed.GetReported() && listed.GetUnixMs() == record.GetUnixMs()
 		record.OnlyMembers = record.GetReported() && listed.GetOnlyMembers()
 		return err
@@ -156,7 +156,7 @@ func (s *Store) Fates(ctx context.Context, records []*proto.StrandedRecord) (fat
 		return nil, err
 	}
 	for _, record := range records {
-		fate, err := readLocal(s, func(v view) (*proto.RecordFate, error) { return s.fateOf(v, past, record) })
+		fate, err := s.readLocal(func(v view) (*proto.RecordFate, error) { return s.fateOf(v, past, record) })
 		if err != nil {
 			return nil, err
 		}

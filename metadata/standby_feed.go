@@ -192,7 +192,7 @@ func (r *recordsReader) readTrail() error {
 		r.answer.TrailPlace = ChangePlace{r.site.GetPromotion().GetLogIndex(), 0}.key()
 	}
 	total := 0
-	return scanRecords(r.view, bucketChanges, span{After: r.answer.GetTrailPlace()}, func(key []byte, change *proto.Change) error {
+	return r.view.scanRecords(bucketChanges, span{After: r.answer.GetTrailPlace()}, func(key []byte, change *proto.Change) error {
 		if total += pb.Size(change); total > answerBytes && len(r.answer.GetTrail()) > 0 {
 			r.answer.MoreTrail = true
 			return errStop

@@ -212,7 +212,7 @@ func (s *Store) RepeatRevocations(ctx context.Context, theirs *proto.StrandedRec
 		return nil, false, err
 	}
 	key := theirs.GetKey().GetKey()
-	own, err := readLocal(s, func(v view) (pb.Message, error) {
+	own, err := s.readLocal(func(v view) (pb.Message, error) {
 		value, found, err := v.Value(bucket(k.Bucket), key)
 		if err != nil || !found || k.Message == nil {
 			return nil, err

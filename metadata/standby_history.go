@@ -30,7 +30,7 @@ func (c *commandTx) isStranded(from *proto.FollowedRecord) (bool, error) {
 // retireManifest moves a manifest into history, if the repository has it.
 func (c *commandTx) retireManifest(from *proto.FollowedRecord) error {
 	repository, digest := namesOf(from)
-	manifest, err := findRecord[*proto.Manifest](c.view, bucketManifests, keyOf(repository, digest))
+	manifest, err := c.view.findRecord[*proto.Manifest](bucketManifests, keyOf(repository, digest))
 	if err != nil || manifest == nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (c *commandTx) recordStranding(repository, digest string) error {
 }
 
 func (v view) hasStrandedIn(project string) (found bool, _ error) {
-	err := scanRecords(v, bucketDeleted, span{Prefix: []byte(project)}, func(rest []byte, deleted *proto.DeletedManifest) error {
+	err := v.scanRecords(bucketDeleted, span{Prefix: []byte(project)}, func(rest []byte, deleted *proto.DeletedManifest) error {
 		if found = deleted.GetStranded() && (rest[0] == '/' || rest[0] == separator); found {
 			return errStop
 		}

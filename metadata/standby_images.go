@@ -202,7 +202,7 @@ func (c *commandTx) adoptManifest(manifest *proto.Manifest, from *proto.Followed
 			return err
 		}
 	}
-	old, err := findRecord[*proto.Manifest](c.view, bucketManifests, keyOf(repository, digest))
+	old, err := c.view.findRecord[*proto.Manifest](bucketManifests, keyOf(repository, digest))
 	switch {
 	case err != nil || pb.Equal(old, manifest):
 		return err
@@ -238,7 +238,7 @@ func (c *commandTx) adoptTag(tag *proto.Tag, from *proto.FollowedRecord) error {
 		}
 		return errors.Join(c.putTag(repository, name, tag), c.recheckManifest(repository, tag.GetDigest()))
 	}
-	old, err := findRecord[*proto.Tag](c.view, bucketTags, keyOf(repository, name))
+	old, err := c.view.findRecord[*proto.Tag](bucketTags, keyOf(repository, name))
 	if err != nil || old == nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 // noteSites lists a standby under its token, and the primary too unless a token has it.
 func (c *commandTx) noteSites(report *proto.StandbyReport) error {
 	primary := report.GetPrimary()
-	tokens, err := recordsIn[*proto.StandbyToken](c.view, standbyTokenTable.bucket, span{})
+	tokens, err := c.view.recordsIn[*proto.StandbyToken](standbyTokenTable.bucket, span{})
 	if err != nil || primary == nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (c *commandTx) forgetSite(command *proto.ForgetSite) error {
 	if !isName(command.GetCluster()) {
 		return invalid("cluster %.80q", command.GetCluster())
 	}
-	tokens, err := recordsIn[*proto.StandbyToken](c.view, standbyTokenTable.bucket, span{})
+	tokens, err := c.view.recordsIn[*proto.StandbyToken](standbyTokenTable.bucket, span{})
 	if err != nil {
 		return err
 	}

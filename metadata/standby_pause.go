@@ -28,8 +28,8 @@ func (c *commandTx) pauseAll(settings *proto.Settings) error {
 	if err := c.put(bucketCluster, []byte(keySettings), settings); err != nil || c.level < RescueLevel {
 		return err
 	}
-	mirrors, mirrorsErr := recordsIn[*proto.Mirror](c.view, mirrorTable.bucket, span{})
-	hooks, hooksErr := recordsIn[*proto.Webhook](c.view, webhookTable.bucket, span{})
+	mirrors, mirrorsErr := c.view.recordsIn[*proto.Mirror](mirrorTable.bucket, span{})
+	hooks, hooksErr := c.view.recordsIn[*proto.Webhook](webhookTable.bucket, span{})
 	if err := errors.Join(mirrorsErr, hooksErr); err != nil {
 		return err
 	}

@@ -62,11 +62,11 @@ func apartSince(promotion *proto.SitePromotion, theirs *proto.StrandedRecord) in
 
 // trailIsWhole reports whether the trail has all changes since a time. What it has from a former primary may have lost its beginning.
 func (v view) trailIsWhole(promotion *proto.SitePromotion, unixMS int64) (whole bool, _ error) {
-	evictions, err := recordsIn[*proto.EvictedChange](v, bucketEvictedChanges, span{})
+	evictions, err := v.recordsIn[*proto.EvictedChange](bucketEvictedChanges, span{})
 	if err != nil || slices.ContainsFunc(evictions, func(last *proto.EvictedChange) bool { return last.GetTimeUnixMs() >= unixMS }) {
 		return false, err
 	}
-	err = scanRecords(v, bucketChanges, span{}, func(_ []byte, first *proto.Change) error {
+	err = v.scanRecords(bucketChanges, span{}, func(_ []byte, first *proto.Change) error {
 		whole = first.GetTimeUnixMs() <= unixMS || first.GetSerial() == 1 && promotion.GetUnixMs() <= unixMS
 		return errStop
 	})
@@ -147,12 +147,12 @@ func (v view) isUsedSince(repository, digest string, unixMS int64) (used bool, _
 	used = activity.GetConfirmedUnixMs() > unixMS
 	within := span{Prefix: keyOf(repository, digest, "")}
 	tagsErr := v.Scan(bucketTagsByManifest, within, func(name, _ []byte) error {
-		tag, err := findRecord[*proto.Tag](v, bucketTags, keyOf(repository, string(name)))
+		tag, err := v.findRecord[*proto.Tag](bucketTags, keyOf(repository, string(name)))
 		used = used || tag.GetUpdatedUnixMs() > unixMS
 		return err
 	})
 	parentsErr := v.Scan(bucketManifestParents, within, func(parent, _ []byte) error {
-		index, err := findRecord[*proto.Manifest](v, bucketManifests, keyOf(repository, string(parent)))
+		index, err := v.findRecord[*proto.Manifest](bucketManifests, keyOf(repository, string(parent)))
 		used = used || index.GetCreatedUnixMs() >= unixMS
 		return err
 	})
@@ -173,7 +173,7 @@ func (s *Store) RepeatRemoval(ctx context.Context, record *proto.StrandedRecord)
 }
 
 func (s *Store) remove(ctx context.Context, record *proto.StrandedRecord) error {
-	own, err := readLocal(s, func(v view) (*proto.StrandedRecord, error) { return s.describeOwn(v, record.GetKey()) })
+	own, err := s.readLocal(func(v view) (*proto.StrandedRecord, error) { return s.describeOwn(v, record.GetKey()) })
 	if err != nil || own.GetRemoved() && !record.GetForever() {
 		return err
 	}

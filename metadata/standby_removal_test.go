@@ -36,7 +36,7 @@ func TestLateWriteRefusesARepeatedRemoval(t *testing.T) {
 			theirs := &proto.StrandedRecord{Key: &proto.FollowedKey{Kind: string(c.kind), Key: c.key}, Removed: true, Forever: true}
 			err := errors.Join(s.InitCluster(t.Context(), "cluster"), push(s, "app", "v1"), push(s, "untagged"),
 				s.PutAccount(t.Context(), &proto.Account{Name: "lea", Kind: proto.AccountKind_ACCOUNT_KIND_USER}, nil))
-			hash, hashErr := readLocal(s, func(v view) (uint64, error) { return v.hashOf(theirs.GetKey()) })
+			hash, hashErr := s.readLocal(func(v view) (uint64, error) { return v.hashOf(theirs.GetKey()) })
 			seen := &proto.Unchanged{Key: theirs.GetKey(), Hash: hash, SinceUnixMs: s.commandTime().UnixMilli()}
 			if isWritten {
 				err = errors.Join(err, c.write(s))
@@ -70,7 +70,7 @@ func TestInheritedGapInTheTrailCountsAsAWrite(t *testing.T) {
 		c.first.Serial, c.first.Action = 1, proto.ChangeAction_CHANGE_ACTION_COLLECTED
 		noError(t, s.Import(t.Context(), &proto.Import{Changes: []*proto.Change{c.first}}))
 		theirs := &proto.StrandedRecord{Key: &proto.FollowedKey{Kind: string(bucketAccounts), Key: keyOf("lea")}, UnixMs: later, PartedUnixMs: parted}
-		unchanged, err := readLocal(s, func(v view) (bool, error) {
+		unchanged, err := s.readLocal(func(v view) (bool, error) {
 			return v.isUnchanged(&proto.SitePromotion{UnixMs: c.promoted}, nil, nil, theirs)
 		})
 		if err != nil || unchanged != c.unchanged {

@@ -47,7 +47,7 @@ func shareMirrorProgress(progress *proto.MirrorProgress, _ *proto.Site) bool {
 
 func (c *commandTx) adoptAccount(account *proto.Account, from *proto.FollowedRecord) error {
 	key := from.GetKey().GetKey()
-	old, err := findRecord[*proto.Account](c.view, bucketAccounts, key)
+	old, err := c.view.findRecord[*proto.Account](bucketAccounts, key)
 	if err != nil {
 		return err
 	}
@@ -86,7 +86,7 @@ func (c *commandTx) removeProject(project *proto.Project) error {
 
 func (c *commandTx) adoptProject(project *proto.Project, from *proto.FollowedRecord) error {
 	key := from.GetKey().GetKey()
-	old, err := findRecord[*proto.Project](c.view, bucketProjects, key)
+	old, err := c.view.findRecord[*proto.Project](bucketProjects, key)
 	if err != nil || project == nil && old == nil {
 		return err
 	}

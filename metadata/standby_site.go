@@ -177,7 +177,7 @@ func (s *Store) PutSite(ctx context.Context, put *proto.PutSite) error {
 func (s *Store) LocalChangesSince(logIndex uint64) (first []*proto.Change, count uint64, err error) {
 	after := ChangePlace{logIndex, math.MaxUint32}
 	err = s.machine.view(func(v view) error {
-		return scanRecords(v, bucketChanges, span{After: after.key()}, func(_ []byte, change *proto.Change) error {
+		return v.scanRecords(bucketChanges, span{After: after.key()}, func(_ []byte, change *proto.Change) error {
 			if change.GetImported() || change.GetTagged() { // The change of its tag follows.
 				return nil
 			}

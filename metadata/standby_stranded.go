@@ -58,7 +58,7 @@ func (c *commandTx) putStranded(command *proto.PutStranded) error {
 		change = c.releaseStranded
 	}
 	for _, record := range command.GetRecords() {
-		old, err := findRecord[*proto.StrandedRecord](c.view, bucketStranded, strandedKey(record))
+		old, err := c.view.findRecord[*proto.StrandedRecord](bucketStranded, strandedKey(record))
 		if err == nil {
 			err = change(old, record)
 		}
@@ -143,9 +143,9 @@ func (c *commandTx) checkUnrestricted(repository, digest string) error {
 	if pinned, err := c.isPinned(repository, digest); err != nil || !pinned {
 		return err
 	}
-	record, recordErr := findRecord[*proto.StrandedRecord](c.view, bucketStranded, keyOf(string(bucketManifests), repository, digest, digest))
+	record, recordErr := c.view.findRecord[*proto.StrandedRecord](bucketStranded, keyOf(string(bucketManifests), repository, digest, digest))
 	var bans []*proto.Ruling
-	bansErr := scanRecords(c.view, bucketStranded, span{Prefix: keyOf(string(bucketRulings), "")}, func(_ []byte, ruling *proto.StrandedRecord) error {
+	bansErr := c.view.scanRecords(bucketStranded, span{Prefix: keyOf(string(bucketRulings), "")}, func(_ []byte, ruling *proto.StrandedRecord) error {
 		if ruling.GetBan() != nil {
 			bans = append(bans, ruling.GetBan())
 		}
@@ -172,7 +172,7 @@ func (s *Store) defineStranded(define defineFunc) error {
 	if s.Level() < RescueLevel {
 		return nil
 	}
-	return visitRecords(s, bucketStranded, func(_ string, record *proto.StrandedRecord) { define(repositoryOf(record), record) })
+	return s.visitRecords(bucketStranded, func(_ string, record *proto.StrandedRecord) { define(repositoryOf(record), record) })
 }
 
 // PutStranded changes the list, in as many commands as that takes. Errors: ErrChanged, ErrLevel, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
@@ -208,7 +208,7 @@ func (s *Store) LocalStranded(kind string, after *proto.StrandedRecord, limit in
 		within.After = strandedKey(after)[len(within.Prefix):]
 	}
 	err = s.machine.view(func(v view) error {
-		return scanRecords(v, bucketStranded, within, func(_ []byte, record *proto.StrandedRecord) error {
+		return v.scanRecords(bucketStranded, within, func(_ []byte, record *proto.StrandedRecord) error {
 			if len(records) == limit {
 				return errStop
 			}
@@ -221,7 +221,7 @@ func (s *Store) LocalStranded(kind string, after *proto.StrandedRecord, limit in
 
 // LocalKeptManifest returns a manifest of a repository or its history, with its bytes unless they are in a blob. Error: ErrManifestUnknown.
 func (s *Store) LocalKeptManifest(repository, digest string) (*proto.Manifest, error) {
-	return readLocal(s, func(v view) (*proto.Manifest, error) {
+	return s.readLocal(func(v view) (*proto.Manifest, error) {
 		manifest, _, err := v.anyManifest(repository, digest)
 		if err != nil || manifest == nil {
 			return nil, cmp.Or(err, ErrManifestUnknown)

@@ -19,13 +19,13 @@ func copyKind(t *testing.T, from, to *Store, kind string) int {
 			t.Fatal(kind, err)
 		}
 	}
-	hashes, err := readLocal(from, func(v view) ([]*proto.KeyHash, error) { return v.hashes(kind, nil, nil, nil, math.MaxInt) })
+	hashes, err := from.readLocal(func(v view) ([]*proto.KeyHash, error) { return v.hashes(kind, nil, nil, nil, math.MaxInt) })
 	must(err)
 	lacking, extra, err := to.LocalDifference(kind, &proto.RangeListing{Records: hashes})
 	must(err)
 	var records []*proto.FollowedRecord
 	for _, key := range append(lacking, extra...) {
-		record, err := readLocal(from, func(v view) (*proto.FollowedRecord, error) { return followedKinds()[kind].read(v, key.GetKey(), nil) })
+		record, err := from.readLocal(func(v view) (*proto.FollowedRecord, error) { return followedKinds()[kind].read(v, key.GetKey(), nil) })
 		must(err)
 		records = append(records, record)
 	}

@@ -69,7 +69,7 @@ func (c *commandTx) deleteStandbyToken(command *proto.DeleteStandbyToken) error 
 	if !isName(command.GetName()) {
 		return invalid("standby token %q", command.GetName())
 	}
-	reports, err := recordsIn[*proto.StandbyReport](c.view, standbyReportTable.bucket, span{})
+	reports, err := c.view.recordsIn[*proto.StandbyReport](standbyReportTable.bucket, span{})
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (c *commandTx) putStandbyReport(command *proto.PutStandbyReport) error {
 	if valid, err := c.Has(standbyTokenTable.bucket, keyOf(next.GetToken())); err != nil || !valid {
 		return cmp.Or(err, refuse(proto.Refusal_REFUSAL_CHANGED, "standby token %s", next.GetToken()))
 	}
-	old, err := findRecord[*proto.StandbyReport](c.view, standbyReportTable.bucket, keyOf(next.GetName()))
+	old, err := c.view.findRecord[*proto.StandbyReport](standbyReportTable.bucket, keyOf(next.GetName()))
 	if err == nil && old == nil {
 		err = standbyReportTable.checkRoom(c)
 	}

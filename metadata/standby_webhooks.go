@@ -47,7 +47,7 @@ func (c *commandTx) handOverEvents(old, next *proto.Site) error {
 	if !isPrimary(next) || isPrimary(old) || old.GetYielded() { // After yielding, they have gone on with this site's own events.
 		return nil
 	}
-	hooks, err := recordsIn[*proto.Webhook](c.view, webhookTable.bucket, span{})
+	hooks, err := c.view.recordsIn[*proto.Webhook](webhookTable.bucket, span{})
 	if err != nil {
 		return err
 	}
@@ -62,7 +62,7 @@ func (c *commandTx) handOverEvents(old, next *proto.Site) error {
 // dropOwedEvents makes all webhooks go on with the next change, and counts the events that they miss. Unless the site was sending, the
 // changes that are too old to be read are the primary's, and don't count.
 func (c *commandTx) dropOwedEvents(wasSending bool) error {
-	all, err := recordsIn[*proto.WebhookProgress](c.view, bucketWebhookProgress, span{})
+	all, err := c.view.recordsIn[*proto.WebhookProgress](bucketWebhookProgress, span{})
 	if err != nil || len(all) == 0 {
 		return err
 	}

@@ -141,7 +141,7 @@ func (t *table[R]) load(m *Machine, v view) error {
 	var records []R
 	level, err := v.Level()
 	if err == nil && level >= t.level {
-		records, err = recordsIn[R](v, t.bucket, span{})
+		records, err = v.recordsIn[R](t.bucket, span{})
 	}
 	if err == nil {
 		t.publish(m, allOpened(v.keys, records))

@@ -36,7 +36,7 @@ func newMessage[M pb.Message]() M {
 }
 
 // findRecord returns the message stored under key, or nil if there is none.
-func findRecord[M pb.Message](v view, b bucket, key []byte) (none M, _ error) {
+func (v view) findRecord[M pb.Message](b bucket, key []byte) (none M, _ error) {
 	record := newMessage[M]()
 	if found, err := v.Record(b, key, record); err != nil || !found {
 		return none, err
@@ -45,7 +45,7 @@ func findRecord[M pb.Message](v view, b bucket, key []byte) (none M, _ error) {
 }
 
 // recordsIn decodes all messages of a span, in the order of their keys.
-func recordsIn[M pb.Message](v view, b bucket, s span) (records []M, err error) {
+func (v view) recordsIn[M pb.Message](b bucket, s span) (records []M, err error) {
 	err = v.Scan(b, s, func(key, value []byte) error {
 		record := newMessage[M]()
 		records = append(records, record)
@@ -55,7 +55,7 @@ func recordsIn[M pb.Message](v view, b bucket, s span) (records []M, err error) 
 }
 
 // scanRecords is like Scan, but decodes each record for visit.
-func scanRecords[M pb.Message](v view, b bucket, s span, visit func(rest []byte, record M) error) error {
+func (v view) scanRecords[M pb.Message](b bucket, s span, visit func(rest []byte, record M) error) error {
 	return v.Scan(b, s, func(rest, value []byte) error {
 		record := newMessage[M]()
 		if err := state.Decode(b, rest, value, record); err != nil {
@@ -66,7 +66,7 @@ func scanRecords[M pb.Message](v view, b bucket, s span, visit func(rest []byte,
 }
 
 // recordOrEmpty returns the record of a key, or an empty record if there is none.
-func recordOrEmpty[M pb.Message](v view, b bucket, key []byte) (M, error) {
+func (v view) recordOrEmpty[M pb.Message](b bucket, key []byte) (M, error) {
 	record := newMessage[M]()
 	_, err := v.Record(b, key, record)
 	return record, err

@@ -132,7 +132,7 @@ func (s *Store) read(ctx context.Context, read func(view) error) error {
 }
 
 // readCurrent is Store.read for a function that returns a value.
-func readCurrent[T any](ctx context.Context, s *Store, read func(view) (T, error)) (found T, err error) {
+func (s *Store) readCurrent[T any](ctx context.Context, read func(view) (T, error)) (found T, err error) {
 	err = s.read(ctx, func(v view) error {
 		found, err = read(v)
 		return err
@@ -141,7 +141,7 @@ func readCurrent[T any](ctx context.Context, s *Store, read func(view) (T, error
 }
 
 // readLocal returns what read finds in this node's state, without asking other nodes.
-func readLocal[T any](s *Store, read func(view) (T, error)) (found T, err error) {
+func (s *Store) readLocal[T any](read func(view) (T, error)) (found T, err error) {
 	err = s.machine.view(func(v view) error {
 		found, err = read(v)
 		return err
@@ -150,8 +150,8 @@ func readLocal[T any](s *Store, read func(view) (T, error)) (found T, err error)
 }
 
 // localRecord returns the record of a key in this node's state, or nil if there is none.
-func localRecord[M pb.Message](s *Store, b bucket, key []byte) (M, error) {
-	return readLocal(s, func(v view) (M, error) { return findRecord[M](v, b, key) })
+func (s *Store) localRecord[M pb.Message](b bucket, key []byte) (M, error) {
+	return s.readLocal(func(v view) (M, error) { return v.findRecord[M](b, key) })
 }
 
 // readFunc is one of Store.read, Store.readContent and Store.readNamed.

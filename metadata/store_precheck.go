@@ -21,7 +21,7 @@ func (s *Store) Precheck(command *proto.Command) error {
 
 // LocalFirstBelow returns a repository of this node's state that has an upstream's prefix; empty if there is none.
 func (s *Store) LocalFirstBelow(upstream string) (string, error) {
-	return readLocal(s, func(v view) (string, error) { return v.firstBelow(upstream) })
+	return s.readLocal(func(v view) (string, error) { return v.firstBelow(upstream) })
 }
 
 // DeleteEmptyUpstream deletes an upstream that has no repositories. Errors: ErrChanged if it has some or is gone, ErrLevel,

@@ -55,7 +55,7 @@ func (s *Store) eachRecordPaced(ctx context.Context, restFactor int, b bucket, p
 }
 
 // visitRecords decodes all of this node's records in a bucket, a page in each transaction.
-func visitRecords[M pb.Message](s *Store, b bucket, visit func(key string, record M)) error {
+func (s *Store) visitRecords[M pb.Message](b bucket, visit func(key string, record M)) error {
 	return s.eachRecord(context.Background(), b, nil, decoding(b, func(_ view, key string, record M) error {
 		visit(key, record)
 		return nil

@@ -187,7 +187,7 @@ func (s *Store) checkExtentCount(id string, more int) error {
 	if id == "" || more == 0 {
 		return nil
 	}
-	record, err := localRecord[*proto.UploadRecord](s, bucketUploads, keyOf(id))
+	record, err := s.localRecord[*proto.UploadRecord](bucketUploads, keyOf(id))
 	if err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ func (c *commandTx) putUpstream(command *proto.PutUpstream) error {
 	if _, err := upstreamTable.unchanged(c, name, next.GetRevision()); err != nil {
 		return err
 	}
-	all, err := recordsIn[*proto.Upstream](c.view, upstreamTable.bucket, span{})
+	all, err := c.view.recordsIn[*proto.Upstream](upstreamTable.bucket, span{})
 	if err != nil {
 		return err
 	}

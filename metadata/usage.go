@@ -188,7 +188,7 @@ func (c *commandTx) grownUsage(scope policy.Scope) (*proto.Usage, error) {
 }
 
 func (v view) scopeUsage(scope policy.Scope) (*proto.Usage, error) {
-	return recordOrEmpty[*proto.Usage](v, bucketUsage, usageKey(scope))
+	return v.recordOrEmpty[*proto.Usage](bucketUsage, usageKey(scope))
 }
 
 // onceCounted makes a read fail with ErrLevel or ErrCounting until the counters are complete.

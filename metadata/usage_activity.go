@@ -14,7 +14,7 @@ import (
 // The use of a tag or manifest has a record of its own, so that pulls don't rewrite large ones and pushes don't touch it.
 
 func (v view) activity(repository, reference string) (*proto.Activity, error) {
-	return recordOrEmpty[*proto.Activity](v, bucketActivity, keyOf(repository, reference))
+	return v.recordOrEmpty[*proto.Activity](bucketActivity, keyOf(repository, reference))
 }
 
 func (c *commandTx) editActivity(repository, reference string, edit func(*proto.Activity)) error {

@@ -38,7 +38,7 @@ func PlaceReached(progress *proto.WebhookProgress) ChangePlace {
 
 // webhookProgress returns nil if there is no webhook of that name and id.
 func (v view) webhookProgress(name string, id uint64) (*proto.WebhookProgress, error) {
-	progress, err := findRecord[*proto.WebhookProgress](v, bucketWebhookProgress, keyOf(name))
+	progress, err := v.findRecord[*proto.WebhookProgress](bucketWebhookProgress, keyOf(name))
 	if err != nil || progress.GetId() != id {
 		return nil, err
 	}
@@ -96,7 +96,7 @@ func (c *commandTx) trimRefused(name string, keep int) error {
 
 // WebhookProgress returns how far a webhook has come by this node's state, or nil if it is gone.
 func (s *Store) WebhookProgress(hook *proto.Webhook) (*proto.WebhookProgress, error) {
-	return readLocal(s, func(v view) (*proto.WebhookProgress, error) { return v.webhookProgress(hook.GetName(), hook.GetId()) })
+	return s.readLocal(func(v view) (*proto.WebhookProgress, error) { return v.webhookProgress(hook.GetName(), hook.GetId()) })
 }
 
 // RefusedEvents returns the first limit events that a webhook has set aside by this node's state, and how many there are.

@@ -79,7 +79,7 @@ func (c *commandTx) checkRoomForWebhook(name string) error {
 
 // deleteWebhooksOf deletes a project's webhooks, so that none hears of a later project of that name.
 func (c *commandTx) deleteWebhooksOf(project string) error {
-	hooks, err := recordsIn[*proto.Webhook](c.view, webhookTable.bucket, span{Prefix: []byte(project + "+")})
+	hooks, err := c.view.recordsIn[*proto.Webhook](webhookTable.bucket, span{Prefix: []byte(project + "+")})
 	if err != nil {
 		return err
 	}

@@ -214,7 +214,7 @@ func (d *Disk) hasTwinOf(other *Disk, id layout.ShardID) bool {
 	if d == other || !d.has(id) {
 		return false
 	}
-	isTwin, _ := Use(d, func() (bool, error) { // In doubt it is none, so nothing is deleted.
+	isTwin, _ := d.Get(func() (bool, error) { // In doubt it is none, so nothing is deleted.
 		own, err := d.Identify(id)
 		theirs, _ := other.Identify(id) // A missing file has no inode.
 		return err == nil && own.inode != theirs.inode, nil
@@ -239,7 +239,7 @@ func (s *Disks) Lacks(extentID []byte, shardNumber uint32) (bool, error) {
 		return false, err
 	}
 	for _, d := range s.Serving() {
-		if found, err := Use(d, func() (bool, error) { return d.stat(id) == nil, nil }); found || err != nil {
+		if found, err := d.Get(func() (bool, error) { return d.stat(id) == nil, nil }); found || err != nil {
 			return false, err
 		}
 	}

@@ -34,9 +34,9 @@ func (d *Disk) hangError() error {
 	return fmt.Errorf("the disk with %s %w: %w", d.dir, outside.ErrSilent, ErrBusy)
 }
 
-// Use runs work that belongs to a round over all disks. Once the disk is known to hang, it fails with ErrBusy, and leaves the work
+// Get runs work that belongs to a round over all disks. Once the disk is known to hang, it fails with ErrBusy, and leaves the work
 // behind. So the work must be safe to go on at any later time.
-func Use[T any](d *Disk, work func() (T, error)) (none T, _ error) {
+func (d *Disk) Get[T any](work func() (T, error)) (none T, _ error) {
 	if d.hangs() {
 		return none, d.hangError()
 	}
@@ -57,9 +57,9 @@ func Use[T any](d *Disk, work func() (T, error)) (none T, _ error) {
 	return none, d.hangError()
 }
 
-// Use is the function Use for work without a result.
+// Use is Get for work without a result.
 func (d *Disk) Use(work func() error) error {
-	_, err := Use(d, func() (struct{}, error) { return struct{}{}, work() })
+	_, err := d.Get(func() (struct{}, error) { return struct{}{}, work() })
 	return err
 }
 

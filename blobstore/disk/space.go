@@ -85,7 +85,7 @@ func (d *Disk) measure() (free, total, reserve uint64, err error) {
 
 // measureInTime is measure for heartbeats, which must not wait for a file server.
 func (d *Disk) measureInTime() (free, total, reserve uint64, err error) {
-	sizes, err := outside.Get(&d.fileSystem, func() (sizes [3]uint64, err error) {
+	sizes, err := d.fileSystem.Get(func() (sizes [3]uint64, err error) {
 		sizes[0], sizes[1], sizes[2], err = d.measure()
 		return sizes, err
 	})

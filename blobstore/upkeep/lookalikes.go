@@ -39,7 +39,7 @@ func (s *Sweeps) mayBeLost(d *disk.Disk, id layout.ShardID) bool {
 // Note has the sweeps know of a file that has just been added, if it has no record.
 func (s *Sweeps) Note(ctx context.Context, id layout.ShardID) (err error) {
 	for _, sweep := range s.all {
-		file, missing := disk.Use(sweep.disk, func() (disk.FileIdentity, error) { return sweep.disk.Identify(id) })
+		file, missing := sweep.disk.Get(func() (disk.FileIdentity, error) { return sweep.disk.Identify(id) })
 		if missing == nil {
 			err = errors.Join(err, sweep.note(ctx, id, file))
 		}
@@ -60,7 +60,7 @@ func (s *sweep) note(ctx context.Context, id layout.ShardID, file disk.FileIdent
 // UnrecordedOfSize returns the files without a record that the sweeps have found, whose extents have a size.
 func (s *Sweeps) UnrecordedOfSize(size uint64) (files []*proto.ShardFile) {
 	for _, sweep := range s.all {
-		found, _ := disk.Use(sweep.disk, func() ([]*proto.ShardFile, error) { return sweep.unrecordedOfSize(size), nil }) // Other disks may do.
+		found, _ := sweep.disk.Get(func() ([]*proto.ShardFile, error) { return sweep.unrecordedOfSize(size), nil }) // Other disks may do.
 		files = append(files, found...)
 	}
 	return files

@@ -158,7 +158,7 @@ func (s *Sweeps) findReplaced() (files []replacedFile, bytes int64) {
 			continue
 		}
 		for _, id := range told {
-			file, err := disk.Use(sweep.disk, func() (disk.FileIdentity, error) { return sweep.disk.Identify(id) })
+			file, err := sweep.disk.Get(func() (disk.FileIdentity, error) { return sweep.disk.Identify(id) })
 			if err == nil {
 				files = append(files, replacedFile{id, sweep, file})
 				bytes += file.Bytes

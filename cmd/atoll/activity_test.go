@@ -23,7 +23,7 @@ func TestDaysAndActivity(t *testing.T) {
 
 	s.atoll("usage --days", "DAY (UTC) SIZE CHANGE PULLS", "+201 KiB", "needs a week of growth")
 	s.atoll("usage team/app --days", "+201 KiB", "!week")
-	days := printed[trends.Days](s, "usage team --days")
+	days := s.printed[trends.Days]("usage team --days")
 	if len(days.Days) != 90 || days.Name != "team/**" || days.Days[0].Bytes != 0 || days.Days[89].Bytes < 2*layerBytes {
 		t.Errorf("the days of a project: %+v", days)
 	}

@@ -65,7 +65,7 @@ func (s *advised) export(cve, fixed, urgency string) string {
 }
 
 func (s *advised) status() vulnerabilities.Status {
-	return printed[vulnerabilities.Status](s.site, "advisories status")
+	return s.site.printed[vulnerabilities.Status]("advisories status")
 }
 
 func (s *advised) until(line string, says string) {

@@ -27,7 +27,7 @@ func TestAdvisorySpeed(t *testing.T) {
 	s.atoll("settings set inventory true")
 	pushManyImages(s, *advisedImages)
 	s.Eventually(time.Hour, "all layers are read", func() error {
-		if status := printed[packages.Status](s, "inventory status"); status.Waiting+status.Reading > 0 {
+		if status := s.printed[packages.Status]("inventory status"); status.Waiting+status.Reading > 0 {
 			return fmt.Errorf("%+v", status)
 		}
 		return nil
@@ -43,7 +43,7 @@ func TestAdvisorySpeed(t *testing.T) {
 	s.atoll("advisories load " + osvExport(t, records...))
 	began, cpu := time.Now(), processCPUTime()
 	s.Eventually(time.Hour, "all images are compared", func() error {
-		if found := printed[vulnerabilities.Search](s, "find --vulnerability CVE-2026-9999"); found.Coverage.Compared != *advisedImages {
+		if found := s.printed[vulnerabilities.Search]("find --vulnerability CVE-2026-9999"); found.Coverage.Compared != *advisedImages {
 			return fmt.Errorf("%+v", found.Coverage)
 		}
 		return nil

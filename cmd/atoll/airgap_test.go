@@ -42,7 +42,7 @@ func TestBansCrossTheAirGap(t *testing.T) {
 	inner.http(403, "GET", "/v2/tool/manifests/bad", "")
 	inner.http(403, "GET", "/v2/app/manifests/built", "")
 	inner.atoll("image import " + outer.export("tool"))
-	bans := printed[gates.GateList](inner, "gate list").Bans
+	bans := inner.printed[gates.GateList]("gate list").Bans
 	if len(bans) != 1 {
 		t.Fatalf("the bans are %+v", bans)
 	}
@@ -56,7 +56,7 @@ func TestImportedBanOfAnIndexHasItsPlatforms(t *testing.T) {
 	outer.push("tool", "good")
 	platform := outer.pushOn("tool", "amd64", "malware")
 	outer.http(201, "PUT", "/v2/tool/manifests/bad", index(platform))
-	ban := printed[gates.RulingAnswer](outer, "gate ban tool:bad --reason hijacked")
+	ban := outer.printed[gates.RulingAnswer]("gate ban tool:bad --reason hijacked")
 	file := outer.export("tool")
 
 	warned := outer.emptySite()
@@ -80,7 +80,7 @@ func TestImportedBanOfAnIndexHasItsPlatforms(t *testing.T) {
 		earlier.alone("image import "+file+" --server "+server, "<nil>")
 	}
 	earlier.http(403, "GET", "/v2/tool/manifests/"+platform, "")
-	if bans := printed[gates.GateList](earlier, "gate list").Bans; len(bans) != 2 {
+	if bans := earlier.printed[gates.GateList]("gate list").Bans; len(bans) != 2 {
 		t.Errorf("the bans are %+v, want one for the index and one for its platform", bans)
 	}
 }
@@ -144,7 +144,7 @@ func TestExportSinceAListOfLayers(t *testing.T) {
 	folder := folderOf(t, "whole", "\ufeff"+strings.ReplaceAll(list, "\n", "\r\n"), "cut", list[:len(list)-9])
 	outer.refused("image export app --to "+t.TempDir()+" --since "+folder+"/cut", "is no digest")
 	file := outer.export("app --since "+folder+"/whole", "that the other site has")
-	trial, done := printed[transfer.Report](inner, "image import --dry-run "+file), printed[transfer.Report](inner, "image import "+file)
+	trial, done := inner.printed[transfer.Report]("image import --dry-run "+file), inner.printed[transfer.Report]("image import "+file)
 	if trial.Counts != done.Counts || done.BlobsMounted == 0 {
 		t.Errorf("the trial says %+v, and the import %+v", trial, done)
 	}

@@ -187,5 +187,5 @@ func TestRestoreBesideOwnSettings(t *testing.T) {
 	s.atoll("status", "!unfinished")
 	s.atoll("upstream remove hub")
 	s.policy(`rules: [{subjects: [authenticated], repositories: ["hub/**"], rights: [push]}]`)
-	s.has("warnings", fmt.Sprint(printed[node.RestoreSummary](s, "restore --from "+dir).Warnings), "lets user:ann pull, push in hub/**", "!anonymous")
+	s.has("warnings", fmt.Sprint(s.printed[node.RestoreSummary]("restore --from "+dir).Warnings), "lets user:ann pull, push in hub/**", "!anonymous")
 }

@@ -83,7 +83,7 @@ func TestBuildKitInAGuardedProject(t *testing.T) {
 
 	s.atoll("retention run shop/app")
 	s.wantTags("shop/app", "1.1", "1.2", "cache-index", "cache-manifest")
-	if main := printed[contents.RepositoryDetails](s.site, "repository show shop/app").MainTag; main != "1.2" {
+	if main := s.site.printed[contents.RepositoryDetails]("repository show shop/app").MainTag; main != "1.2" {
 		t.Errorf("the repository is shown by its tag %s", main)
 	}
 	s.atoll("image show shop/app:cache-index", "kind build-cache", "!not here")

@@ -49,7 +49,7 @@ func TestOneRuleAtATime(t *testing.T) {
 	s.refused("immutable remove shop", "need --cluster")
 	s.refused("immutable add shpo --tags v*", "there is no project or repository shpo")
 	s.atoll("immutable add shop --tags regex:v[0-9]{1,3}", "regex:v[0-9]{1,3}")
-	ban := printed[struct{ ID string }](s, "gate ban shop/web:a --reason leak")
+	ban := s.printed[struct{ ID string }]("gate ban shop/web:a --reason leak")
 	s.atoll("gate rm "+ban.ID, "ended "+ban.ID)
 	s.refused("gate add shop --signed-by nobody", "there is no signer nobody")
 	s.refused("retention add shop --keep-newest 0", "say what the rule keeps")
@@ -68,14 +68,14 @@ func TestOwnersChangeTheirRules(t *testing.T) {
 		out, err := runCommand(t, strings.Fields(line+asBob)...)
 		s.has(line, fmt.Sprint(out, err), says)
 	}
-	change := "do=immutable-add&tags=stable&replaces=1&revision=" + fmt.Sprint(printed[struct{ Revision int }](s, "project show shop").Revision)
+	change := "do=immutable-add&tags=stable&replaces=1&revision=" + fmt.Sprint(s.printed[struct{ Revision int }]("project show shop").Revision)
 	s.http(http.StatusOK, http.MethodPost, "/ui/project?name=shop", change, "Content-Type", "application/x-www-form-urlencoded", "Authorization", logins["bob"])
 	s.atoll("immutable list", "tags stable are immutable", "!v*")
 }
 
 func TestWhy(t *testing.T) {
 	s, logins := startTeams(t)
-	robot := printed[node.AccountAnswer](s, "robot add shop+ci --push shop/**")
+	robot := s.printed[node.AccountAnswer]("robot add shop+ci --push shop/**")
 	s.as("shop+ci", string(robot.Secret))
 	digest := s.push("shop/web", "v1")
 	const pull, push = "why shop/web:v1 --account shop+ci", "why shop/web:v2 --push --account shop+ci"
@@ -149,7 +149,7 @@ func TestNoRouteLocksOperatorsOut(t *testing.T) {
 
 func TestNamesWorkInEveryForm(t *testing.T) {
 	s, _ := startTeams(t)
-	robot := printed[node.AccountAnswer](s, "robot add shop+ci --push shop/**")
+	robot := s.printed[node.AccountAnswer]("robot add shop+ci --push shop/**")
 	s.as("shop+ci", string(robot.Secret))
 	s.push("shop/web", "v1")
 	for _, name := range []string{"shop+ci", "robot:shop+ci", "Shop+CI", "robot:Shop+CI"} {

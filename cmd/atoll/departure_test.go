@@ -48,7 +48,7 @@ func startTeams(t *testing.T) (*site, map[string]string) {
 	s := startSite(t, 1, enableLogins, func(cfg *node.Config) { cfg.Auth.Htpasswd = users })
 	logins := map[string]string{"ann": basicLogin("Ann", "of ann")}
 	for _, user := range []string{"lea --group leads", "bob", "root --group admins"} {
-		answer := printed[node.AccountAnswer](s, "user add "+user)
+		answer := s.printed[node.AccountAnswer]("user add " + user)
 		logins[answer.Account.Name] = basicLogin(answer.Account.Name, answer.Secret)
 	}
 	for _, line := range []string{

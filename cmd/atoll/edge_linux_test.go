@@ -36,7 +36,7 @@ func TestEdgesLeaveDecisionsToTheCluster(t *testing.T) {
 	crowd.Wait()
 	var usage edges.EdgeUsage
 	s.await("the edge has reported", func() bool {
-		usage = printed[[]edges.Edge](s.site, "edge list")[0].Usage
+		usage = s.site.printed[[]edges.Edge]("edge list")[0].Usage
 		return usage.Served == 8*layerBytes && usage.FromCluster > 0
 	})
 	if usage.FromCluster != layerBytes {
@@ -128,7 +128,7 @@ func TestRemovedEdgesGetNothing(t *testing.T) {
 	s.atoll("edge revoke 1 --group gpu --remove-edges")
 	two.isRefused("was revoked")
 	s.write("token", s.atoll("edge token --group gpu --ttl 1s"))
-	s.await("the token has expired", func() bool { return len(printed[[]edges.EdgeToken](s.site, "edge tokens --group gpu")) == 0 })
+	s.await("the token has expired", func() bool { return len(s.site.printed[[]edges.EdgeToken]("edge tokens --group gpu")) == 0 })
 	two.launch().isRefused("has expired")
 
 	s.newToken()
@@ -208,7 +208,7 @@ func TestEdgesFeedEachOtherThroughAnyNode(t *testing.T) {
 	}
 	s.await("two edges have it from neighbours", func() bool {
 		var sum uint64
-		for _, e := range printed[[]edges.Edge](s.site, "edge list") {
+		for _, e := range s.site.printed[[]edges.Edge]("edge list") {
 			sum += e.Usage.FromNeighbours
 		}
 		return sum == 2*uint64(len(layer))
@@ -247,7 +247,7 @@ func TestEdgeEnrolmentsAreBounded(t *testing.T) {
 	}
 	s.newToken()
 	s.atoll("edge remove one --group gpu --force --revoke-tokens")
-	if left := printed[[]edges.EdgeToken](s.site, "edge tokens --group gpu"); len(left) > 0 {
+	if left := s.site.printed[[]edges.EdgeToken]("edge tokens --group gpu"); len(left) > 0 {
 		t.Errorf("the host may still have one of %v", left)
 	}
 }

@@ -31,7 +31,7 @@ func TestEdgesAreWarmed(t *testing.T) {
 	s.http(201, "PUT", "/v2/team/model/manifests/nested", halves, "Content-Type", indexType)
 	s.atoll("warm team/model:7 --group gpu --wait --keep 30d", "on 2 of 2 edges")
 	s.atoll("warm team/model:nested --group gpu --wait", "on 2 of 2 edges")
-	if until := printed[edges.WarmImage](s.site, "warm team/model:7 --group gpu").Until; time.Until(until) < 29*24*time.Hour {
+	if until := s.site.printed[edges.WarmImage]("warm team/model:7 --group gpu").Until; time.Until(until) < 29*24*time.Hour {
 		t.Errorf("after a second warming, the image is kept only until %s", until)
 	}
 	s.atoll("access team/model", "the edges of the group gpu fetch")

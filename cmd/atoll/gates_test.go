@@ -206,7 +206,7 @@ func gatesLetPushersSign(g *gatedSite) {
 }
 
 func gatesGoByContent(g *gatedSite) {
-	signed := printed[gates.GateVerdict](g.site, "gate check prod/app:signed").Digest
+	signed := g.site.printed[gates.GateVerdict]("gate check prod/app:signed").Digest
 	tag := strings.TrimSuffix(cosignTag(signed), ".sig") + ".att"
 	g.push("prod/app", tag)
 	g.gets("kubelet", "prod/app", tag, "status 403")
@@ -289,22 +289,22 @@ func gatesOfProjects(g *gatedSite) {
 	g.has("exception", except("prod/**"), served, "lifts only the gates of project prod")
 	g.gets("kubelet", "prod/promoted", "v1", served)
 	g.gets("kubelet", "prod/promoted", "fresh", "gate 1 of the policy")
-	g.atoll("gate revoke " + printed[gates.GateList](g.site, "gate list").Exceptions[0].ID)
+	g.atoll("gate revoke " + g.site.printed[gates.GateList]("gate list").Exceptions[0].ID)
 	g.gets("kubelet", "prod/promoted", "v1", "status 403")
 
-	digest := printed[gates.GateVerdict](g.site, "gate check dev/app:v1").Digest
+	digest := g.site.printed[gates.GateVerdict]("gate check dev/app:v1").Digest
 	g.cosign("attest", "prod/promoted@"+digest, "--type=https://example.net/tested", "--predicate="+g.file("{}"))
 	g.gets("kubelet", "prod/promoted", "v1", served)
 }
 
 func gatesAndRulings(g *gatedSite) {
 	g.refused("gate except prod/app:unsigned --reason hotfix", "--ttl")
-	exception := printed[gates.Ruling](g.site, "gate except prod/app:unsigned --reason hotfix --ttl 1h")
+	exception := g.site.printed[gates.Ruling]("gate except prod/app:unsigned --reason hotfix --ttl 1h")
 	g.gets("kubelet", "prod/app", "unsigned", served)
 	g.gets("kubelet", "prod/app", "unused", "status 403")
 	g.atoll("gate list", exception.ID, "operator hotfix")
 	g.atoll("status", "exceptions to gates end within three days")
-	ban := printed[gates.Ruling](g.site, "gate ban "+exception.Digest+" --reason malware")
+	ban := g.site.printed[gates.Ruling]("gate ban " + exception.Digest + " --reason malware")
 	g.gets("kubelet", "prod/app", "unsigned", "status 403", "is banned (malware)")
 	g.atoll("gate revoke " + ban.ID)
 	g.atoll("gate revoke " + exception.ID)
@@ -313,7 +313,7 @@ func gatesAndRulings(g *gatedSite) {
 		return strings.Contains(g.as("kubelet", g.Members[1], "GET", "/v2/prod/app/manifests/unsigned", ""), notSigned)
 	})
 
-	ban = printed[gates.Ruling](g.site, "gate ban prod/multi:v1 --reason leaked")
+	ban = g.site.printed[gates.Ruling]("gate ban prod/multi:v1 --reason leaked")
 	g.gets("kubelet", "prod/multi", "amd64", "is banned")
 	g.gets("ci", "prod/multi", "v1", "is banned")
 	g.has("revoke by an owner", g.as("other", g.Members[0], "DELETE", "/api/v1/gates/rulings/"+ban.ID, ""), "status 404")
@@ -353,7 +353,7 @@ func gatesAfterARestore(g *gatedSite) {
 }
 
 func gatesWithoutAQuorum(g *gatedSite) {
-	admitted := printed[gates.GateVerdict](g.site, "gate check prod/multi:amd64").Digest
+	admitted := g.site.printed[gates.GateVerdict]("gate check prod/multi:amd64").Digest
 	refused, alone := g.push("prod/app", "late"), g.Members[2]
 	g.gets("kubelet", "prod/app", refused, notSigned)
 	g.Isolate(alone)

@@ -74,7 +74,7 @@ func TestGatesOnVulnerabilities(t *testing.T) {
 	s.http(201, "PUT", "/v2/prod/app/manifests/both", index(fixed, vulnerable))
 	gets(403, "both", "CVE-2025-1000")
 
-	exception := printed[gates.Ruling](s, "gate except prod/** --vulnerability CVE-2025-1000 --ttl 1h --reason unreachable")
+	exception := s.printed[gates.Ruling]("gate except prod/** --vulnerability CVE-2025-1000 --ttl 1h --reason unreachable")
 	gets(200, "vulnerable")
 	gets(403, "uncovered")
 	s.atoll("gate revoke " + exception.ID)

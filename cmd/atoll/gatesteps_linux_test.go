@@ -50,7 +50,7 @@ type gateWalk struct {
 	stops, openings int
 }
 
-func drawn[T any](w *gateWalk, choices ...T) T { return choices[w.IntN(len(choices))] }
+func (w *gateWalk) drawn[T any](choices ...T) T { return choices[w.IntN(len(choices))] }
 
 // toldChange has what the answers of all changes say about images.
 type toldChange struct {
@@ -63,7 +63,7 @@ type toldChange struct {
 func (w *gateWalk) change(line string) string {
 	w.t.Log(line)
 	send := func(line string) toldChange {
-		answer := printed[toldChange](w.site, line)
+		answer := w.site.printed[toldChange](line)
 		answer.Warnings = append(answer.Warnings, answer.Revocation.GetWarnings()...)
 		return answer
 	}
@@ -119,18 +119,18 @@ func (w *gateWalk) attachTo(image *walkImage, artifact signtest.Artifact) {
 }
 
 func (w *gateWalk) sign() {
-	image := drawn(w, w.images...)
+	image := w.drawn(w.images...)
 	w.t.Log("sign", image.name)
-	w.attachTo(image, drawn(w, w.keys...).Sign(drawn(w, image.digests...)))
+	w.attachTo(image, w.drawn(w.keys...).Sign(w.drawn(image.digests...)))
 }
 
 func (w *gateWalk) attestNotAffected() {
-	image := drawn(w, w.images...)
+	image := w.drawn(w.images...)
 	w.t.Log("attest", image.name)
-	digest := drawn(w, image.digests...)
+	digest := w.drawn(image.digests...)
 	document := fmt.Sprintf(`{"timestamp":"2026-01-01T00:00:00Z","statements":[{"vulnerability":{"name":"CVE-2025-1000"},
 		"products":[{"@id":"pkg:oci/app@%s"}],"status":"not_affected","justification":"vulnerable_code_not_present"}]}`, digest)
-	w.attachTo(image, drawn(w, w.keys...).Attest(digest, "https://openvex.dev/ns/v0.2.0", json.RawMessage(document)))
+	w.attachTo(image, w.drawn(w.keys...).Attest(digest, "https://openvex.dev/ns/v0.2.0", json.RawMessage(document)))
 }
 
 // loadFeed stops no image. It may open some only if it takes findings back.
@@ -145,9 +145,9 @@ func (w *gateWalk) loadFeed() {
 }
 
 func (w *gateWalk) addRuling() {
-	manifest := "prod/app@" + drawn(w, drawn(w, w.images...).digests...)
-	findings := drawn(w, "--vulnerability CVE-2025-1000 ", "--package musl ")
-	ruling := drawn(w, "ban "+manifest, "except "+manifest, "except "+findings+drawn(w, manifest, "prod/**"))
+	manifest := "prod/app@" + w.drawn(w.drawn(w.images...).digests...)
+	findings := w.drawn("--vulnerability CVE-2025-1000 ", "--package musl ")
+	ruling := w.drawn("ban "+manifest, "except "+manifest, "except "+findings+w.drawn(manifest, "prod/**"))
 	w.rulings = append(w.rulings, w.change("gate "+ruling+" --ttl 1d --reason chance"))
 }
 
@@ -160,8 +160,8 @@ func (w *gateWalk) revokeRuling() {
 }
 
 func (w *gateWalk) changeSigner() {
-	name := drawn(w, "release", "vendor")
-	key := " --key " + w.file(drawn(w, w.keys...).PEM)
+	name := w.drawn("release", "vendor")
+	key := " --key " + w.file(w.drawn(w.keys...).PEM)
 	switch {
 	case !w.signers[name]:
 		w.change("signer add " + name + key)
@@ -170,20 +170,20 @@ func (w *gateWalk) changeSigner() {
 		w.change("signer remove " + name)
 		w.signers[name] = false
 	default:
-		w.change("signer change " + name + drawn(w, key, " --repositories "+drawn(w, "**", "prod/**", "dev/**")))
+		w.change("signer change " + name + w.drawn(key, " --repositories "+w.drawn("**", "prod/**", "dev/**")))
 	}
 }
 
 func (w *gateWalk) changeGate() {
 	const signed, clean = "signed-by: [release, vendor]", "vulnerabilities: {severity: high}"
-	requirements := drawn(w, signed, clean, signed+", "+clean, "signed-by: [release], "+clean)
-	text := fmt.Sprintf(`{rules: [], gates: [{repositories: ["prod/**"], %s, mode: %s}]}`, requirements, drawn(w, "enforce", "enforce", "enforce", "report"))
+	requirements := w.drawn(signed, clean, signed+", "+clean, "signed-by: [release], "+clean)
+	text := fmt.Sprintf(`{rules: [], gates: [{repositories: ["prod/**"], %s, mode: %s}]}`, requirements, w.drawn("enforce", "enforce", "enforce", "report"))
 	w.t.Log(text)
 	w.change("policy set --stop-images " + w.file(text))
 }
 
 func (w *gateWalk) deleteAndUndo() {
-	image := drawn(w, w.images...)
+	image := w.drawn(w.images...)
 	w.t.Log("delete and restore", image.name)
 	w.atoll("image delete " + image.name)
 	w.atoll("tag restore " + image.name)
@@ -248,7 +248,7 @@ func (w *gateWalk) observe() {
 		}
 	}
 	reported := map[string]string{}
-	for _, image := range printed[gates.GateReport](w.site, "gate report").Images {
+	for _, image := range w.site.printed[gates.GateReport]("gate report").Images {
 		reported[image.Digest] = image.State
 	}
 	if !maps.Equal(reported, states) {

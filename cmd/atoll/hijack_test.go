@@ -197,7 +197,7 @@ func TestTraceAndBanWhatIsDerived(t *testing.T) {
 
 	s.has("stderr", s.warnings("gate ban tool:bad --with-derived --reason hijacked --dry-run"), "also bans pay/app:rebased", "stop shop/app:built")
 	s.http(200, "GET", "/v2/shop/app/manifests/built", "")
-	ban := printed[gates.RulingAnswer](s, "gate ban tool:bad --with-derived --reason hijacked")
+	ban := s.printed[gates.RulingAnswer]("gate ban tool:bad --with-derived --reason hijacked")
 	s.beRobot("later", "--push **")
 	s.pushOn("shop/app", "later", "base", "malware", "next")
 	for _, name := range []string{"shop/app/manifests/built", "shop/app/manifests/later", "pay/app/manifests/rebased"} {

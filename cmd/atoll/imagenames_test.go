@@ -268,7 +268,7 @@ func TestABanShowsWhereverItsImageDoes(t *testing.T) {
 	s := startSite(t, 1)
 	s.push("app", "v1")
 	s.push("app", "v2")
-	ban := printed[gates.RulingAnswer](s, "gate ban app:v2 --reason leaked")
+	ban := s.printed[gates.RulingAnswer]("gate ban app:v2 --reason leaked")
 	s.atoll("image show app:v2", "banned", "leaked")
 	s.atoll("image show app:v1", "!banned")
 	s.atoll("tag list app", "!banned") // Scripts read these columns.

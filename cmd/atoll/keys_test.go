@@ -45,7 +45,7 @@ func TestWeakPasswordsGetAWarning(t *testing.T) {
 		s.has("a new user", s.http(200, "POST", "/api/v1/accounts", fields+`, "name": "`+test.user+`"}`, "Content-Type", "application/json"), test.says)
 		s.has("a new password", s.http(200, "PATCH", "/api/v1/accounts/"+test.user, fields+"}", "Content-Type", "application/json"), test.says)
 
-		link := printed[node.AccountAnswer](s, "user invite "+test.user).Link
+		link := s.printed[node.AccountAnswer]("user invite " + test.user).Link
 		form := url.Values{"invitation": {string(link)}, "password": {test.password}, "again": {test.password}}
 		s.has("an invitation", submit("/ui/invitation", form), test.says)
 

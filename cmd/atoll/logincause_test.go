@@ -36,7 +36,7 @@ func TestSecretsThatExpire(t *testing.T) {
 	log := filepath.Join(t.TempDir(), "audit")
 	s := startSite(t, 1, func(cfg *node.Config) { cfg.Auth.Enabled, cfg.Audit.File = true, log })
 	const expired = "the secret has expired"
-	other := printed[node.AccountAnswer](s, "robot add other --ttl 15d").Secret
+	other := s.printed[node.AccountAnswer]("robot add other --ttl 15d").Secret
 	s.atoll("status", "!secrets of")
 	s.atoll("robot add soon --ttl 13d")
 	s.atoll("status", "robots expire within 14 days: soon (", "!other")
@@ -44,7 +44,7 @@ func TestSecretsThatExpire(t *testing.T) {
 	s.atoll("robot rotate soon --ttl 90d")
 	s.atoll("status", "!secrets of")
 
-	old := printed[node.AccountAnswer](s, "robot add old --ttl 1s").Secret
+	old := s.printed[node.AccountAnswer]("robot add old --ttl 1s").Secret
 	s.await(expired, func() bool { return strings.Contains(s.atoll("status"), "robots have expired: old (") })
 	for range 12 { // more than would be throttled
 		s.has("the registry", s.http(http.StatusUnauthorized, http.MethodGet, "/v2/", "", "Authorization", basicLogin("old", old)), expired)
@@ -150,7 +150,7 @@ func TestRemovalWarnsOfThePasswordFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := startSite(t, 1, func(cfg *node.Config) { cfg.Auth.Enabled, cfg.Auth.Htpasswd = true, users })
-	root := printed[node.AccountAnswer](s, "user add root --group admins").Secret
+	root := s.printed[node.AccountAnswer]("user add root --group admins").Secret
 	for _, line := range []string{"user add ann", "user add bob", "robot add ci"} {
 		s.atoll(line)
 	}

@@ -60,7 +60,7 @@ func (s *site) held(name, why string) string {
 	s.refused("mirror run "+name, "waits for a confirmation")
 	status, _ := s.try("status")
 	s.has("status", status, "mirror "+name+" is held", why)
-	return printed[mirrors.Mirror](s, "mirror show "+name).Hold.ID
+	return s.printed[mirrors.Mirror]("mirror show " + name).Hold.ID
 }
 
 // submit sends a page's form, and returns the page that follows.
@@ -112,7 +112,7 @@ func TestMirrorsOfTheManual(t *testing.T) {
 	east.atoll("mirror remove nologin")
 	run(0)
 	east.atoll("repository list", "team/app", "!other/app")
-	before := printed[mirrors.Mirror](east, "mirror show west").Last
+	before := east.printed[mirrors.Mirror]("mirror show west").Last
 	unwanted := west.attach("team/app", west.push("team/app", "nightly"))
 	east.awaitImage("team/app", "v2", west.push("team/app", "v2"))
 	referrer := west.attach("team/app", v1)
@@ -120,7 +120,7 @@ func TestMirrorsOfTheManual(t *testing.T) {
 	east.awaitImage("team/app", cosignTag(v1), west.push("team/app", cosignTag(v1)))
 	east.http(404, "GET", "/v2/team/app/manifests/"+unwanted, "")
 	east.atoll("events", "mirror:west", "!nightly")
-	if last := printed[mirrors.Mirror](east, "mirror show west").Last; !last.Started.Equal(before.Started) {
+	if last := east.printed[mirrors.Mirror]("mirror show west").Last; !last.Started.Equal(before.Started) {
 		t.Errorf("it took a run to copy the changes: %+v", last)
 	}
 
@@ -155,7 +155,7 @@ func TestMirrorOfARestoredCluster(t *testing.T) {
 	behind.Store(restored)
 	west.Members[0].Stop()
 	east.Eventually(nodetest.FormTimeout, "the mirror notices by itself", func() error {
-		if m := printed[mirrors.Mirror](east, "mirror show pull"); m.Hold == nil {
+		if m := east.printed[mirrors.Mirror]("mirror show pull"); m.Hold == nil {
 			return fmt.Errorf("%+v", m)
 		}
 		return nil

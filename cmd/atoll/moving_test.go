@@ -178,7 +178,7 @@ func importHistory(s *site) {
 	s.finds("import " + f.dir)
 	s.serves("past", "fixed", pushed[3])
 	var history, events []string
-	for _, change := range slices.Backward(printed[[]contents.TagChange](s, "tag history past:latest")) {
+	for _, change := range slices.Backward(s.printed[[]contents.TagChange]("tag history past:latest")) {
 		history = append(history, change.Digest)
 	}
 	for word := range strings.FieldsSeq(s.atoll("events --repository past --action tag_moved")) {

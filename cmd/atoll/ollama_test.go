@@ -33,7 +33,7 @@ func TestOllamaPullsThroughACache(t *testing.T) {
 		_, _ = w.Write(model[1<<20:])
 		return true
 	}))
-	secret := printed[node.AccountAnswer](s, "robot add ollama --pull hub/**").Secret
+	secret := s.printed[node.AccountAnswer]("robot add ollama --pull hub/**").Secret
 	path := "/v2/hub/model/blobs/" + nodetest.Digest(model)
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.Members[0].URL()+path, nil)
 	if err != nil {

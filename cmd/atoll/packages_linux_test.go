@@ -84,11 +84,11 @@ func (s *site) pushLayers(repository, tag string, layers ...[]byte) string {
 func (s *site) awaitInventory(want packages.Status) {
 	s.t.Helper()
 	want.On = true
-	s.await(fmt.Sprintf("the inventory is %+v", want), func() bool { return printed[packages.Status](s, "inventory status") == want })
+	s.await(fmt.Sprintf("the inventory is %+v", want), func() bool { return s.printed[packages.Status]("inventory status") == want })
 }
 
 func (s *site) foundImages(line string) (names string) {
-	for _, match := range printed[packages.Matches](s, line).Items {
+	for _, match := range s.printed[packages.Matches](line).Items {
 		names += fmt.Sprint(match.Repository, match.Tags)
 	}
 	return names
@@ -96,7 +96,7 @@ func (s *site) foundImages(line string) (names string) {
 
 func TestPackages(t *testing.T) {
 	s, nodes := startReadingSite(t, 3, withLogins)
-	s.Members[0].User = url.UserPassword("ci", string(printed[node.AccountAnswer](s, "robot add ci --push=**").Secret))
+	s.Members[0].User = url.UserPassword("ci", string(s.printed[node.AccountAnswer]("robot add ci --push=**").Secret))
 	base, upgrade, app := debianLayer("3.0.1-1", 100), debianLayer("3.0.11-1", 100), layerWith("app/package.json", `{"name":"<web>","version":"1.0.0"}`)
 	old := s.pushLayers("team/app", "old", base, app)
 	s.atoll("image packages team/app:old", "0 packages, not examined", "atoll cluster settings set inventory true")
@@ -133,7 +133,7 @@ func TestPackages(t *testing.T) {
 }
 
 func checkPackageRights(s *site) {
-	secret := string(printed[node.AccountAnswer](s, "robot add reader --pull=team/**").Secret)
+	secret := string(s.printed[node.AccountAnswer]("robot add reader --pull=team/**").Secret)
 	s.policy("rules: []")
 	s.Members[2].User = url.UserPassword("reader", secret)
 	for path, want := range map[string]string{
@@ -204,14 +204,14 @@ func TestFindSpeed(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Eventually(10*time.Minute, "all layers are read", func() error {
-		if status := printed[packages.Status](s, "inventory status"); status.Examined < 120 {
+		if status := s.printed[packages.Status]("inventory status"); status.Examined < 120 {
 			return fmt.Errorf("%+v", status)
 		}
 		return nil
 	})
 	for _, wanted := range []string{"openssl", "openssl@3.0.7", "openssl@1", "m200@1.50.0", "m200@2", "missing"} {
 		began, before := time.Now(), processCPUTime()
-		found := printed[packages.Matches](s, "find --package "+wanted)
+		found := s.printed[packages.Matches]("find --package " + wanted)
 		t.Logf("%-14s %3d of %d images in %s, with %s of CPU time", wanted, len(found.Items), found.Coverage.Examined,
 			time.Since(began).Round(time.Millisecond), (processCPUTime() - before).Round(time.Millisecond))
 	}

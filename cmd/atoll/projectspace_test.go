@@ -40,7 +40,7 @@ func TestTroublesOfProjects(t *testing.T) {
 
 	var status node.Status
 	s.await("the status has both kinds of notes", func() bool {
-		status = printed[node.Status](s, "status")
+		status = s.printed[node.Status]("status")
 		notes := fmt.Sprint(status.Notes)
 		return strings.Contains(notes, "project secret-hook: webhook secret-hook+ci has refused 1") && strings.Contains(notes, "6 projects in all")
 	})
@@ -81,7 +81,7 @@ func TestRetentionOfProjects(t *testing.T) {
 
 	// The notice counts from the project's last change of rules, not from that of other settings.
 	due := func() int64 {
-		return printed[cluster.Plan](s, "retention plan pay/app").Repositories[0].Entries[0].Due.UnixMilli()
+		return s.printed[cluster.Plan]("retention plan pay/app").Repositories[0].Entries[0].Due.UnixMilli()
 	}
 	first := due()
 	if s.atoll("project change pay --description money"); due() != first {

@@ -49,7 +49,7 @@ func tagAfter(digest, suffix string) string { return strings.Replace(digest, ":"
 
 func (s *site) tags(repository string) (names []string) {
 	s.t.Helper()
-	for _, tag := range printed[[]contents.Tag](s, "tag list "+repository) {
+	for _, tag := range s.printed[[]contents.Tag]("tag list " + repository) {
 		names = append(names, tag.Name)
 	}
 	return names

@@ -17,7 +17,7 @@ func TestRuleFormsWithPreviews(t *testing.T) {
 	s.beRobot("lea", "--pull team/**")
 	s.atoll("project member add team robot:lea --role owner")
 	pull := func(status int) { s.http(status, "GET", "/v2/team/app/manifests/v1", "") }
-	project := func() projects.Project { return printed[projects.Project](s, "project show team") }
+	project := func() projects.Project { return s.printed[projects.Project]("project show team") }
 	send := func(status int, form string, wants ...string) {
 		t.Helper()
 		s.has(form, s.http(status, "POST", "/ui/project?name=team", form, "Content-Type", "application/x-www-form-urlencoded"), wants...)

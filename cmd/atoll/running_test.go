@@ -148,7 +148,7 @@ func TestRunningImagesComeFirst(t *testing.T) {
 
 	s.loadMuslAdvisories("1.2.4-r1", "1.2.5-r1")
 	s.atoll("security find CVE-2025-1001", "runs at prod: web")
-	if found := printed[vulnerabilities.Search](s, "security find CVE-2025-1001"); len(found.Items) != 2 || found.Items[0].Digest != runs {
+	if found := s.printed[vulnerabilities.Search]("security find CVE-2025-1001"); len(found.Items) != 2 || found.Items[0].Digest != runs {
 		t.Errorf("found %+v", found.Items)
 	}
 	page := s.http(200, "GET", "/ui/find", "")

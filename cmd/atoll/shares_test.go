@@ -56,7 +56,7 @@ func TestUnfinishedUploadsCount(t *testing.T) {
 	s.Members[0].User = nil
 	s.has("the owner's page", s.http(http.StatusOK, "GET", "/ui/uploads", "", "Authorization", owner), "ci/app", "!pay/app")
 	s.has("the owner's cancellation", s.callAs(owner, http.StatusOK, "DELETE", "/uploads?repository=**", ""), `"uploads":1,`)
-	id := printed[[]uploads.Upload](s, "upload list")[0].ID
+	id := s.printed[[]uploads.Upload]("upload list")[0].ID
 	s.callAs(owner, http.StatusNotFound, "DELETE", "/uploads?repository=**&id="+id, "")
 	s.atoll("upload cancel "+id, "cancelled 1 upload with 100 KiB")
 	s.atoll("upload cancel pay", "cancelled 1 upload")

@@ -105,7 +105,7 @@ func testCosign(s *signing) {
 
 		s.cosign("sign", "cosign.key", bundle, remote)
 		s.atoll("tag list cosign --prefix "+format, "signed by release")
-		if v := printed[contents.Image](s.site, "image show "+name).Verification; len(v.Signatures) != 1 || v.Signatures[0].Format != format {
+		if v := s.site.printed[contents.Image]("image show " + name).Verification; len(v.Signatures) != 1 || v.Signatures[0].Format != format {
 			s.t.Errorf("%s: %+v", name, v)
 		}
 	}
@@ -168,8 +168,8 @@ func testNotation(s *signing) {
 	s.atoll("tag list notation --prefix sha256-", "sha256-")
 
 	// The signature of one image is attached to another.
-	holder := printed[contents.Image](s.site, "image show notation:jws").Verification.Signatures[0].Digest
-	layer := printed[contents.Image](s.site, "image show notation@"+holder).Platforms[0].Layers[0]
+	holder := s.site.printed[contents.Image]("image show notation:jws").Verification.Signatures[0].Digest
+	layer := s.site.printed[contents.Image]("image show notation@" + holder).Platforms[0].Layers[0]
 	_, envelope, err := s.Members[0].Do("GET", "/v2/notation/blobs/"+layer.Digest, nil, nil)
 	if err != nil {
 		s.t.Fatal(err)

@@ -76,7 +76,7 @@ func (s *site) refused(line, says string) {
 	s.has("atoll "+line, fmt.Sprint(err), says)
 }
 
-func printed[T any](s *site, line string) (answer T) {
+func (s *site) printed[T any](line string) (answer T) {
 	s.t.Helper()
 	if err := json.Unmarshal([]byte(s.atoll(line+" --json")), &answer); err != nil {
 		s.t.Fatal(err)
@@ -198,7 +198,7 @@ func TestWrongPushIsUndone(t *testing.T) {
 	s.refused("delete --history team/app:latest", "takes repositories")
 	s.atoll("delete --history **", "the history of docker.io/team/app", "the history of team/app")
 	_, before := s.shards()
-	freed := printed[operator.Freed](s, "gc --skip-grace --spare 0s")
+	freed := s.printed[operator.Freed]("gc --skip-grace --spare 0s")
 	s.awaitLayers(2)
 	if _, after := s.shards(); int64(freed.ShardBytes) > before-after || int64(freed.ShardBytes) < (before-after)*99/100 {
 		t.Errorf("gc says %+v, and the disks have %d bytes less", freed, before-after)
@@ -208,7 +208,7 @@ func TestWrongPushIsUndone(t *testing.T) {
 	for _, setting := range []string{"collect.grace", "collect.untagged", "retention.notice", "retention.history"} {
 		s.atoll("settings set " + setting + " 1s")
 	}
-	s.await("one config and one layer are left", func() bool { return printed[node.Status](s, "status").Blobs.Whole == 2 })
+	s.await("one config and one layer are left", func() bool { return s.printed[node.Status]("status").Blobs.Whole == 2 })
 	s.refused("image restore team/app@"+wrong, "history")
 	s.atoll("settings unset collect.grace", "is now 1d")
 }
@@ -258,7 +258,7 @@ func TestRetentionFreesDisks(t *testing.T) {
 	s.policy(`{rules: [], retention: [{repositories: ["ci/**"], keep: {newest: 1, tags: ["v*"]}}]}`, "atoll retention plan")
 	s.await("most clocks have passed the last push", func() bool { out, _ := s.try("retention plan"); return strings.Contains(out, "tag b2") })
 	s.atoll("retention plan", "tag b1 rule 1: not kept", "goes with "+releases[2][:19], "4 tags and 6 images", "!tag v1", "!tag b3")
-	plan := printed[cluster.Plan](s, "retention plan ci/*")
+	plan := s.printed[cluster.Plan]("retention plan ci/*")
 	if due := plan.Repositories[0].Entries[0].Due; time.Until(due) < 23*time.Hour || plan.Bytes/layerBytes != 4 {
 		t.Errorf("the plan is %+v, want four layers, tomorrow", plan)
 	}
@@ -310,7 +310,7 @@ func TestQuotaHoldsAgainstManyClients(t *testing.T) {
 		})
 	}
 	clients.Wait()
-	if used := printed[[]contents.Usage](s, "usage team")[0]; stored.Load() != 30 || used.Bytes != 30<<10 {
+	if used := s.printed[[]contents.Usage]("usage team")[0]; stored.Load() != 30 || used.Bytes != 30<<10 {
 		t.Errorf("%d pushes have worked, and the usage is %+v, want exactly the quota", stored.Load(), used)
 	}
 	s.atoll("status", "team/** uses 100% of its quota")
@@ -343,7 +343,7 @@ func TestUsageAndWhoSeesIt(t *testing.T) {
 	s := startSite(t, 1, func(cfg *node.Config) { cfg.Auth.Enabled = true })
 	m, robots := s.Members[0], map[string]*url.Userinfo{}
 	for name, rights := range map[string]string{"ci": "--push=**", "scanner": "--pull=**", "guest": "--push=team/app"} {
-		robots[name] = url.UserPassword(name, string(printed[node.AccountAnswer](s, "robot add "+name+" "+rights).Secret))
+		robots[name] = url.UserPassword(name, string(s.printed[node.AccountAnswer]("robot add "+name+" "+rights).Secret))
 	}
 	s.policy(`{rules: [], quotas: [{repositories: ["team/**"], tags: 5}], retention: [{repositories: ["**"], keep: {pulled-within: 1d}}]}`)
 	s.atoll("settings set usage.uncounted robot:Scanner")
@@ -368,7 +368,7 @@ func TestUsageAndWhoSeesIt(t *testing.T) {
 	s.atoll("usage", "team/** 5 5 402 KiB", "100% of 5 tags", "team/app 4 4 301 KiB 301 KiB 0 B 4 2", "secret/app")
 	s.atoll("usage team/app", "team/app 4", "100% of 5 tags in team/**", "!team/** 5")
 	var bySize []string
-	for _, row := range printed[[]contents.Usage](s, "usage --sort size")[:4] {
+	for _, row := range s.printed[[]contents.Usage]("usage --sort size")[:4] {
 		bySize = append(bySize, row.Name)
 	}
 	if got := strings.Join(bySize, " "); got != "** team/** team/app secret/**" {

@@ -133,7 +133,7 @@ func issueCertificate(m *nodetest.Member, names ...string) {
 
 // trustedCA returns the file that 'atoll trust' installs.
 func (s *edgeSite) trustedCA() string {
-	host, ca := s.Members[0].Config.Registry.Listen, printed[operator.RegistryCA](s.site, "ca registry")
+	host, ca := s.Members[0].Config.Registry.Listen, s.site.printed[operator.RegistryCA]("ca registry")
 	if _, err := runCommand(s.t, "trust", host, "--fingerprint", ca.Fingerprint, "--root", s.dir); err != nil {
 		s.t.Fatal(err)
 	}

@@ -30,12 +30,12 @@ func (r *Resource) IsSilent() bool { return r.overdue.Load() > 0 }
 
 // Do returns the error of call, or ErrSilent.
 func (r *Resource) Do(call func() error) error {
-	_, err := Get(r, func() (struct{}, error) { return struct{}{}, call() })
+	_, err := r.Get(func() (struct{}, error) { return struct{}{}, call() })
 	return err
 }
 
 // Get is Do for a call with a result.
-func Get[T any](r *Resource, call func() (T, error)) (none T, _ error) {
+func (r *Resource) Get[T any](call func() (T, error)) (none T, _ error) {
 	if r.IsSilent() {
 		return none, ErrSilent
 	}
@@ -68,7 +68,7 @@ var files sync.Map
 // Read is Get for a file or folder that a setting names. All uses of a path share one Resource.
 func Read[T any](path string, read func(path string) (T, error)) (T, error) {
 	file, _ := files.LoadOrStore(path, &Resource{})
-	result, err := Get(file.(*Resource), func() (T, error) { return read(path) })
+	result, err := file.(*Resource).Get(func() (T, error) { return read(path) })
 	if err == ErrSilent { //nolint:errorlint // A wrapped one names its path already.
 		err = fmt.Errorf("%s %w: check its disk or file server", path, err)
 	}

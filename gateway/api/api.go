@@ -155,7 +155,7 @@ type Route struct {
 type Answer[T any] struct{ Body T }
 
 // add adds a route. The fields of In are parameters and the body, as huma has them. precheck can refuse a caller before the body is read.
-func add[In, Out any](a *API, route Route, precheck func(huma.Context) error, handle func(ctx context.Context, in *In) (*Out, error)) {
+func (a *API) add[In, Out any](route Route, precheck func(huma.Context) error, handle func(ctx context.Context, in *In) (*Out, error)) {
 	a.routes = append(a.routes, route)
 	operation := huma.Operation{
 		OperationID: route.ID, Method: route.Method, Path: Prefix + route.Path, Summary: route.Summary, MaxBodyBytes: max(maxBodyBytes, route.MaxBodyBytes),
@@ -175,8 +175,8 @@ func add[In, Out any](a *API, route Route, precheck func(huma.Context) error, ha
 }
 
 // addAnswer adds a route whose answer has a body and nothing else.
-func addAnswer[In, Out any](a *API, route Route, precheck func(huma.Context) error, handle func(ctx context.Context, in *In) (Out, error)) {
-	add(a, route, precheck, func(ctx context.Context, in *In) (*Answer[Out], error) {
+func (a *API) addAnswer[In, Out any](route Route, precheck func(huma.Context) error, handle func(ctx context.Context, in *In) (Out, error)) {
+	a.add(route, precheck, func(ctx context.Context, in *In) (*Answer[Out], error) {
 		out, err := handle(ctx, in)
 		return &Answer[Out]{Body: out}, err
 	})

@@ -12,12 +12,12 @@ func noPrecheck(huma.Context) error { return nil }
 //
 // Deprecated: declare an Op, and use HandleResponse.
 func Add[In, Out any](a *API, route Route, handle func(ctx context.Context, in *In) (*Out, error)) {
-	add(a, route, noPrecheck, handle)
+	a.add(route, noPrecheck, handle)
 }
 
 // AddAnswer is Add for a route whose answer has a body and nothing else.
 //
 // Deprecated: declare an Op, and use Op.Handle.
 func AddAnswer[In, Out any](a *API, route Route, handle func(ctx context.Context, in *In) (Out, error)) {
-	addAnswer(a, route, noPrecheck, handle)
+	a.addAnswer(route, noPrecheck, handle)
 }

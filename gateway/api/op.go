@@ -52,17 +52,17 @@ type Group struct {
 
 // Handle adds the route to the API. It panics if the declaration is incomplete.
 func (op Op[In, Out]) Handle(g Group, handle func(context.Context, *In) (Out, error)) {
-	addAnswer(g.API, op.route(), op.precheck(g), enforce(g, op, handle))
+	g.API.addAnswer(op.route(), op.precheck(g), op.enforce(g, handle))
 }
 
 // HandlePointer is Handle for a handler that returns a pointer to its answer.
 func (op Op[In, Out]) HandlePointer(g Group, handle func(context.Context, *In) (*Out, error)) {
-	addAnswer(g.API, op.route(), op.precheck(g), enforce(g, op, handle))
+	g.API.addAnswer(op.route(), op.precheck(g), op.enforce(g, handle))
 }
 
-// HandleResponse is Op.Handle for a handler that returns a whole response of huma, with headers or as a stream.
-func HandleResponse[In, Out, Response any](g Group, op Op[In, Out], handle func(context.Context, *In) (*Response, error)) {
-	add(g.API, op.route(), op.precheck(g), enforce(g, op, handle))
+// HandleResponse is Handle for a handler that returns a whole response of huma, with headers or as a stream.
+func (op Op[In, Out]) HandleResponse[Response any](g Group, handle func(context.Context, *In) (*Response, error)) {
+	g.API.add(op.route(), op.precheck(g), op.enforce(g, handle))
 }
 
 func (op Op[In, Out]) route() Route {
@@ -112,7 +112,7 @@ func (op Op[In, Out]) precheck(g Group) func(huma.Context) error {
 }
 
 // enforce wraps a handler in what its route declares.
-func enforce[In, Out, R any](g Group, op Op[In, Out], handle func(context.Context, *In) (R, error)) func(context.Context, *In) (R, error) {
+func (op Op[In, Out]) enforce[R any](g Group, handle func(context.Context, *In) (R, error)) func(context.Context, *In) (R, error) {
 	audited := op.audited()
 	return func(ctx context.Context, in *In) (result R, err error) {
 		record := &pendingRecord{trail: g.Trail, event: op.Audit}

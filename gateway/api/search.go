@@ -25,7 +25,7 @@ func newSearchLimit() *limit.Limiter {
 }
 
 // Searching wraps a handler that may go through many records, so that callers take turns.
-func Searching[In, Out any](g Group, handle func(context.Context, *In) (Out, error)) func(context.Context, *In) (Out, error) {
+func (g Group) Searching[In, Out any](handle func(context.Context, *In) (Out, error)) func(context.Context, *In) (Out, error) {
 	return func(ctx context.Context, in *In) (none Out, _ error) {
 		if err := g.Store.CatchUpForNames(ctx); err != nil { // No turn is spent on waiting for the leader.
 			return none, err

@@ -106,13 +106,13 @@ func (a *attaching) enqueue(_ context.Context, n *node) error {
 
 // attach copies what is attached to one manifest.
 func (a *attaching) attach(ctx context.Context, subject *node) error {
-	referrers, err := ask(ctx, &a.reads, a.source.Referrers, a.From, subject.digest)
+	referrers, err := a.reads.ask(ctx, a.source.Referrers, a.From, subject.digest)
 	if err != nil {
 		return fmt.Errorf("list referrers: %w", err)
 	}
 	tags := a.attachedTags[attachment.InTags(subject.digest)]
 	if source, ok := a.source.(Registry); ok && a.attachedTags == nil {
-		if tags, err = ask(ctx, &a.reads, source.AttachedTags, a.From, subject.digest); err != nil {
+		if tags, err = a.reads.ask(ctx, source.AttachedTags, a.From, subject.digest); err != nil {
 			return fmt.Errorf("look for signatures: %w", err)
 		}
 	}
@@ -151,7 +151,7 @@ func (a *attaching) relist(ctx context.Context, subject *node, referrers []*node
 	if !ok || len(referrers) == 0 || a.DryRun {
 		return nil
 	}
-	listed, err := ask(ctx, &a.writes, target.ListedReferrers, a.To, subject.digest)
+	listed, err := a.writes.ask(ctx, target.ListedReferrers, a.To, subject.digest)
 	for _, referrer := range referrers {
 		if err == nil && !slices.Contains(listed, referrer.digest) {
 			err = a.putAgain(ctx, referrer.digest)

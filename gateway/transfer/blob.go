@@ -43,7 +43,7 @@ func (r *repository) copyBlob(ctx context.Context, blob Blob, optional bool) err
 	}
 	err := ErrMissing
 	if !r.fresh {
-		_, err = ask(ctx, &r.writes, r.target.BlobSize, r.To, blob.Digest)
+		_, err = r.writes.ask(ctx, r.target.BlobSize, r.To, blob.Digest)
 	}
 	if errors.Is(err, ErrMissing) {
 		err = r.addBlob(ctx, blob, optional)
@@ -60,7 +60,7 @@ func (r *repository) addBlob(ctx context.Context, blob Blob, optional bool) erro
 	confirm := optional || r.files == nil && !r.SameRegistry && (blob.From != "" || blob.Anywhere)
 	mounts := blob.From != "" || r.DryRun && r.Mounts != nil && r.Mounts(ctx, blob.Digest)
 	if confirm || blob.Size == 0 || r.DryRun && !mounts { // Old tools leave sizes out.
-		size, err := ask(ctx, &r.reads, r.source.BlobSize, r.From, blob.Digest)
+		size, err := r.reads.ask(ctx, r.source.BlobSize, r.From, blob.Digest)
 		blob.Size = cmp.Or(blob.Size, size)
 		if err := cmp.Or(err, checkSize(size, blob.Size)); err != nil {
 			return err

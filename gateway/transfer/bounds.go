@@ -49,7 +49,7 @@ func (p *patience) do(ctx context.Context, request func() error) error {
 }
 
 // ask is do for a question about a tag or digest.
-func ask[T any](ctx context.Context, p *patience, question func(context.Context, string, string) (T, error), repository, about string) (answer T, err error) {
+func (p *patience) ask[T any](ctx context.Context, question func(context.Context, string, string) (T, error), repository, about string) (answer T, err error) {
 	err = p.do(ctx, func() (err error) {
 		answer, err = question(ctx, repository, about)
 		return err

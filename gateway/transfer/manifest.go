@@ -128,9 +128,9 @@ func (r *repository) read(ctx context.Context, n *node) (*proto.Manifest, error)
 	if target, ok := r.target.(Source); ok && n.stored && r.files == nil && !r.SameRegistry && !r.AskSource {
 		end, patience, name = target, &r.writes, r.To
 	}
-	manifest, err := ask(ctx, patience, end.Manifest, name, n.digest)
+	manifest, err := patience.ask(ctx, end.Manifest, name, n.digest)
 	if errors.Is(err, ErrNotAdmitted) && patience == &r.writes { // A gate keeps nothing from coming in.
-		manifest, err = ask(ctx, &r.reads, r.source.Manifest, r.From, n.digest)
+		manifest, err = r.reads.ask(ctx, r.source.Manifest, r.From, n.digest)
 	}
 	if errors.Is(err, ErrMissing) {
 		return nil, Errorf(errAbsent, "manifest %s: %v", n.digest, err)

@@ -41,7 +41,7 @@ func (r *repository) merged(ctx context.Context, tag string, ours *node, there H
 	if err != nil || !lists {
 		return ours, err
 	}
-	theirs, err := ask(ctx, &r.writes, target.Manifest, r.To, there.Digest)
+	theirs, err := r.writes.ask(ctx, target.Manifest, r.To, there.Digest)
 	own := &node{digest: ours.digest}
 	if err == nil {
 		_, err = r.read(ctx, own)

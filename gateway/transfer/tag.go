@@ -53,7 +53,7 @@ func (r *repository) resolve(ctx context.Context, name string) (Head, error) {
 	if isDigest(name) {
 		return Head{Digest: name}, nil
 	}
-	return ask(ctx, &r.reads, r.source.Resolve, r.From, name)
+	return r.reads.ask(ctx, r.source.Resolve, r.From, name)
 }
 
 // pushedAtSource returns the zero time if the source does not tell.
@@ -76,7 +76,7 @@ func (r *repository) atTarget(ctx context.Context, name string) (Head, error) {
 }
 
 func (r *repository) askTarget(ctx context.Context, name string) (Head, error) {
-	head, err := ask(ctx, &r.writes, r.target.Resolve, r.To, name)
+	head, err := r.writes.ask(ctx, r.target.Resolve, r.To, name)
 	if errors.Is(err, ErrMissing) {
 		return Head{}, nil
 	}

@@ -65,7 +65,7 @@ func (r *repository) renewUses(ctx context.Context) {
 }
 
 func (r *repository) renewUse(ctx context.Context, target UseTarget, digest string) error {
-	there, err := ask(ctx, &r.writes, target.Use, r.To, digest)
+	there, err := r.writes.ask(ctx, target.Use, r.To, digest)
 	if err != nil || !r.uses[digest].isNewer(there) {
 		return err
 	}
@@ -83,6 +83,6 @@ func (r *repository) isFromSource(ctx context.Context, there Head) (bool, error)
 	if !ok || r.uses == nil || !there.Imported {
 		return false, nil
 	}
-	use, err := ask(ctx, &r.writes, target.Use, r.To, there.Digest)
+	use, err := r.writes.ask(ctx, target.Use, r.To, there.Digest)
 	return !use.Pushed.IsZero(), err
 }

@@ -62,7 +62,7 @@ func leadToActivity(w http.ResponseWriter, r *http.Request) {
 func (p *Pages) showActivity(w http.ResponseWriter, r *http.Request, fault error) {
 	shown := activityView{activityFilter: activityFilterOf(r.URL.Query()), After: r.URL.Query().Get("after")}
 	var list api.List[events.Activity]
-	err := call(p, r, events.ListActivity, shown.question(pageLength, shown.After), &list)
+	err := p.call(r, events.ListActivity, shown.question(pageLength, shown.After), &list)
 	for i, a := range list.Items {
 		shown.Lines = append(shown.Lines, activityLine{Activity: a, ID: fmt.Sprint("undo-", i), ofTag: shown.Tag != ""})
 	}
@@ -76,7 +76,7 @@ func (p *Pages) undo(w http.ResponseWriter, r *http.Request) error {
 	steps := r.PostForm["step"]
 	var err error
 	if r.PostFormValue("do") == "repository" {
-		err = call(p, r, contents.RestoreRepository, contents.InRepository{Repository: repository}, nil)
+		err = p.call(r, contents.RestoreRepository, contents.InRepository{Repository: repository}, nil)
 	} else if len(steps) == 0 || len(steps) > events.MaxTargets {
 		err = errForm
 	}
@@ -96,13 +96,13 @@ func (p *Pages) undoStep(r *http.Request, repository, step string) error {
 	}
 	tag, digest, seen := parts[0], parts[1], parts[2]
 	if tag == "" {
-		return call(p, r, contents.RestoreImage, contents.RestoreImageInput{Repository: repository, Digest: digest}, nil)
+		return p.call(r, contents.RestoreImage, contents.RestoreImageInput{Repository: repository, Digest: digest}, nil)
 	}
 	in := contents.RestoreTagInput{Repository: repository, Tag: tag, Digest: digest, IfMissing: seen == ""}
 	if seen != "" {
 		in.IfMatch = `"` + seen + `"`
 	}
-	err := call(p, r, contents.RestoreTag, in, nil)
+	err := p.call(r, contents.RestoreTag, in, nil)
 	if err != nil && api.StatusOf(err) == http.StatusPreconditionFailed {
 		return &api.Error{Status: http.StatusConflict, Message: "the tag " + tag + " has changed meanwhile, and was left as it is: look at what has happened since"}
 	}
@@ -127,7 +127,7 @@ func (p *Pages) recentOf(r *http.Request, scope string) *recent {
 	question := filter.question(recentShown, "")
 	question.Kind = []string{events.KindPushed, events.KindDeleted, events.KindExpired, events.KindRestored}
 	var list api.List[events.Activity]
-	if err := call(p, r, events.ListActivity, question, &list); err != nil || len(list.Items) == 0 {
+	if err := p.call(r, events.ListActivity, question, &list); err != nil || len(list.Items) == 0 {
 		return nil
 	}
 	shown := &recent{Address: filter.Address("activity", "")}

@@ -24,7 +24,7 @@ func (p *Pages) sendActivity(w http.ResponseWriter, r *http.Request) {
 	filter, after, rows := activityFilterOf(r.URL.Query()), "", [][]string{activityColumns}
 	for range pagesInFile {
 		var list api.List[events.Activity]
-		if err := call(p, r, events.ListActivity, filter.question(rowsAtOnce, after), &list); err != nil {
+		if err := p.call(r, events.ListActivity, filter.question(rowsAtOnce, after), &list); err != nil {
 			p.fail(w, r, err)
 			return
 		}

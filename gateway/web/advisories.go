@@ -41,7 +41,7 @@ func (p *Pages) showVulnerabilities(w http.ResponseWriter, r *http.Request) {
 	}
 	var image vulnerabilities.Image
 	in := vulnerabilities.GetVulnerabilitiesInput{Repository: page.Repository, Reference: page.Reference}
-	if err := call(p, r, vulnerabilities.GetVulnerabilities, in, &image); err != nil {
+	if err := p.call(r, vulnerabilities.GetVulnerabilities, in, &image); err != nil {
 		p.fail(w, r, err)
 		return
 	}
@@ -70,7 +70,7 @@ func (p *Pages) findVulnerability(r *http.Request, shown *findView) error {
 		Partial: true,
 		Page:    api.Page{Limit: matchesPerPage, After: r.URL.Query().Get("after")},
 	}
-	affected, err := fetch(p, r, vulnerabilities.FindVulnerability, in)
+	affected, err := p.fetch(r, vulnerabilities.FindVulnerability, in)
 	shown.Affected = affected
 	if err == nil && shown.Affected.Next != "" {
 		shown.Next = query("find", "vulnerability", shown.Vulnerability, "after", shown.Affected.Next)
@@ -82,7 +82,7 @@ func (p *Pages) findVulnerability(r *http.Request, shown *findView) error {
 func (p *Pages) projectTotals(r *http.Request, name string) *vulnerabilities.Totals {
 	var totals vulnerabilities.Totals
 	in := vulnerabilities.GetVulnerabilityTotalsInput{Project: name}
-	if err := call(p, r, vulnerabilities.GetVulnerabilityTotals, in, &totals); err != nil {
+	if err := p.call(r, vulnerabilities.GetVulnerabilityTotals, in, &totals); err != nil {
 		return nil
 	}
 	if c := totals.Coverage; c.Compared+c.Waiting+c.NotExamined == 0 {
@@ -102,7 +102,7 @@ func (p *Pages) showAdvisories(w http.ResponseWriter, r *http.Request, fault err
 	var tasks api.List[task]
 	err := p.ask(r, http.MethodGet, "/tasks", nil, &tasks)
 	if err == nil {
-		err = call(p, r, vulnerabilities.GetAdvisories, api.None{}, &page.Status)
+		err = p.call(r, vulnerabilities.GetAdvisories, api.None{}, &page.Status)
 	}
 	if i := slices.IndexFunc(tasks.Items, func(t task) bool { return t.Kind == "advisories" }); i >= 0 && tasks.Items[i].State != "done" {
 		page.Load = &tasks.Items[i]
@@ -123,7 +123,7 @@ func (p *Pages) controlAdvisories(w http.ResponseWriter, r *http.Request) error 
 			err = p.setSetting(r, "advisories.source", formText(r, "source"))
 		}
 	case "unload":
-		err = call(p, r, vulnerabilities.UnloadAdvisories, api.None{}, nil)
+		err = p.call(r, vulnerabilities.UnloadAdvisories, api.None{}, nil)
 	}
 	return backUnless(w, err, "advisories", "advisories-"+do)
 }

@@ -47,7 +47,7 @@ func (p *Pages) applyText(w http.ResponseWriter, r *http.Request) {
 	request.Sync = shown.Sync
 	request.StopImages = r.PostFormValue("stop-images") != ""
 	request.RemoveMany = r.PostFormValue("remove-many") != ""
-	result, fault := fetch(p, r, configfile.ApplyConfiguration, api.WithBody(request))
+	result, fault := p.fetch(r, configfile.ApplyConfiguration, api.WithBody(request))
 	shown.Result = result
 	if refused, ok := errors.AsType[*api.Error](fault); ok && refused.Code == configfile.CodeMistakes {
 		lines := strings.Split(refused.Message, "\n")

@@ -16,14 +16,14 @@ import (
 const patience = 3 * time.Second
 
 // call calls a route for whoever asks for the page, and decodes the answer into into, which may be nil. Error: *api.Error.
-func call[In, Out any](p *Pages, r *http.Request, op api.Op[In, Out], in In, into *Out) error {
+func (p *Pages) call[In, Out any](r *http.Request, op api.Op[In, Out], in In, into *Out) error {
 	return p.request(r, op.Request(in), cmp.Or(into, new(Out)))
 }
 
 // fetch is call for an answer that is nil after an error.
-func fetch[In, Out any](p *Pages, r *http.Request, op api.Op[In, Out], in In) (*Out, error) {
+func (p *Pages) fetch[In, Out any](r *http.Request, op api.Op[In, Out], in In) (*Out, error) {
 	answer := new(Out)
-	if err := call(p, r, op, in, answer); err != nil {
+	if err := p.call(r, op, in, answer); err != nil {
 		return nil, err
 	}
 	return answer, nil

@@ -66,7 +66,7 @@ func (p *Pages) controlCluster(w http.ResponseWriter, r *http.Request) error {
 	method := http.MethodPost
 	switch what {
 	case "freeze":
-		return backUnless(w, call(p, r, freeze.FreezeCluster, api.WithBody(freeze.NewFreeze{Reason: formText(r, "reason")}), nil), "cluster", what)
+		return backUnless(w, p.call(r, freeze.FreezeCluster, api.WithBody(freeze.NewFreeze{Reason: formText(r, "reason")}), nil), "cluster", what)
 	case "remove":
 		if err := p.confirmRemoval(r, name); err != nil {
 			return err

@@ -32,14 +32,14 @@ func (p *Pages) showEdges(w http.ResponseWriter, r *http.Request, fault error) {
 
 func (p *Pages) showEdgesWith(w http.ResponseWriter, r *http.Request, group, made string, fault error) {
 	page, title := edgesView{Made: made, Registry: api.ClientOf(r.Context()).Registry()}, "Edges"
-	err := call(p, r, edges.ListEdges, edges.ListEdgesInput{Group: group, Page: api.Page{After: r.URL.Query().Get("after")}}, &page.Edges)
+	err := p.call(r, edges.ListEdges, edges.ListEdgesInput{Group: group, Page: api.Page{After: r.URL.Query().Get("after")}}, &page.Edges)
 	if named := (edges.NamedGroup{Group: group}); err == nil && group != "" {
 		title = "Edges of " + group
-		if err = call(p, r, edges.GetEdgeGroup, named, &page.Group); err == nil {
-			err = call(p, r, edges.ListWarm, named, &page.Warm)
+		if err = p.call(r, edges.GetEdgeGroup, named, &page.Group); err == nil {
+			err = p.call(r, edges.ListWarm, named, &page.Warm)
 		}
 	} else if err == nil {
-		err = call(p, r, edges.ListEdgeGroups, api.Page{Limit: 1000}, &page.Groups) // A page has as many as a cluster can.
+		err = p.call(r, edges.ListEdgeGroups, api.Page{Limit: 1000}, &page.Groups) // A page has as many as a cluster can.
 	}
 	p.showUnless(w, r, err, "edges", view{Title: title, Section: "cluster", Page: page}, fault)
 }
@@ -69,23 +69,23 @@ func (p *Pages) sendEdgeForm(r *http.Request, do, group string, made *edges.Edge
 	seconds := int64(number * daySeconds)
 	switch do {
 	case "token":
-		return call(p, r, edges.CreateEdgeToken, edges.CreateEdgeTokenInput{Group: group, Body: edges.NewEdgeToken{Seconds: seconds}}, made)
+		return p.call(r, edges.CreateEdgeToken, edges.CreateEdgeTokenInput{Group: group, Body: edges.NewEdgeToken{Seconds: seconds}}, made)
 	case "revoke":
 		id, _ := strconv.ParseUint(text("id"), 10, 64) // The API refuses 0.
-		return call(p, r, edges.RevokeEdgeToken, edges.RevokeEdgeTokenInput{Group: group, ID: id}, nil)
+		return p.call(r, edges.RevokeEdgeToken, edges.RevokeEdgeTokenInput{Group: group, ID: id}, nil)
 	case "save":
 		in := edges.SetEdgeGroupInput{
 			Group: group,
 			Body:  edges.EdgeGroupSettings{Open: new(formWords(r, "open")), OfflineSeconds: &seconds, Warmers: new(edges.SplitWarmers(formText(r, "warmers")))},
 		}
-		return call(p, r, edges.SetEdgeGroup, in, nil)
+		return p.call(r, edges.SetEdgeGroup, in, nil)
 	case "rotate":
-		return call(p, r, edges.RotateEdgeGroup, edges.RotateEdgeGroupInput{Group: group, Revoke: text("revoke") == "true"}, nil)
+		return p.call(r, edges.RotateEdgeGroup, edges.RotateEdgeGroupInput{Group: group, Revoke: text("revoke") == "true"}, nil)
 	case "remove-group":
-		return call(p, r, edges.RemoveEdgeGroup, edges.NamedGroup{Group: group}, nil)
+		return p.call(r, edges.RemoveEdgeGroup, edges.NamedGroup{Group: group}, nil)
 	case "remove":
 		in := edges.RemoveEdgeInput{Group: group, Name: text("name"), RevokeTokens: text("revoke") == "true"}
-		return call(p, r, edges.RemoveEdge, in, nil)
+		return p.call(r, edges.RemoveEdge, in, nil)
 	case "warm":
 		image, err := p.formImage(r, "image")
 		if err != nil {
@@ -95,18 +95,18 @@ func (p *Pages) sendEdgeForm(r *http.Request, do, group string, made *edges.Edge
 			Group: group,
 			Body:  edges.NewWarmImage{Repository: image.Repository, Reference: cmp.Or(image.Digest, image.Tag, "latest"), Seconds: seconds},
 		}
-		return call(p, r, edges.Warm, in, nil)
+		return p.call(r, edges.Warm, in, nil)
 	case "stop":
 		in := edges.ImageQuery{NamedGroup: edges.NamedGroup{Group: group}, Repository: text("repository"), Reference: text("reference")}
-		return call(p, r, edges.StopWarming, in, nil)
+		return p.call(r, edges.StopWarming, in, nil)
 	case "rule":
 		in := edges.SetWarmRuleInput{
 			Group: group, Body: edges.WarmRule{Repositories: text("repositories"), Tags: text("tags"), Newest: uint32(number)},
 		}
-		return call(p, r, edges.SetWarmRule, in, nil)
+		return p.call(r, edges.SetWarmRule, in, nil)
 	case "remove-rule":
 		in := edges.RemoveWarmRuleInput{Group: group, Repositories: text("repositories"), Tags: text("tags")}
-		return call(p, r, edges.RemoveWarmRule, in, nil)
+		return p.call(r, edges.RemoveWarmRule, in, nil)
 	}
 	return errForm
 }

@@ -35,10 +35,10 @@ func (p *Pages) showGates(w http.ResponseWriter, r *http.Request, fault error) {
 func (p *Pages) showGatesAfter(w http.ResponseWriter, r *http.Request, result outcome, fault error) {
 	asked := r.URL.Query()
 	shown := gatesView{Repositories: asked.Get("repositories"), Image: asked.Get("image"), Warnings: result.Warnings}
-	err := call(p, r, gates.ListGates, api.None{}, &shown.GateList)
+	err := p.call(r, gates.ListGates, api.None{}, &shown.GateList)
 	if err == nil && len(shown.Gates) > 0 {
 		in := gates.ReportGatesInput{Repositories: shown.Repositories, Page: api.Page{After: asked.Get("after"), Limit: reportPage}}
-		shown.Unreported = call(p, r, gates.ReportGates, in, &shown.Report)
+		shown.Unreported = p.call(r, gates.ReportGates, in, &shown.Report)
 	}
 	if shown.Report.Next != "" {
 		shown.Next = query("gates", "repositories", shown.Repositories, "after", shown.Report.Next) + "#report"
@@ -59,11 +59,11 @@ func (p *Pages) changeRulings(w http.ResponseWriter, r *http.Request) error {
 	switch {
 	case err != nil:
 	case do == "ban":
-		err = call(p, r, gates.AddBan, api.WithBody(ruling), &answer)
+		err = p.call(r, gates.AddBan, api.WithBody(ruling), &answer)
 	case do == "except":
-		err = call(p, r, gates.AddException, api.WithBody(ruling), &answer)
+		err = p.call(r, gates.AddException, api.WithBody(ruling), &answer)
 	case do == "revoke":
-		err = call(p, r, gates.RevokeRuling, gates.RevokeRulingInput{ID: r.PostFormValue("id")}, &answer.Ruling)
+		err = p.call(r, gates.RevokeRuling, gates.RevokeRulingInput{ID: r.PostFormValue("id")}, &answer.Ruling)
 		answer.Warnings = answer.Revocation.GetWarnings()
 	default:
 		err = errForm
@@ -78,7 +78,7 @@ func (p *Pages) changeRulings(w http.ResponseWriter, r *http.Request) error {
 // gateVerdict returns what gates make of an image, for the template of that name; nil if there is nothing to say, or no answer.
 func (p *Pages) gateVerdict(r *http.Request, repository, digest string) *gates.GateVerdict {
 	var verdict gates.GateVerdict
-	if err := call(p, r, gates.CheckImageGates, gates.CheckImageGatesInput{Repository: repository, Reference: digest}, &verdict); err != nil {
+	if err := p.call(r, gates.CheckImageGates, gates.CheckImageGatesInput{Repository: repository, Reference: digest}, &verdict); err != nil {
 		return nil
 	}
 	if verdict.State == gates.StateUngated || verdict.State == gates.StateExempt {

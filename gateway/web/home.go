@@ -82,7 +82,7 @@ func (p *Pages) showHome(w http.ResponseWriter, r *http.Request) {
 }
 
 func (p *Pages) readSearch(r *http.Request, text string, into *homeView) error {
-	if err := call(p, r, contents.Search, contents.SearchInput{Text: text, TagsOnly: true}, &into.Found); err != nil {
+	if err := p.call(r, contents.Search, contents.SearchInput{Text: text, TagsOnly: true}, &into.Found); err != nil {
 		return err
 	}
 	into.Table = repositoryTable{repositoryFilter: repositoryFilter{Text: into.Found.Text, Order: byPulls}, Plain: true}
@@ -126,10 +126,10 @@ func (p *Pages) readOverview(r *http.Request, who me, into *homeView) error {
 func (p *Pages) readCards(r *http.Request, who me, into *homeView) (err error) {
 	var list projects.ProjectList
 	if who.Name != "" {
-		err = call(p, r, projects.ListProjects, projects.ListProjectsInput{Mine: true, Page: api.Page{Limit: cardsShown}}, &list)
+		err = p.call(r, projects.ListProjects, projects.ListProjectsInput{Mine: true, Page: api.Page{Limit: cardsShown}}, &list)
 	}
 	if into.Own = len(list.Items) > 0; err == nil && !into.Own {
-		err = call(p, r, projects.ListProjects, projects.ListProjectsInput{Page: api.Page{Limit: cardsShown}}, &list)
+		err = p.call(r, projects.ListProjects, projects.ListProjectsInput{Page: api.Page{Limit: cardsShown}}, &list)
 	}
 	for i := 0; i < len(list.Items) && err == nil; i++ {
 		latest := repositoryTable{repositoryFilter: repositoryFilter{Project: list.Items[i].Name, Order: byTime}}

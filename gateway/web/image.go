@@ -25,7 +25,7 @@ func (p *Pages) deleteImage(w http.ResponseWriter, r *http.Request) error {
 // deleteReference deletes a tag or an image, and returns to its repository unless something stays.
 func (p *Pages) deleteReference(w http.ResponseWriter, r *http.Request, repository, name, what string) error {
 	in := contents.DeleteAndReportInput{Repository: repository, Reference: name, ForGood: contents.ForGood{Forever: r.PostFormValue("forever") == "true"}}
-	report, err := fetch(p, r, contents.DeleteAndReport, in)
+	report, err := p.fetch(r, contents.DeleteAndReport, in)
 	if err != nil || len(report.Spared) == 0 {
 		return backUnless(w, err, query("repository", "name", repository), what)
 	}
@@ -44,14 +44,14 @@ func (p *Pages) showComparison(w http.ResponseWriter, r *http.Request) {
 	var fault error
 	if shown.From != "" && shown.To != "" {
 		in := contents.CompareImagesInput{Repository: shown.Repository, From: shown.From, To: shown.To}
-		shown.Difference, fault = fetch(p, r, contents.CompareImages, in)
+		shown.Difference, fault = p.fetch(r, contents.CompareImages, in)
 	}
 	p.showAfter(w, r, "compare", view{Title: "Compare images", Section: "home", Page: shown}, fault)
 }
 
 // formImage returns the image that a field of a form names for a change.
 func (p *Pages) formImage(r *http.Request, field string) (reference.Reference, error) {
-	name, err := fetch(p, r, contents.ResolveName, contents.ResolveNameInput{Text: formText(r, field), Use: string(reference.ToChange)})
+	name, err := p.fetch(r, contents.ResolveName, contents.ResolveNameInput{Text: formText(r, field), Use: string(reference.ToChange)})
 	if err != nil {
 		return reference.Reference{}, err
 	}
@@ -70,7 +70,7 @@ func (p *Pages) copyImage(w http.ResponseWriter, r *http.Request) {
 	}
 	digest, to, tag := formText(r, "image"), target.Repository, formText(r, "tag")
 	in := copies.CopyImageInput{OfImage: copies.OfImage{Repository: r.URL.Query().Get("repository"), Reference: digest}, To: to, Tag: tag}
-	if err := call(p, r, copies.CopyImage, in, nil); err != nil {
+	if err := p.call(r, copies.CopyImage, in, nil); err != nil {
 		p.showImage(w, r, err)
 		return
 	}
@@ -90,19 +90,19 @@ func (p *Pages) showImage(w http.ResponseWriter, r *http.Request, fault error) {
 	var about contents.RepositoryDetails
 	var others api.List[contents.Tag]
 	in := contents.GetImageInput{Repository: repository, Reference: shown.Reference, Package: shown.Package}
-	err := call(p, r, contents.GetImage, in, &shown.Image)
+	err := p.call(r, contents.GetImage, in, &shown.Image)
 	if err == nil {
 		request := contents.ListReferrersInput{
 			Repository: repository, Reference: shown.Image.Digest, Page: api.Page{Limit: pageLength}, Statements: true,
 		}
-		err = call(p, r, contents.ListReferrers, request, &shown.Referrers)
+		err = p.call(r, contents.ListReferrers, request, &shown.Referrers)
 	}
 	if err == nil || isNotYet(err) {
-		err = call(p, r, contents.GetRepository, contents.InRepository{Repository: repository}, &about)
+		err = p.call(r, contents.GetRepository, contents.InRepository{Repository: repository}, &about)
 	}
 	if err == nil || isNotYet(err) {
 		request := contents.ListTagsInput{Repository: repository, Order: byTime, Page: api.Page{Limit: othersOffered}}
-		err = call(p, r, contents.ListTags, request, &others)
+		err = p.call(r, contents.ListTags, request, &others)
 	}
 	if err != nil && !isNotYet(err) { // What the cluster lacks until its upgrade is not offered.
 		p.fail(w, r, err)
@@ -111,7 +111,7 @@ func (p *Pages) showImage(w http.ResponseWriter, r *http.Request, fault error) {
 	shown.Others = slices.DeleteFunc(others.Items, func(tag contents.Tag) bool { return tag.Digest == shown.Image.Digest || tag.Kind != shown.Image.Kind })
 	shown.Running = p.runningOf(r, repository, shown.Image.Digest)
 	traced := gates.TraceImageInput{Image: repository + "@" + shown.Image.Digest, Limit: derivedShown}
-	_ = call(p, r, gates.TraceImage, traced, &shown.Trace) // The page does without it.
+	_ = p.call(r, gates.TraceImage, traced, &shown.Trace) // The page does without it.
 	shown.Verdict = p.gateVerdict(r, repository, shown.Image.Digest)
 	shown.MayDelete = slices.Contains(about.Rights, "delete") && !shown.Image.Immutable && shown.Image.Index == ""
 	p.showAfter(w, r, "image", view{Title: shortName(repository, shown.Reference), Section: "home", Page: shown}, fault)

@@ -23,7 +23,7 @@ func (p *Pages) showIssuers(w http.ResponseWriter, r *http.Request, fault error)
 		api.List[issuers.Issuer]
 		Forms []issuerForm
 	}
-	err := call(p, r, issuers.ListIssuers, api.Page{Limit: 1000}, &page.List) // That is more than a cluster can have.
+	err := p.call(r, issuers.ListIssuers, api.Page{Limit: 1000}, &page.List) // That is more than a cluster can have.
 	for _, kind := range []string{login.Kubernetes, login.GitHub, login.GitLab} {
 		form := issuerForm{ID: "add-" + kind, Do: "add"}
 		form.Kind = kind
@@ -60,11 +60,11 @@ func (p *Pages) changeIssuers(w http.ResponseWriter, r *http.Request) (err error
 	typed, do := typedIssuer(r), r.PostFormValue("do")
 	switch do {
 	case "add":
-		err = call(p, r, issuers.AddIssuer, api.WithBody(typed), &answer)
+		err = p.call(r, issuers.AddIssuer, api.WithBody(typed), &answer)
 	case "save":
-		err = call(p, r, issuers.ChangeIssuer, issuers.ChangeIssuerInput{Name: typed.Name, Body: typed.IssuerSettings}, &answer)
+		err = p.call(r, issuers.ChangeIssuer, issuers.ChangeIssuerInput{Name: typed.Name, Body: typed.IssuerSettings}, &answer)
 	case "remove":
-		err = call(p, r, issuers.RemoveIssuer, issuers.NamedIssuer{Name: typed.Name}, &answer)
+		err = p.call(r, issuers.RemoveIssuer, issuers.NamedIssuer{Name: typed.Name}, &answer)
 	default:
 		err = errForm
 	}

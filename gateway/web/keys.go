@@ -12,9 +12,9 @@ func (p *Pages) showKeys(w http.ResponseWriter, r *http.Request) {
 		api.List[keys.Key]
 		Seal keys.Sealing
 	}
-	err := call(p, r, keys.ListKeys, api.Page{After: r.URL.Query().Get("after")}, &page.List)
+	err := p.call(r, keys.ListKeys, api.Page{After: r.URL.Query().Get("after")}, &page.List)
 	if err == nil {
-		err = call(p, r, keys.GetSealing, api.None{}, &page.Seal)
+		err = p.call(r, keys.GetSealing, api.None{}, &page.Seal)
 	}
 	p.showUnless(w, r, err, "keys", view{Title: "Keys", Section: "security", Page: page}, nil)
 }

@@ -10,7 +10,7 @@ import (
 
 func (p *Pages) showMirrors(w http.ResponseWriter, r *http.Request, fault error) {
 	var list api.List[mirrors.Mirror]
-	err := call(p, r, mirrors.ListMirrors, api.Page{}, &list) // A page has more than a cluster can.
+	err := p.call(r, mirrors.ListMirrors, api.Page{}, &list) // A page has more than a cluster can.
 	p.showUnless(w, r, err, "mirrors", view{Title: "Mirrors", Section: "registries", Page: list.Items}, fault)
 }
 
@@ -38,13 +38,13 @@ func (p *Pages) createMirror(w http.ResponseWriter, r *http.Request) error {
 	if formText(r, "direction") == "to" {
 		m.From, m.To = "", m.From
 	}
-	err := call(p, r, mirrors.AddMirror, api.WithBody(m), nil)
+	err := p.call(r, mirrors.AddMirror, api.WithBody(m), nil)
 	return backUnless(w, err, query("mirror", "name", m.Name), "mirror-save")
 }
 
 func (p *Pages) showMirror(w http.ResponseWriter, r *http.Request, fault error) {
 	var m mirrors.Mirror
-	err := call(p, r, mirrors.GetMirror, mirrors.Named{Name: r.URL.Query().Get("name")}, &m)
+	err := p.call(r, mirrors.GetMirror, mirrors.Named{Name: r.URL.Query().Get("name")}, &m)
 	p.showUnless(w, r, err, "mirror", view{Title: "Mirror " + m.Name, Section: "registries", Live: true, Page: m}, fault)
 }
 
@@ -55,18 +55,18 @@ func (p *Pages) controlMirror(w http.ResponseWriter, r *http.Request) error {
 	var err error = errForm
 	switch do {
 	case "pause":
-		err = call(p, r, mirrors.PauseMirror, named, nil)
+		err = p.call(r, mirrors.PauseMirror, named, nil)
 	case "resume":
-		err = call(p, r, mirrors.ResumeMirror, named, nil)
+		err = p.call(r, mirrors.ResumeMirror, named, nil)
 	case "run":
-		err = call(p, r, mirrors.RunMirror, mirrors.RunMirrorInput{Name: name, Confirm: r.PostFormValue("confirm")}, nil)
+		err = p.call(r, mirrors.RunMirror, mirrors.RunMirrorInput{Name: name, Confirm: r.PostFormValue("confirm")}, nil)
 	case "check":
 		return p.showDiagnosis(w, r, "mirror "+name, mirrors.CheckMirror.Request(named), next)
 	case "save":
-		err = call(p, r, mirrors.ChangeMirror, mirrors.ChangeMirrorInput{Named: named, Body: mirrorSettings(r)}, nil)
+		err = p.call(r, mirrors.ChangeMirror, mirrors.ChangeMirrorInput{Named: named, Body: mirrorSettings(r)}, nil)
 	case "remove":
 		next = "mirrors"
-		err = call(p, r, mirrors.RemoveMirror, named, nil)
+		err = p.call(r, mirrors.RemoveMirror, named, nil)
 	}
 	return backUnless(w, err, next, "mirror-"+do)
 }

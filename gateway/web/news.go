@@ -11,7 +11,7 @@ import (
 // It is empty while nobody writes changes down.
 func (p *Pages) eventsOf(r *http.Request, repository string) string {
 	var now events.Event
-	if err := call(p, r, events.ReadEvents, events.ReadEventsInput{After: "now"}, &now); err != nil {
+	if err := p.call(r, events.ReadEvents, events.ReadEventsInput{After: "now"}, &now); err != nil {
 		return ""
 	}
 	in := events.ReadEventsInput{Follow: true, After: now.Cursor, Repository: repository}

@@ -18,7 +18,7 @@ const (
 )
 
 func (p *Pages) retryLayers(w http.ResponseWriter, r *http.Request) error {
-	err := call(p, r, packages.RetryLayers, api.WithBody(packages.Retry{Layers: formWords(r, "layer")}), nil)
+	err := p.call(r, packages.RetryLayers, api.WithBody(packages.Retry{Layers: formWords(r, "layer")}), nil)
 	return backUnless(w, err, "inventory", "inventory-retry")
 }
 
@@ -54,7 +54,7 @@ func (p *Pages) showPackages(w http.ResponseWriter, r *http.Request) {
 	shown := packagesView{Repository: asked.Get("repository"), Reference: asked.Get("reference"), Text: strings.TrimSpace(asked.Get("text")), Type: asked.Get("type")}
 	image := []string{"repository", shown.Repository, "reference", shown.Reference, "platform", asked.Get("platform")}
 	in := packages.OfPlatform{Repository: shown.Repository, Reference: shown.Reference, Platform: asked.Get("platform")}
-	if err := call(p, r, packages.GetPackages, in, &shown.Listing); err != nil {
+	if err := p.call(r, packages.GetPackages, in, &shown.Listing); err != nil {
 		p.fail(w, r, err)
 		return
 	}
@@ -98,7 +98,7 @@ func (p *Pages) showFind(w http.ResponseWriter, r *http.Request) {
 	var fault error
 	if shown.Package != "" {
 		in := packages.FindPackageInput{Package: shown.Package, Partial: true, Page: api.Page{Limit: matchesPerPage, After: r.URL.Query().Get("after")}}
-		shown.Matches, fault = fetch(p, r, packages.FindPackage, in)
+		shown.Matches, fault = p.fetch(r, packages.FindPackage, in)
 	}
 	if shown.Matches != nil && shown.Matches.Next != "" {
 		shown.Next = query("find", "package", shown.Package, "after", shown.Matches.Next)
@@ -107,7 +107,7 @@ func (p *Pages) showFind(w http.ResponseWriter, r *http.Request) {
 		fault = p.findVulnerability(r, &shown)
 	}
 	if shown.Package == "" && shown.Vulnerability == "" {
-		shown.Ranking, fault = fetch(p, r, vulnerabilities.RankVulnerabilities, vulnerabilities.GetVulnerabilityTotalsInput{})
+		shown.Ranking, fault = p.fetch(r, vulnerabilities.RankVulnerabilities, vulnerabilities.GetVulnerabilityTotalsInput{})
 	}
 	p.showAfter(w, r, "find", view{Title: "Findings", Section: "security", Page: shown}, fault)
 }
@@ -119,9 +119,9 @@ type inventoryView struct {
 
 func (p *Pages) showInventory(w http.ResponseWriter, r *http.Request, fault error) {
 	var shown inventoryView
-	err := call(p, r, packages.GetInventory, api.None{}, &shown.Status)
+	err := p.call(r, packages.GetInventory, api.None{}, &shown.Status)
 	if err == nil {
-		err = call(p, r, packages.ListUnexaminedLayers, api.Page{After: r.URL.Query().Get("after")}, &shown.Unexamined)
+		err = p.call(r, packages.ListUnexaminedLayers, api.Page{After: r.URL.Query().Get("after")}, &shown.Unexamined)
 	}
 	p.showUnless(w, r, err, "inventory", view{Title: "Inventory", Section: "security", Live: shown.On && shown.Waiting+shown.Reading > 0, Page: shown}, fault)
 }

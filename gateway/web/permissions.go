@@ -32,7 +32,7 @@ type policyCheck struct {
 
 func (p *Pages) showGroups(w http.ResponseWriter, r *http.Request) {
 	var groups api.List[permissions.Group]
-	err := call(p, r, permissions.ListGroups, api.Page{After: r.URL.Query().Get("after")}, &groups)
+	err := p.call(r, permissions.ListGroups, api.Page{After: r.URL.Query().Get("after")}, &groups)
 	p.showUnless(w, r, err, "groups", view{Title: "Groups", Section: "access", Page: groups}, nil)
 }
 
@@ -42,7 +42,7 @@ func (p *Pages) showAccess(w http.ResponseWriter, r *http.Request) {
 	var fault error
 	if shown.Asked != "" {
 		in := permissions.GetAccessInput{Repository: shown.Asked, Page: api.Page{After: r.URL.Query().Get("after")}}
-		shown.Access, fault = fetch(p, r, permissions.GetAccess, in)
+		shown.Access, fault = p.fetch(r, permissions.GetAccess, in)
 	}
 	if shown.Access != nil {
 		v.Title += " to " + shown.Access.Repositories

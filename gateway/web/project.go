@@ -124,7 +124,7 @@ func (p *Pages) showProjectWith(w http.ResponseWriter, r *http.Request, name str
 	shown := projectView{outcome: result, Refusal: codeOf(fault)}
 	err := p.ask(r, http.MethodGet, "/me", nil, &v.Me)
 	if err == nil {
-		err = call(p, r, projects.GetProject, projects.Named{Name: name}, &shown.Project)
+		err = p.call(r, projects.GetProject, projects.Named{Name: name}, &shown.Project)
 	}
 	// A visitor who has not logged in may be a member. They are asked to, whether or not there is such a project.
 	visitor := v.Me.Name == "" && !v.Me.Open && !v.Me.Operates

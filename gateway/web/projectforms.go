@@ -44,16 +44,16 @@ func (f projectForm) run() (outcome, error) {
 		member.Subject = subjectOf(f.r)
 		fallthrough
 	case "member-role":
-		return editProject(f, projects.PutMember, projects.PutMemberInput{Name: f.project, OwnerConfirmation: confirmed, Body: member})
+		return f.editProject(projects.PutMember, projects.PutMemberInput{Name: f.project, OwnerConfirmation: confirmed, Body: member})
 	case "member-remove", "member-leave":
 		in := projects.RemoveMemberInput{Name: f.project, OwnerConfirmation: confirmed, Subject: member.Subject}
-		return editProject(f, projects.RemoveMember, in)
+		return f.editProject(projects.RemoveMember, in)
 	case "project-save", "rules-save", "immutable-add", "retention-add", "gate-save", "rule-remove":
 		change, err := f.change()
 		if err != nil {
 			return outcome{}, err
 		}
-		return editProject(f, projects.ChangeProject, projects.ChangeProjectInput{Name: f.project, Body: change})
+		return f.editProject(projects.ChangeProject, projects.ChangeProjectInput{Name: f.project, Body: change})
 	case "robot-add", "robot-secret", "robot-disable", "robot-enable", "robot-remove":
 		return f.changeRobot()
 	case "save": // as in the template "webhookSettings"
@@ -61,17 +61,17 @@ func (f projectForm) run() (outcome, error) {
 	case "project-ask":
 		asked := outcome{Removal: &projects.ProjectRemoval{}}
 		in := projects.RemoveProjectInput{Name: f.project, Trial: projects.Trial{DryRun: true}}
-		return asked, call(f.Pages, f.r, projects.RemoveProject, in, asked.Removal)
+		return asked, f.Pages.call(f.r, projects.RemoveProject, in, asked.Removal)
 	case "project-remove":
 		in := projects.RemoveProjectInput{Name: f.project, Confirm: formText(f.r, "confirm")}
-		return outcome{done: f.do, gone: true}, call(f.Pages, f.r, projects.RemoveProject, in, nil)
+		return outcome{done: f.do, gone: true}, f.Pages.call(f.r, projects.RemoveProject, in, nil)
 	}
 	return outcome{}, errForm
 }
 
 // editProject asks a route that answers with the project.
-func editProject[In any](f projectForm, op api.Op[In, projects.ProjectAnswer], in In) (outcome, error) {
-	changed, err := fetch(f.Pages, f.r, op, in)
+func (f projectForm) editProject[In any](op api.Op[In, projects.ProjectAnswer], in In) (outcome, error) {
+	changed, err := f.Pages.fetch(f.r, op, in)
 	if err != nil {
 		return outcome{}, err
 	}
@@ -200,5 +200,5 @@ func (f projectForm) addWebhook() error {
 	if err != nil {
 		return err
 	}
-	return call(f.Pages, f.r, webhooks.AddWebhook, api.WithBody(webhooks.NewWebhook{Name: f.ownName(), WebhookSettings: settings}), nil)
+	return f.Pages.call(f.r, webhooks.AddWebhook, api.WithBody(webhooks.NewWebhook{Name: f.ownName(), WebhookSettings: settings}), nil)
 }

@@ -33,7 +33,7 @@ func (f projectForm) preview() (outcome, error) {
 	}
 	preview := &rulePreview{}
 	if gate := change.AddGate; gate != nil && gate.Mode != "enforce" {
-		saved, err := fetch(f.Pages, f.r, projects.GetProject, projects.Named{Name: f.project})
+		saved, err := f.Pages.fetch(f.r, projects.GetProject, projects.Named{Name: f.project})
 		if err != nil {
 			return outcome{}, err
 		}
@@ -44,7 +44,7 @@ func (f projectForm) preview() (outcome, error) {
 		}
 	}
 	trial := projects.ChangeProjectInput{Name: f.project, Trial: projects.Trial{DryRun: true}, Body: change}
-	tried, err := fetch(f.Pages, f.r, projects.ChangeProject, trial)
+	tried, err := f.Pages.fetch(f.r, projects.ChangeProject, trial)
 	if err != nil {
 		return outcome{}, err
 	}
@@ -52,7 +52,7 @@ func (f projectForm) preview() (outcome, error) {
 	preview.Warnings = slices.DeleteFunc(tried.Warnings, func(warning string) bool { return strings.HasPrefix(warning, "retention deletes what") })
 	if change.AddGate == nil {
 		in := projects.PreviewTagsInput{Name: f.project, Page: api.Page{Limit: pageLength}, Body: projects.DraftRules{Rules: tried.Project.Rules}}
-		preview.Tags, err = fetch(f.Pages, f.r, projects.PreviewTags, in)
+		preview.Tags, err = f.Pages.fetch(f.r, projects.PreviewTags, in)
 	}
 	return outcome{Preview: preview}, err
 }

@@ -18,7 +18,7 @@ func (p *Pages) showProjects(w http.ResponseWriter, r *http.Request, fault error
 	asked := r.URL.Query()
 	shown := projectsView{Search: strings.TrimSpace(asked.Get("search")), Mine: asked.Get("mine") == "true"}
 	in := projects.ListProjectsInput{Search: shown.Search, Mine: shown.Mine, Page: api.Page{Limit: pageLength, After: asked.Get("after")}}
-	err := call(p, r, projects.ListProjects, in, &shown.ProjectList)
+	err := p.call(r, projects.ListProjects, in, &shown.ProjectList)
 	if api.StatusOf(fault) == http.StatusUnauthorized {
 		err = fault
 	}
@@ -33,7 +33,7 @@ func (p *Pages) createProject(w http.ResponseWriter, r *http.Request) error {
 		if formText(r, "who") != "" {
 			wanted.Members = &[]projects.Member{{Subject: subjectOf(r), Role: "owner"}}
 		}
-		err = call(p, r, projects.AddProject, projects.AddProjectInput{Body: wanted}, &made)
+		err = p.call(r, projects.AddProject, projects.AddProjectInput{Body: wanted}, &made)
 	}
 	if err != nil {
 		return err

@@ -69,10 +69,10 @@ func (p *Pages) readProjectTab(r *http.Request, who me, shown *projectView) {
 		shown.Robots = slices.DeleteFunc(shown.Robots, func(robot account) bool { return robot.Project != shown.Name })
 	case "rules":
 		if shown.Manage {
-			_ = call(p, r, signers.ListSigners, api.Page{}, &shown.Signers) // They are only suggestions.
+			_ = p.call(r, signers.ListSigners, api.Page{}, &shown.Signers) // They are only suggestions.
 		}
 	case "webhooks": // The limit is more than a project can have.
-		err = call(p, r, webhooks.ListWebhooks, webhooks.ListWebhooksInput{Project: shown.Name, Page: api.Page{Limit: 1000}}, &shown.Webhooks)
+		err = p.call(r, webhooks.ListWebhooks, webhooks.ListWebhooksInput{Project: shown.Name, Page: api.Page{Limit: 1000}}, &shown.Webhooks)
 	case "usage":
 		shown.Trends, shown.Shares = p.trendsOf(r, scope), p.sharesOf(r, scope)
 	}

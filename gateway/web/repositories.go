@@ -107,7 +107,7 @@ func (p *Pages) readRepositories(r *http.Request, t *repositoryTable, after stri
 			Text: t.Text, Kind: t.Kind, Visibility: t.Visibility, Project: t.Project, Order: t.Order,
 			Page: api.Page{Limit: limit, After: after},
 		}
-		return call(p, r, contents.ListRepositories, in, &t.List)
+		return p.call(r, contents.ListRepositories, in, &t.List)
 	}
 	err := read()
 	if isNotYet(err) && t.Kind == "" {
@@ -127,7 +127,7 @@ func (p *Pages) repositoriesOf(r *http.Request, project string) repositoryTable 
 	table.Project = project
 	err := p.readRepositories(r, &table, r.URL.Query().Get("after"), repositoriesShown)
 	if err == nil && table.Text != "" && !table.Later {
-		err = call(p, r, contents.Search, contents.SearchInput{Text: table.Text, Project: project, TagsOnly: true}, &table.Found)
+		err = p.call(r, contents.Search, contents.SearchInput{Text: table.Text, Project: project, TagsOnly: true}, &table.Found)
 	}
 	if err != nil {
 		table.Fault = wording.Sentence(err.Error())

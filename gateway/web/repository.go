@@ -44,7 +44,7 @@ func (p *Pages) showRepository(w http.ResponseWriter, r *http.Request, fault err
 	if shown.Tags.IsFirst() && fault == nil { // News must not replace a form that has failed.
 		v.Events = p.eventsOf(r, name)
 	}
-	err := call(p, r, contents.GetRepository, contents.InRepository{Repository: name}, &shown.Repository)
+	err := p.call(r, contents.GetRepository, contents.InRepository{Repository: name}, &shown.Repository)
 	if codeOf(err) == "repository_unknown" && p.showDeleted(w, r, name) {
 		return
 	}
@@ -70,7 +70,7 @@ func (p *Pages) readReadme(r *http.Request, shown *repositoryView) error {
 	if !shown.Tags.IsFirst() && r.Method == http.MethodGet {
 		return nil
 	}
-	err := call(p, r, contents.GetReadme, contents.InRepository{Repository: shown.Repository.Name}, &shown.Readme)
+	err := p.call(r, contents.GetReadme, contents.InRepository{Repository: shown.Repository.Name}, &shown.Readme)
 	if api.StatusOf(err) == http.StatusServiceUnavailable || codeOf(err) == "manifest_unknown" {
 		shown.Readme.Problem, shown.Readme.Tag = wording.Sentence("the README can't be read now: "+err.Error()), shown.Repository.MainTag
 		shown.Unread = true
@@ -87,7 +87,7 @@ func (p *Pages) pullOf(r *http.Request, shown repositoryView) string {
 	if main != "" && !slices.ContainsFunc(tags.Items, isMain) {
 		tags = api.List[contents.Tag]{}
 		in := contents.ListTagsInput{Repository: name, Prefix: main, Page: api.Page{Limit: 1}}
-		_ = call(p, r, contents.ListTags, in, &tags) // Each row has its commands, too.
+		_ = p.call(r, contents.ListTags, in, &tags) // Each row has its commands, too.
 	}
 	if i := slices.IndexFunc(tags.Items, isMain); i >= 0 && tags.Items[i].Refusal == nil {
 		if commands := endpointOf(r).pullCommands(name, tags.Items[i]); len(commands) > 0 {
@@ -101,7 +101,7 @@ func (p *Pages) pullOf(r *http.Request, shown repositoryView) string {
 func (p *Pages) showDeleted(w http.ResponseWriter, r *http.Request, name string) bool {
 	var kept api.List[contents.UntaggedImage]
 	in := contents.ListImagesInput{Repository: name, Page: api.Page{Limit: 1}}
-	if err := call(p, r, contents.ListDeletedImages, in, &kept); err != nil || len(kept.Items) == 0 {
+	if err := p.call(r, contents.ListDeletedImages, in, &kept); err != nil || len(kept.Items) == 0 {
 		return false
 	}
 	p.show(w, r, http.StatusNotFound, "repository-deleted", view{Title: name, Section: "home"})
@@ -125,11 +125,11 @@ func (p *Pages) changeRepository(w http.ResponseWriter, r *http.Request) error {
 		if r.PostForm.Has("readme") {
 			change.Readme = new(strings.ReplaceAll(r.PostFormValue("readme"), "\r\n", "\n")) // as browsers end lines
 		}
-		did, err = "describe", call(p, r, contents.DescribeRepository, contents.DescribeRepositoryInput{Repository: name, Body: change}, nil)
+		did, err = "describe", p.call(r, contents.DescribeRepository, contents.DescribeRepositoryInput{Repository: name, Body: change}, nil)
 	case do == "delete":
 		next, did = "./", "repository"
 		in := contents.DeleteRepositoryInput{Repository: name, ForGood: contents.ForGood{Forever: forever == "true"}}
-		err = call(p, r, contents.DeleteRepository, in, nil)
+		err = p.call(r, contents.DeleteRepository, in, nil)
 	}
 	return backUnless(w, err, next, did)
 }

@@ -23,16 +23,16 @@ func (p *Pages) restore(w http.ResponseWriter, r *http.Request) error {
 	image := query("image", "repository", repository, "reference", cmp.Or(tag, digest))
 	switch {
 	case r.PostFormValue("do") == "empty":
-		err := call(p, r, contents.DeleteHistory, whole, nil)
+		err := p.call(r, contents.DeleteHistory, whole, nil)
 		return backUnless(w, err, query("restore", "repository", repository, "deleted", "true"), "history")
 	case tag != "":
-		err := call(p, r, contents.RestoreTag, contents.RestoreTagInput{Repository: repository, Tag: tag, Digest: digest}, nil)
+		err := p.call(r, contents.RestoreTag, contents.RestoreTagInput{Repository: repository, Tag: tag, Digest: digest}, nil)
 		return backUnless(w, err, image, "restore")
 	case digest != "":
-		err := call(p, r, contents.RestoreImage, contents.RestoreImageInput{Repository: repository, Digest: digest}, nil)
+		err := p.call(r, contents.RestoreImage, contents.RestoreImageInput{Repository: repository, Digest: digest}, nil)
 		return backUnless(w, err, image, "restore")
 	}
-	return backUnless(w, call(p, r, contents.RestoreRepository, whole, nil), query("repository", "name", repository), "restore")
+	return backUnless(w, p.call(r, contents.RestoreRepository, whole, nil), query("repository", "name", repository), "restore")
 }
 
 func (p *Pages) showRestore(w http.ResponseWriter, r *http.Request, fault error) {
@@ -44,7 +44,7 @@ func (p *Pages) showRestore(w http.ResponseWriter, r *http.Request, fault error)
 	shown := restoreView{Repository: asked.Get("repository")}
 	var about repositoryView
 	whole := contents.InRepository{Repository: shown.Repository}
-	shown.Gone = api.StatusOf(call(p, r, contents.GetRepository, whole, &about.Repository)) == http.StatusNotFound
+	shown.Gone = api.StatusOf(p.call(r, contents.GetRepository, whole, &about.Repository)) == http.StatusNotFound
 	shown.Deleted, shown.MayPush = shown.Gone || asked.Has("deleted"), shown.Gone || about.May("push")
 	shown.MayEmpty = shown.Gone || about.May("admin")
 	title, list := "Untagged images", contents.ListUntaggedImages
@@ -52,6 +52,6 @@ func (p *Pages) showRestore(w http.ResponseWriter, r *http.Request, fault error)
 		title, list = "Deleted images", contents.ListDeletedImages
 	}
 	in := contents.ListImagesInput{Repository: shown.Repository, Page: api.Page{Limit: pageLength, After: asked.Get("after")}}
-	err := call(p, r, list, in, &shown.Images)
+	err := p.call(r, list, in, &shown.Images)
 	p.showUnless(w, r, err, "restore", view{Title: title, Section: "home", Page: shown}, fault)
 }

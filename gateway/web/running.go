@@ -20,15 +20,15 @@ func (p *Pages) showRunning(w http.ResponseWriter, r *http.Request, fault error)
 	}}
 	var err error
 	if shown.Show == "reporters" {
-		err = call(p, r, running.ListReporters, shown.Page, &shown.Reporters)
+		err = p.call(r, running.ListReporters, shown.Page, &shown.Reporters)
 	} else {
-		err = call(p, r, running.List, shown.ListInput, &shown.Images)
+		err = p.call(r, running.List, shown.ListInput, &shown.Images)
 	}
 	p.showUnless(w, r, err, "running", view{Title: "Running images", Section: "storage", Page: shown}, fault)
 }
 
 func (p *Pages) removeReporter(w http.ResponseWriter, r *http.Request) error {
-	err := call(p, r, running.RemoveReporter, running.OfReporter{Name: r.PostFormValue("name")}, nil)
+	err := p.call(r, running.RemoveReporter, running.OfReporter{Name: r.PostFormValue("name")}, nil)
 	return backUnless(w, err, query("running", "show", "reporters"), "reporter-remove")
 }
 
@@ -36,6 +36,6 @@ func (p *Pages) removeReporter(w http.ResponseWriter, r *http.Request) error {
 func (p *Pages) runningOf(r *http.Request, repository, reference string) runningView {
 	const places = 10
 	shown := runningView{ListInput: running.ListInput{Page: api.Page{Limit: places}, Repository: repository, Reference: reference}}
-	_ = call(p, r, running.List, shown.ListInput, &shown.Images)
+	_ = p.call(r, running.List, shown.ListInput, &shown.Images)
 	return shown
 }

@@ -53,11 +53,11 @@ func (p *Pages) searchInside(r *http.Request, text string, hurried bool) (found 
 	var err error
 	page := api.Page{Limit: insideShown}
 	if advisoryID.MatchString(text) {
-		found.Affected, err = fetch(p, r, vulnerabilities.FindVulnerability, vulnerabilities.FindVulnerabilityInput{ID: text, Partial: true, Page: page})
+		found.Affected, err = p.fetch(r, vulnerabilities.FindVulnerability, vulnerabilities.FindVulnerabilityInput{ID: text, Partial: true, Page: page})
 		found.MoreAffected = err != nil || found.Affected.Next != ""
 	}
 	if !found.Any() {
-		found.Matches, err = fetch(p, r, packages.FindPackage, packages.FindPackageInput{Package: text, Partial: true, Page: page})
+		found.Matches, err = p.fetch(r, packages.FindPackage, packages.FindPackageInput{Package: text, Partial: true, Page: page})
 		found.MorePackages = err != nil || found.Matches.Next != ""
 	}
 	return found

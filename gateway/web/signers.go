@@ -26,7 +26,7 @@ func (p *Pages) showSignersAfter(w http.ResponseWriter, r *http.Request, result 
 		Warnings []string
 	}
 	page.Warnings = result.Warnings
-	err := call(p, r, signers.ListSigners, api.Page{}, &page.List) // A page has as many as a cluster can.
+	err := p.call(r, signers.ListSigners, api.Page{}, &page.List) // A page has as many as a cluster can.
 	for _, kind := range []string{signers.KindKey, signers.KindKeyless, signers.KindNotation} {
 		page.Forms = append(page.Forms, signerForm{ID: "add-" + kind, Do: "add", Kind: kind})
 	}
@@ -59,12 +59,12 @@ func (p *Pages) changeSigners(w http.ResponseWriter, r *http.Request) error {
 	what := "signer-save"
 	switch typed := typedSigner(r); r.PostFormValue("do") {
 	case "add":
-		err = call(p, r, signers.AddSigner, api.WithBody(typed), &answer)
+		err = p.call(r, signers.AddSigner, api.WithBody(typed), &answer)
 	case "save":
-		err = call(p, r, signers.ChangeSigner, signers.ChangeSignerInput{Name: typed.Name, Body: typed.SignerSettings}, &answer)
+		err = p.call(r, signers.ChangeSigner, signers.ChangeSignerInput{Name: typed.Name, Body: typed.SignerSettings}, &answer)
 	case "remove":
 		what = "signer-remove"
-		err = call(p, r, signers.RemoveSigner, signers.NamedSigner{Name: typed.Name}, &answer)
+		err = p.call(r, signers.RemoveSigner, signers.NamedSigner{Name: typed.Name}, &answer)
 	default:
 		err = errForm
 	}

@@ -28,7 +28,7 @@ func (p *Pages) showStandbys(w http.ResponseWriter, r *http.Request, fault error
 }
 
 func (p *Pages) showStandbysWith(w http.ResponseWriter, r *http.Request, shown standbysView, fault error) {
-	err := call(p, r, standbys.GetStatus, api.None{}, &shown.SiteStatus)
+	err := p.call(r, standbys.GetStatus, api.None{}, &shown.SiteStatus)
 	p.showUnless(w, r, err, "standbys", view{Title: "Standbys", Section: "cluster", Page: shown}, fault)
 }
 
@@ -37,24 +37,24 @@ func (p *Pages) changeStandbys(w http.ResponseWriter, r *http.Request) error {
 	switch do := r.PostFormValue("do"); do {
 	case "token":
 		var made standbys.StandbyToken
-		err := call(p, r, standbys.AddToken, api.WithBody(standbys.NewStandbyToken{Name: name}), &made)
+		err := p.call(r, standbys.AddToken, api.WithBody(standbys.NewStandbyToken{Name: name}), &made)
 		p.showStandbysWith(w, r, standbysView{Made: made.Token}, err)
 		return nil
 	case "rescue":
 		var report standbys.RescueReport
-		err := call(p, r, standbys.Rescue, api.WithBody(standbys.RescueOptions{}), &report)
+		err := p.call(r, standbys.Rescue, api.WithBody(standbys.RescueOptions{}), &report)
 		p.showStandbysWith(w, r, standbysView{Rescue: &report}, err)
 		return nil
 	case "check":
 		var preview standbys.SiteStatus
-		err := call(p, r, standbys.Promote, api.WithBody(standbys.Promotion{Force: true, DryRun: true}), &preview)
+		err := p.call(r, standbys.Promote, api.WithBody(standbys.Promotion{Force: true, DryRun: true}), &preview)
 		p.showStandbysWith(w, r, standbysView{Risks: preview.Warnings}, err)
 		return nil
 	case "remove":
-		err := call(p, r, standbys.Remove, standbys.NamedStandby{Name: name}, nil)
+		err := p.call(r, standbys.Remove, standbys.NamedStandby{Name: name}, nil)
 		return backUnless(w, err, "standbys", "standby-remove")
 	case "promote", "force":
-		err := call(p, r, standbys.Promote, api.WithBody(standbys.Promotion{Force: do == "force"}), nil)
+		err := p.call(r, standbys.Promote, api.WithBody(standbys.Promotion{Force: do == "force"}), nil)
 		return backUnless(w, err, "standbys", "standby-"+do)
 	}
 	return errForm

@@ -89,7 +89,7 @@ func (p *Pages) readTags(r *http.Request, t *tagTable, few bool) error {
 			Repository: t.Repository, Order: order, Prefix: t.Prefix, Contains: t.Contains, Unattached: true, Vulnerabilities: true,
 			Page: api.Page{Limit: limit, After: after},
 		}
-		return call(p, r, contents.ListTags, in, &t.List)
+		return p.call(r, contents.ListTags, in, &t.List)
 	}
 	err := read(t.Order, t.after)
 	if isNotYet(err) {

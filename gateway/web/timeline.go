@@ -20,7 +20,7 @@ type timeline struct {
 
 func (p *Pages) timelineOf(r *http.Request) timeline {
 	shown := timeline{After: r.URL.Query().Get("after")}
-	if err := call(p, r, timelineapi.ListTimeline, api.Page{Limit: timelineShown, After: shown.After}, &shown.List); err != nil {
+	if err := p.call(r, timelineapi.ListTimeline, api.Page{Limit: timelineShown, After: shown.After}, &shown.List); err != nil {
 		shown.Fault = err.Error()
 	}
 	return shown
@@ -78,7 +78,7 @@ func chartsOf(columns int, all ...[]timelineapi.TrafficMinute) [][]trafficChart 
 
 func (p *Pages) trafficOf(r *http.Request) (shown []nodeTraffic) {
 	var nodes []timelineapi.NodeTraffic
-	if err := call(p, r, timelineapi.GetTraffic, api.None{}, &nodes); err != nil {
+	if err := p.call(r, timelineapi.GetTraffic, api.None{}, &nodes); err != nil {
 		return nil
 	}
 	var minutes [][]timelineapi.TrafficMinute
@@ -94,7 +94,7 @@ func (p *Pages) trafficOf(r *http.Request) (shown []nodeTraffic) {
 // dayOf returns the charts of the whole cluster; none until its upgrade is final.
 func (p *Pages) dayOf(r *http.Request) []trafficChart {
 	var day []timelineapi.TrafficMinute
-	if err := call(p, r, timelineapi.GetClusterTraffic, api.None{}, &day); err != nil {
+	if err := p.call(r, timelineapi.GetClusterTraffic, api.None{}, &day); err != nil {
 		return nil
 	}
 	return chartsOf(timelineapi.PeriodsKept, day)[0]

@@ -41,7 +41,7 @@ func (p *Pages) trendsOf(r *http.Request, scope string) *trends {
 // readTrends returns nil for a scope that has had nothing.
 func (p *Pages) readTrends(r *http.Request, scope string) (*trends, error) {
 	var answer trendsapi.Days
-	if err := call(p, r, trendsapi.GetUsageDays, trendsapi.GetUsageDaysInput{Name: scope}, &answer); err != nil {
+	if err := p.call(r, trendsapi.GetUsageDays, trendsapi.GetUsageDaysInput{Name: scope}, &answer); err != nil {
 		return nil, err
 	}
 	var shown trends
@@ -82,7 +82,7 @@ const sharesShown = 6
 func (p *Pages) sharesOf(r *http.Request, scope string) *shares {
 	var largest trendsapi.Largest
 	in := trendsapi.GetLargestInput{Name: scope, Limit: sharesShown}
-	if err := call(p, r, trendsapi.GetLargest, in, &largest); err != nil || len(largest.Items) == 0 {
+	if err := p.call(r, trendsapi.GetLargest, in, &largest); err != nil || len(largest.Items) == 0 {
 		return nil
 	}
 	shown, most := &shares{Incomplete: largest.Incomplete}, largest.Items[0].Bytes
@@ -101,7 +101,7 @@ const soonDays = 30
 
 func (p *Pages) forecastOf(r *http.Request) *forecast {
 	var shown forecast
-	if err := call(p, r, trendsapi.GetForecast, api.None{}, &shown.Forecast); err != nil {
+	if err := p.call(r, trendsapi.GetForecast, api.None{}, &shown.Forecast); err != nil {
 		return nil
 	}
 	return &shown

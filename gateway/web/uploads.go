@@ -10,11 +10,11 @@ import (
 func (p *Pages) showUploads(w http.ResponseWriter, r *http.Request, fault error) {
 	var list api.List[uploads.Upload]
 	in := uploads.ListInput{Page: api.Page{Limit: pageLength, After: r.URL.Query().Get("after")}}
-	err := call(p, r, uploads.ListUploads, in, &list)
+	err := p.call(r, uploads.ListUploads, in, &list)
 	p.showUnless(w, r, err, "uploads", view{Title: "Uploads", Section: "storage", Page: list}, fault)
 }
 
 func (p *Pages) cancelUploads(w http.ResponseWriter, r *http.Request) error {
 	in := uploads.CancelInput{Repository: r.PostFormValue("repository"), ID: r.PostFormValue("id"), Idle: r.PostFormValue("idle")}
-	return backUnless(w, call(p, r, uploads.CancelUploads, in, &uploads.CancelledUploads{}), "uploads", "upload-cancel")
+	return backUnless(w, p.call(r, uploads.CancelUploads, in, &uploads.CancelledUploads{}), "uploads", "upload-cancel")
 }

@@ -26,7 +26,7 @@ func (p *Pages) showUpstreamsWith(w http.ResponseWriter, r *http.Request, fault 
 		Warnings []string
 	}
 	page.Warnings = warnings
-	err := call(p, r, upstreams.ListUpstreams, api.Page{}, &page.List) // A page has more than a cluster can.
+	err := p.call(r, upstreams.ListUpstreams, api.Page{}, &page.List) // A page has more than a cluster can.
 	s, do := typedUpstream(r), r.PostFormValue("do")
 	typed := upstreamForm{upstreams.Upstream{
 		Name: s.Name, URL: s.URL, User: s.User, NodePasswordFile: s.NodePasswordFile, TTL: s.TTL, Repositories: s.Repositories, Default: *s.Default,
@@ -60,15 +60,15 @@ func (p *Pages) changeUpstreams(w http.ResponseWriter, r *http.Request) error {
 	var err error = errForm
 	switch r.PostFormValue("do") {
 	case "add":
-		err = call(p, r, upstreams.AddUpstream, api.WithBody(typed), &saved)
+		err = p.call(r, upstreams.AddUpstream, api.WithBody(typed), &saved)
 	case "check":
 		check := upstreams.CheckUpstream.Request(upstreams.CheckUpstreamInput{Name: typed.Name, Image: formText(r, "image")})
 		return p.showDiagnosis(w, r, "upstream "+typed.Name, check, "upstreams")
 	case "save":
 		in := upstreams.ChangeUpstreamInput{Named: upstreams.Named{Name: typed.Name}, Body: typed.UpstreamSettings}
-		err = call(p, r, upstreams.ChangeUpstream, in, &saved)
+		err = p.call(r, upstreams.ChangeUpstream, in, &saved)
 	case "remove":
-		done, err = "upstream-remove", call(p, r, upstreams.RemoveUpstream, upstreams.Named{Name: typed.Name}, nil)
+		done, err = "upstream-remove", p.call(r, upstreams.RemoveUpstream, upstreams.Named{Name: typed.Name}, nil)
 	}
 	if len(saved.Warnings) > 0 {
 		p.showUpstreamsWith(w, r, err, saved.Warnings...)

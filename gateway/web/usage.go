@@ -32,11 +32,11 @@ func (v usageView) Above() (prefixes []string) {
 func (p *Pages) showUsage(w http.ResponseWriter, r *http.Request) {
 	var shown usageView
 	v, after := view{Title: "Usage", Section: "storage"}, r.URL.Query().Get("after")
-	err := call(p, r, contents.GetUsage, contents.InScope{Name: r.URL.Query().Get("name")}, &shown.Top)
+	err := p.call(r, contents.GetUsage, contents.InScope{Name: r.URL.Query().Get("name")}, &shown.Top)
 	name := shown.Top.Name
 	if err == nil && shown.Top.IsPrefix() {
 		in := contents.ListUsageInput{Name: name, Page: api.Page{Limit: pageLength, After: after}}
-		err = call(p, r, contents.ListUsage, in, &shown.Below)
+		err = p.call(r, contents.ListUsage, in, &shown.Below)
 	}
 	if name != "**" {
 		v.Title = "Usage of " + name

@@ -10,7 +10,7 @@ import (
 
 func (p *Pages) showWebhooks(w http.ResponseWriter, r *http.Request, fault error) {
 	var list api.List[webhooks.Webhook]
-	err := call(p, r, webhooks.ListWebhooks, webhooks.ListWebhooksInput{Page: api.Page{Limit: 200, After: r.URL.Query().Get("after")}}, &list)
+	err := p.call(r, webhooks.ListWebhooks, webhooks.ListWebhooksInput{Page: api.Page{Limit: 200, After: r.URL.Query().Get("after")}}, &list)
 	p.showUnless(w, r, err, "webhooks", view{Title: "Webhooks", Section: "activity", Page: list}, fault)
 }
 
@@ -29,14 +29,14 @@ func (p *Pages) createWebhook(w http.ResponseWriter, r *http.Request) error {
 	hook := webhooks.NewWebhook{Name: formText(r, "name")}
 	var err error
 	if hook.WebhookSettings, err = webhookSettings(r); err == nil {
-		err = call(p, r, webhooks.AddWebhook, api.WithBody(hook), nil)
+		err = p.call(r, webhooks.AddWebhook, api.WithBody(hook), nil)
 	}
 	return backUnless(w, err, query("webhook", "name", hook.Name), "webhook-save")
 }
 
 func (p *Pages) showWebhook(w http.ResponseWriter, r *http.Request, fault error) {
 	var hook webhooks.Webhook
-	err := call(p, r, webhooks.GetWebhook, webhooks.Named{Name: r.URL.Query().Get("name")}, &hook)
+	err := p.call(r, webhooks.GetWebhook, webhooks.Named{Name: r.URL.Query().Get("name")}, &hook)
 	p.showUnless(w, r, err, "webhook", view{Title: "Webhook " + hook.Name, Section: "activity", Live: true, Page: hook}, fault)
 }
 
@@ -46,21 +46,21 @@ func (p *Pages) controlWebhook(w http.ResponseWriter, r *http.Request) error {
 	var err error = errForm
 	switch do {
 	case "pause":
-		err = call(p, r, webhooks.PauseWebhook, webhooks.Named{Name: name}, nil)
+		err = p.call(r, webhooks.PauseWebhook, webhooks.Named{Name: name}, nil)
 	case "resume":
-		err = call(p, r, webhooks.ResumeWebhook, webhooks.Named{Name: name}, nil)
+		err = p.call(r, webhooks.ResumeWebhook, webhooks.Named{Name: name}, nil)
 	case "save":
 		var settings webhooks.WebhookSettings
 		if settings, err = webhookSettings(r); err == nil {
-			err = call(p, r, webhooks.ChangeWebhook, webhooks.ChangeWebhookInput{Named: webhooks.Named{Name: name}, Body: settings}, nil)
+			err = p.call(r, webhooks.ChangeWebhook, webhooks.ChangeWebhookInput{Named: webhooks.Named{Name: name}, Body: settings}, nil)
 		}
 	case "retry", "discard":
-		err = call(p, r, webhooks.RetryWebhook, webhooks.RetryWebhookInput{Name: name, Discard: do == "discard"}, nil)
+		err = p.call(r, webhooks.RetryWebhook, webhooks.RetryWebhookInput{Name: name, Discard: do == "discard"}, nil)
 	case "remove":
-		next, err = "webhooks", call(p, r, webhooks.RemoveWebhook, webhooks.Named{Name: name}, nil)
+		next, err = "webhooks", p.call(r, webhooks.RemoveWebhook, webhooks.Named{Name: name}, nil)
 	case "test":
 		var d webhooks.Delivery
-		if err = call(p, r, webhooks.TestWebhook, webhooks.Named{Name: name}, &d); d.Error != "" {
+		if err = p.call(r, webhooks.TestWebhook, webhooks.Named{Name: name}, &d); d.Error != "" {
 			err = &api.Error{Status: http.StatusFailedDependency, Message: "the endpoint did not take the test event: " + d.Error}
 		}
 	}

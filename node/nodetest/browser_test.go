@@ -159,7 +159,7 @@ func rowWith(label string) string { return "tr:has([aria-label='" + label + "'])
 func (v *visitor) click(selector string) chromedp.Action[chromedp.Void] {
 	v.t.Helper()
 	v.reveal(selector)
-	if !evaluate[bool](v, `document.querySelector("[data-live]") !== null`) {
+	if !v.evaluate[bool](`document.querySelector("[data-live]") !== null`) {
 		return chromedp.Click(chromedp.CSS(selector))
 	}
 	return chromedp.Evaluate[chromedp.Void](fmt.Sprintf(`(function look() {
@@ -201,7 +201,7 @@ func (v *visitor) want(status, got int64, texts ...string) {
 	}
 }
 
-func evaluate[T any](v *visitor, script string) T {
+func (v *visitor) evaluate[T any](script string) T {
 	v.t.Helper()
 	ctx, cancel := context.WithTimeout(v.ctx, pageTimeout)
 	defer cancel()
@@ -232,7 +232,7 @@ func (v *visitor) inspect(name string) {
 			v.t.Fatal(err)
 		}
 		v.do(chromedp.EmulateViewport(way.width, 900))
-		for _, fault := range evaluate[[]string](v, browsertest.FindFaults) {
+		for _, fault := range v.evaluate[[]string](browsertest.FindFaults) {
 			v.t.Errorf("%s, %s, %d pixels wide: %s", name, way.scheme, way.width, fault)
 		}
 		if *screenshots != "" {

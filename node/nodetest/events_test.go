@@ -292,7 +292,7 @@ func TestPagesHearOfEvents(t *testing.T) {
 	tags := c.newTagger(t)
 	v := newVisitor(t, browser, base)
 	v.logIn("dora")
-	evaluate[int](v, `
+	v.evaluate[int](`
 		window.heard = [];
 		window.source = new EventSource("/api/v1/events?follow=true&after=now&action=tag_moved&repository=team/*");
 		source.onmessage = (e) => heard.push(JSON.parse(e.data).tag);
@@ -300,14 +300,14 @@ func TestPagesHearOfEvents(t *testing.T) {
 	heard := func(want string) {
 		t.Helper()
 		c.Eventually(FormTimeout, "the page has heard "+want, func() error {
-			if got := evaluate[string](v, `heard.join(" ")`); got != want {
+			if got := v.evaluate[string](`heard.join(" ")`); got != want {
 				return fmt.Errorf("it has %q", got)
 			}
 			return nil
 		})
 	}
 	c.Eventually(FormTimeout, "the page listens", func() error {
-		if evaluate[int](v, `source.readyState`) != 1 {
+		if v.evaluate[int](`source.readyState`) != 1 {
 			return errors.New("not yet")
 		}
 		return nil

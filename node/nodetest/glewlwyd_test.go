@@ -233,7 +233,7 @@ func TestLogInAtGlewlwyd(t *testing.T) {
 	v.want(200, v.open("repository?name=team/app"), "v1")
 	v.open("code")
 	v.want(200, v.press("main button"), "shown only once")
-	code := evaluate[string](v, `document.querySelector("#made").textContent`)
+	code := v.evaluate[string](`document.querySelector("#made").textContent`)
 	m.wantStatus(http.StatusOK, http.MethodGet, "/v2/team/app/manifests/v1", nil, http.Header{"Authorization": {basicAuth("ann", code)}})
 
 	v.want(200, v.press(`form[action$="logout"] button`), "Log in with Glewlwyd")

@@ -22,10 +22,10 @@ func TestInvitationAndDeparturePages(t *testing.T) {
 	operator.logIn("root")
 	operator.open("accounts")
 	operator.fill("#new [name=name]", "lea", "[name=groups]", "admins")
-	evaluate[bool](operator, `document.querySelector("[name=invite]").checked = true`)
+	operator.evaluate[bool](`document.querySelector("[name=invite]").checked = true`)
 	operator.want(200, operator.press("[value=create]"), "Send this link to lea", "invited")
 	operator.inspect("invited")
-	page, found := strings.CutPrefix(evaluate[string](operator, `document.querySelector("#made").textContent`), base+"/ui/")
+	page, found := strings.CutPrefix(operator.evaluate[string](`document.querySelector("#made").textContent`), base+"/ui/")
 	if !found {
 		t.Fatalf("the link is %s", page)
 	}

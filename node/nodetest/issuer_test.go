@@ -107,7 +107,7 @@ func TestLogInAtIssuer(t *testing.T) {
 	v.inspect("code")
 	v.want(200, v.press("main button"), "shown only once")
 	v.inspect("code-made")
-	code := evaluate[string](v, `document.querySelector("#made").textContent`)
+	code := v.evaluate[string](`document.querySelector("#made").textContent`)
 	as := http.Header{"Authorization": {basicAuth("ann", code)}}
 	for _, m := range c.Members {
 		m.wantStatus(http.StatusOK, http.MethodGet, "/v2/team/app/manifests/v1", nil, as)

@@ -47,7 +47,7 @@ func testWithoutQuorum(v *visitor) {
 	v.open("cluster")
 	v.do(chromedp.WaitVisible(chromedp.CSS(".health.unavailable"))) // For some seconds, it may still be an election.
 	v.want(200, v.open("cluster"), "Unavailable", "What to do", "unreachable")
-	if evaluate[bool](v, `Boolean(document.querySelector("main button"))`) {
+	if v.evaluate[bool](`Boolean(document.querySelector("main button"))`) {
 		v.t.Error("there are buttons for what can't be done")
 	}
 	v.inspect("cluster-read-only")

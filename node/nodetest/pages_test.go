@@ -94,7 +94,7 @@ func TestPages(t *testing.T) {
 		v := newVisitor(t, browser, base)
 		v.logIn("root")
 		v.open("cluster")
-		answered := evaluate[string](v, `[...document.querySelectorAll("dt")].find((e) => e.textContent === "Answered by").nextElementSibling.textContent`)
+		answered := v.evaluate[string](`[...document.querySelectorAll("dt")].find((e) => e.textContent === "Answered by").nextElementSibling.textContent`)
 		crash := func(choose func(*Member) bool) {
 			mu.Lock()
 			i := slices.IndexFunc(up, choose)
@@ -127,7 +127,7 @@ func testNobody(v *visitor) {
 	v.fill("[name=name]", "dora", "[name=password]", "wrong")
 	v.want(401, v.press("main button"), "Log in")
 	v.inspect("login")
-	if name := evaluate[string](v, `document.querySelector("[name=name]").value`); name != "dora" {
+	if name := v.evaluate[string](`document.querySelector("[name=name]").value`); name != "dora" {
 		v.t.Errorf("the name is %q after a wrong password", name)
 	}
 	v.fill("[name=password]", "password of dora")
@@ -165,7 +165,7 @@ func testDeveloper(v *visitor) {
 	v.want(200, v.press("[value=revoke-secret]"), "Secret revoked")
 	v.fill("[name=present]", "wrong", "[name=password]", "another password")
 	v.want(401, v.press("[value=password]"), "Current password")
-	if !evaluate[bool](v, `document.querySelector(".fault + dialog [value=password]")?.checkVisibility() ?? false`) {
+	if !v.evaluate[bool](`document.querySelector(".fault + dialog [value=password]")?.checkVisibility() ?? false`) {
 		v.t.Error("the form does not stand below what is wrong with the password")
 	}
 	v.fill("[name=present]", "password of dora", "[name=password]", "another password")
@@ -215,10 +215,10 @@ func testOperator(v *visitor) {
 
 	// A policy with a mistake comes back as it was typed; a good one is shown first, also when it was edited after that.
 	v.open("policy")
-	text := evaluate[string](v, `document.querySelector("textarea").value`)
+	text := v.evaluate[string](`document.querySelector("textarea").value`)
 	v.fill("textarea", "rules: nothing")
 	v.want(409, v.press("[value=check]"), "rules is a single value")
-	if typed := evaluate[string](v, `document.querySelector("textarea").value`); typed != "rules: nothing" {
+	if typed := v.evaluate[string](`document.querySelector("textarea").value`); typed != "rules: nothing" {
 		v.t.Errorf("after a mistake the text is %q", typed)
 	}
 	v.fill("textarea", text+"\n# one\n")
@@ -226,7 +226,7 @@ func testOperator(v *visitor) {
 	v.fill("textarea", text+"\n# two\n")
 	v.want(200, v.press("[value=set]"), "Preview")
 	v.want(200, v.press("[value=set]"), "Policy applied")
-	if now := evaluate[string](v, `document.querySelector("textarea").value`); now != text+"\n# two\n" {
+	if now := v.evaluate[string](`document.querySelector("textarea").value`); now != text+"\n# two\n" {
 		v.t.Errorf("the policy is\n%s", now)
 	}
 
@@ -243,10 +243,10 @@ func testHostileText(v *visitor) {
 	check := func(name string) {
 		v.t.Helper()
 		v.do(chromedp.Evaluate[chromedp.Void](`for (const e of document.querySelectorAll("details:not(.menu)")) e.open = true; undefined`))
-		if !evaluate[bool](v, fmt.Sprintf(`document.querySelector("main").textContent.includes(%s)`, quoted(hostile))) {
+		if !v.evaluate[bool](fmt.Sprintf(`document.querySelector("main").textContent.includes(%s)`, quoted(hostile))) {
 			v.t.Errorf("%s does not show the text as it is:\n%.2000s", name, v.text())
 		}
-		if evaluate[bool](v, `document.title.includes("taken") || Boolean(document.querySelector("main script, main img"))`) {
+		if v.evaluate[bool](`document.title.includes("taken") || Boolean(document.querySelector("main script, main img"))`) {
 			v.t.Errorf("%s takes a text for markup", name)
 		}
 		v.inspect(name)
@@ -271,13 +271,13 @@ func testHostileText(v *visitor) {
 	v.press("[value=create]")
 	check("hostile-account")
 	v.open("?search=" + "%22%3E%3Cscript%3Edocument.title=%27taken%27%3C/script%3E")
-	if evaluate[bool](v, `document.title.includes("taken")`) {
+	if v.evaluate[bool](`document.title.includes("taken")`) {
 		v.t.Error("a search takes a text for markup")
 	}
 	// The watch would see it if a script got through.
 	v.takeFaults()
 	v.do(chromedp.Evaluate[chromedp.Void](`{const e = document.createElement("script"); e.textContent = "document.title = 'taken'"; document.body.append(e)}`))
-	if faults := v.takeFaults(); len(faults) == 0 || evaluate[bool](v, `document.title === "taken"`) {
+	if faults := v.takeFaults(); len(faults) == 0 || v.evaluate[bool](`document.title === "taken"`) {
 		v.t.Error("a script of a page's own text runs, or is not noticed")
 	}
 }
@@ -296,8 +296,8 @@ func testKeyboard(v *visitor) {
 	var order []string
 	for range 14 {
 		v.do(chromedp.KeyEvent(kb.Tab))
-		order = append(order, evaluate[string](v, `(document.activeElement.textContent || document.activeElement.name).trim()`))
-		if !evaluate[bool](v, `getComputedStyle(document.activeElement).outlineStyle === "solid" && document.activeElement.getBoundingClientRect().left >= 0`) {
+		order = append(order, v.evaluate[string](`(document.activeElement.textContent || document.activeElement.name).trim()`))
+		if !v.evaluate[bool](`getComputedStyle(document.activeElement).outlineStyle === "solid" && document.activeElement.getBoundingClientRect().left >= 0`) {
 			v.t.Errorf("nothing shows that %q has the focus", order[len(order)-1])
 		}
 	}
@@ -306,7 +306,7 @@ func testKeyboard(v *visitor) {
 	}
 	v.open("repository?name=team/app")
 	v.do(chromedp.KeyEvent(kb.Tab+kb.Enter), chromedp.KeyEvent(kb.Tab))
-	if at := evaluate[string](v, `document.activeElement.closest("main") ? "main" : document.activeElement.outerHTML`); at != "main" {
+	if at := v.evaluate[string](`document.activeElement.closest("main") ? "main" : document.activeElement.outerHTML`); at != "main" {
 		v.t.Errorf("past the skip link comes %s", at)
 	}
 }

@@ -135,7 +135,7 @@ func (x *projectPages) addRobot() {
 	v.do(v.click("[name=shared]"))
 	v.want(200, v.submit("robot-add", "name", "ci", "role", "developer"),
 		"Secret of payments+ci", "shown only once", "push in payments/**", "in 90 days", "by lea", "never")
-	secret := func() string { return evaluate[string](v, `document.getElementById("made").textContent`) }
+	secret := func() string { return v.evaluate[string](`document.getElementById("made").textContent`) }
 	first := secret()
 	pull := func(status int, secret, image string) {
 		x.t.Helper()
@@ -180,7 +180,7 @@ func (x *projectPages) addRules() {
 	// For the tabs of owners, a reader gets the first one.
 	for tab, text := range map[string]string{"members": "lea", "rules": "Tags that match v*", "usage": "200.0 GiB", "robots": "reader", "settings": "reader"} {
 		x.dan.want(200, x.dan.open(paymentsPage+"&tab="+tab), text)
-		if forms := evaluate[int](x.dan, `document.querySelectorAll("main form[method=post]:not(#leave form)").length`); forms != 0 {
+		if forms := x.dan.evaluate[int](`document.querySelectorAll("main form[method=post]:not(#leave form)").length`); forms != 0 {
 			x.t.Errorf("a reader is shown %d forms for %s", forms, tab)
 		}
 	}
@@ -188,7 +188,7 @@ func (x *projectPages) addRules() {
 
 // editRules has the operator and the lead edit the rules at the same time.
 func (x *projectPages) editRules() {
-	v, text := x.lea, func() string { return evaluate[string](x.lea, `document.querySelector("[name=text]").value`) }
+	v, text := x.lea, func() string { return x.lea.evaluate[string](`document.querySelector("[name=text]").value`) }
 	const mine = "# Ask lea.\nimmutable:\n  - tags: [v*]\n"
 	x.root.open(paymentsPage + "&tab=rules")
 	x.root.want(200, x.root.submit("immutable-add", "tags", "audit-*"), "Rule saved")
@@ -234,7 +234,7 @@ func (x *projectPages) changeSettings() {
 		x.t.Errorf("an outsider sees more than the summary:\n%s", text)
 	}
 	v.want(200, v.open("projects?search=BASE"), "payments-base")
-	if rows := evaluate[int](v, `document.querySelectorAll("tbody tr").length`); rows != 1 {
+	if rows := v.evaluate[int](`document.querySelectorAll("tbody tr").length`); rows != 1 {
 		x.t.Errorf("the search finds %d projects", rows)
 	}
 }

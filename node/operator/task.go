@@ -159,7 +159,7 @@ func (o *Operations) tasksOn(ctx context.Context, member *atoll.Node) ([]*atoll.
 
 // Task returns one task.
 func (o *Operations) Task(ctx context.Context, id string) (*Task, error) {
-	return onNodeOf(ctx, o, id, func(ctx context.Context, member *atoll.Node) (*Task, error) {
+	return o.onNodeOf(ctx, id, func(ctx context.Context, member *atoll.Node) (*Task, error) {
 		records, err := o.tasksOn(ctx, member)
 		for _, record := range records {
 			if record.GetId() == id {
@@ -183,7 +183,7 @@ func (o *Operations) TaskFaults(ctx context.Context, id string, page api.Page) (
 			return list, socket.Malformed("after must be the value of next from the previous page")
 		}
 	}
-	answer, err := onNodeOf(ctx, o, id, func(ctx context.Context, member *atoll.Node) (*atoll.ListTaskFaultsResponse, error) {
+	answer, err := o.onNodeOf(ctx, id, func(ctx context.Context, member *atoll.Node) (*atoll.ListTaskFaultsResponse, error) {
 		if member.Id == o.Self.Id {
 			faults, more, err := o.Tasks.Faults(id, after, page.Limit)
 			return &atoll.ListTaskFaultsResponse{Faults: faults, More: more}, err
@@ -208,7 +208,7 @@ func (o *Operations) TaskFaults(ctx context.Context, id string, page api.Page) (
 
 // EndTask ends a task that runs.
 func (o *Operations) EndTask(ctx context.Context, id string) error {
-	_, err := onNodeOf(ctx, o, id, func(ctx context.Context, member *atoll.Node) (struct{}, error) {
+	_, err := o.onNodeOf(ctx, id, func(ctx context.Context, member *atoll.Node) (struct{}, error) {
 		if member.Id == o.Self.Id {
 			return struct{}{}, o.Tasks.End(id)
 		}
@@ -225,7 +225,7 @@ func (o *Operations) EndTask(ctx context.Context, id string) error {
 }
 
 // onNodeOf has something done on the node that runs a task, and says what it means if that has none or does not answer.
-func onNodeOf[T any](ctx context.Context, o *Operations, id string, do func(ctx context.Context, member *atoll.Node) (T, error)) (answer T, err error) {
+func (o *Operations) onNodeOf[T any](ctx context.Context, id string, do func(ctx context.Context, member *atoll.Node) (T, error)) (answer T, err error) {
 	ctx, cancel := context.WithTimeout(ctx, taskAskTimeout)
 	defer cancel()
 	name := task.NodeOf(id)

@@ -50,7 +50,7 @@ func (f File) IsEmpty() bool {
 }
 
 // Complete returns the object at a path, with the values of another one for the keys that the files leave out.
-func Complete[T any](in *Input, at Path, given, other T) T {
+func (in *Input) Complete[T any](at Path, given, other T) T {
 	into, from := reflect.ValueOf(&given).Elem(), reflect.ValueOf(other)
 	for _, f := range fieldsOf(into.Type()) {
 		if !in.Has(at.To(f.key)) {

@@ -27,7 +27,7 @@ func (r *registry) showArtifact(configType, config string, layers ...string) Ima
 		manifest.Layers = append(manifest.Layers, r.pushBlob("app", layers[i], []byte(layers[i+1]), 0))
 	}
 	r.putManifest("app", manifest, ocispec.MediaTypeImageManifest, "v1")
-	image := get[Image](r, "/image", "repository", "app", "reference", "v1")
+	image := r.get[Image]("/image", "repository", "app", "reference", "v1")
 	if image.Artifact == nil {
 		r.Fatalf("it is shown as no artifact: %+v", image)
 	}
@@ -143,7 +143,7 @@ func TestSBOMsAndPredicates(t *testing.T) {
 	if all.Total != 2500 || all.Matching != 2500 || len(all.Packages) != maxPackages || all.Packages[0].Name != "p0001" || all.Packages[499].Name != "p0500" {
 		t.Errorf("%d of %d, from %v", len(all.Packages), all.Total, all.Packages[0])
 	}
-	some := get[Image](r, "/image", "repository", "app", "reference", "v1", "package", "P249").Artifact.SBOM
+	some := r.get[Image]("/image", "repository", "app", "reference", "v1", "package", "P249").Artifact.SBOM
 	if some.Total != 2500 || some.Matching != 10 || some.Packages[0].Name != "p2490" {
 		t.Errorf("%+v", some)
 	}
@@ -171,7 +171,7 @@ func TestAnSBOMIsReadOnce(t *testing.T) {
 	r := open(t, nil)
 	document := `{"spdxVersion":"SPDX-2.3","packages":[{"name":"zlib"}]}` + strings.Repeat(" ", 20<<10)
 	file := r.pushBlob("app", "text/spdx+json", []byte(document), 0).Digest.String()
-	show := func() *Artifact { return get[Image](r, "/image", "repository", "app", "reference", "v1").Artifact }
+	show := func() *Artifact { return r.get[Image]("/image", "repository", "app", "reference", "v1").Artifact }
 	r.putManifest("app", ocispec.Manifest{
 		Versioned: specs.Versioned{SchemaVersion: 2}, Config: r.pushBlob("app", ociConfigType, []byte(`{}`), 0),
 		Layers: []ocispec.Descriptor{r.pushBlob("app", "text/spdx+json", []byte(document), 0)},
@@ -209,7 +209,7 @@ func TestStanding(t *testing.T) {
 		signature:           {Tags: []string{signature}, AttachedTo: string(index.Digest), Immutable: true},
 		"main":              {Tags: []string{"main"}},
 	} {
-		if got := get[Image](r, "/image", "repository", "app", "reference", reference).Standing; !reflect.DeepEqual(got, want) {
+		if got := r.get[Image]("/image", "repository", "app", "reference", reference).Standing; !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: %+v, want %+v", reference, got, want)
 		}
 	}

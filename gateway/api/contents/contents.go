@@ -92,7 +92,7 @@ func (cfg RoutesConfig) Register(a *api.API) {
 		turns: share.NewPool("answers about images", atOnce), unpacking: share.NewPool("unpacked artifacts", unpackedAtOnce), unpacked: newUnpacked(),
 	}
 	g := api.Group{API: a, Store: c.store, Trail: c.trail, Explain: explain}
-	ListRepositories.Handle(g, api.Searching(g, c.listRepositories))
+	ListRepositories.Handle(g, g.Searching(c.listRepositories))
 	GetRepository.HandlePointer(g, c.getRepository)
 	DescribeRepository.HandlePointer(g, c.describeRepository)
 	GetReadme.HandlePointer(g, c.getReadme)
@@ -115,7 +115,7 @@ func (cfg RoutesConfig) Register(a *api.API) {
 	ListReferrers.Handle(g, c.listReferrers)
 	CompareImages.HandlePointer(g, c.compareImages)
 	ResolveName.Handle(g, c.resolveName)
-	Search.HandlePointer(g, api.Searching(g, c.search))
+	Search.HandlePointer(g, g.Searching(c.search))
 }
 
 // InRepository names the repository that a request is about.

@@ -126,7 +126,7 @@ func TestRepositories(t *testing.T) {
 			t.Errorf("%+v: %s, next %q", test, w.Body, list.Next)
 		}
 	}
-	if one := get[RepositoryDetails](r, "/repository", "repository", "team/b"); one.Name != "team/b" || !slices.Equal(one.Rights, []string{"pull", "push", "delete", "admin"}) {
+	if one := r.get[RepositoryDetails]("/repository", "repository", "team/b"); one.Name != "team/b" || !slices.Equal(one.Rights, []string{"pull", "push", "delete", "admin"}) {
 		t.Errorf("%+v", one)
 	}
 }
@@ -141,7 +141,7 @@ func TestTags(t *testing.T) {
 	index.Manifests[1].Platform = &ocispec.Platform{OS: "unknown", Architecture: "unknown"}
 	listed := r.putManifest("app", index, ocispec.MediaTypeImageIndex, "c")
 
-	list := get[api.List[Tag]](r, "/tags", "repository", "app")
+	list := r.get[api.List[Tag]]("/tags", "repository", "app")
 	var got []string
 	for _, tag := range list.Items {
 		got = append(got, fmt.Sprint(tag.Name, tag.Bytes, tag.Platforms, tag.By, tag.Immutable))
@@ -162,7 +162,7 @@ func TestTags(t *testing.T) {
 		var names []string
 		after := ""
 		for { // one by one
-			page := get[api.List[Tag]](r, "/tags", "repository", "app", "order", test.order, "prefix", test.prefix, "limit", "1", "after", after)
+			page := r.get[api.List[Tag]]("/tags", "repository", "app", "order", test.order, "prefix", test.prefix, "limit", "1", "after", after)
 			for _, tag := range page.Items {
 				names = append(names, tag.Name)
 			}
@@ -219,7 +219,7 @@ func TestDelete(t *testing.T) {
 			t.Errorf("%+v: %d %s", test, w.Code, w.Body)
 		}
 	}
-	if left := get[api.List[Tag]](r, "/tags", "repository", "team/app").Items; len(left) != 1 || left[0].Name != "release-1" {
+	if left := r.get[api.List[Tag]]("/tags", "repository", "team/app").Items; len(left) != 1 || left[0].Name != "release-1" {
 		t.Errorf("left are %+v", left)
 	}
 }
@@ -228,7 +228,7 @@ func TestSearch(t *testing.T) {
 	r := open(t, nil)
 	image := r.pushImage("team/app", []byte(`{"os":"linux"}`), []int64{30_000}, "v1.0", "v1.1", "w")
 	r.pushImage("secret/app", []byte(`{"os":"linux"}`), []int64{30_000}, "v1.0")
-	described := get[Image](r, "/image", "repository", "team/app", "reference", "w")
+	described := r.get[Image]("/image", "repository", "team/app", "reference", "w")
 	id := described.Platforms[0].ConfigDigest
 	for _, test := range []struct {
 		text string

@@ -185,7 +185,7 @@ func (r *registry) ask(who login.Identity, method, path string, parameters ...st
 }
 
 // get asks as root and decodes the answer.
-func get[T any](r *registry, path string, parameters ...string) (answer T) {
+func (r *registry) get[T any](path string, parameters ...string) (answer T) {
 	r.Helper()
 	w := r.ask(root, http.MethodGet, path, parameters...)
 	if w.Code != http.StatusOK {

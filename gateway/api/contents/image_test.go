@@ -44,7 +44,7 @@ func TestImage(t *testing.T) {
 		Versioned: specs.Versioned{SchemaVersion: 2}, Manifests: []ocispec.Descriptor{image, arm, missing, attestation}, Annotations: map[string]string{"title": "App"},
 	}, ocispec.MediaTypeImageIndex, "all")
 
-	one := get[Image](r, "/image", "repository", "app", "reference", "v1")
+	one := r.get[Image]("/image", "repository", "app", "reference", "v1")
 	p := one.Platforms[0]
 	wantConfig := &Config{
 		Author: "ann", Entrypoint: []string{"/app"}, Command: []string{"serve"}, Environment: []string{"PATH=/bin", "A=b=c"}, User: "1000", Directory: "/srv",
@@ -64,7 +64,7 @@ func TestImage(t *testing.T) {
 		t.Errorf("steps %+v", p.Steps)
 	}
 
-	all := get[Image](r, "/image", "repository", "app", "reference", string(listed.Digest))
+	all := r.get[Image]("/image", "repository", "app", "reference", string(listed.Digest))
 	var names []string
 	for _, p := range all.Platforms {
 		names = append(names, fmt.Sprint(p.Name, p.OSVersion, " ", len(p.Layers), p.Missing, p.Config != nil))
@@ -103,7 +103,7 @@ func TestHostileConfigs(t *testing.T) {
 		{"more history than layers", `{"history":[{"created_by":"a"},{"created_by":"b"}]}`, "", nil},
 	} {
 		r.pushImage("app", []byte(test.config), []int64{10}, "v1")
-		image := get[Image](r, "/image", "repository", "app", "reference", "v1")
+		image := r.get[Image]("/image", "repository", "app", "reference", "v1")
 		p := image.Platforms[0]
 		if !strings.Contains(p.Problem, test.problem) || (p.Problem == "") != (test.problem == "") || len(p.Layers) != 1 {
 			t.Errorf("%s: problem %q, %d layers", test.name, p.Problem, len(p.Layers))
@@ -114,7 +114,7 @@ func TestHostileConfigs(t *testing.T) {
 		if p.Layers[0].Command != "" {
 			t.Errorf("%s: nobody knows which step made the layer: %q", test.name, p.Layers[0].Command)
 		}
-		if list := get[api.List[Tag]](r, "/tags", "repository", "app"); len(list.Items) != 1 {
+		if list := r.get[api.List[Tag]]("/tags", "repository", "app"); len(list.Items) != 1 {
 			t.Errorf("%s: %+v", test.name, list)
 		}
 	}
@@ -126,7 +126,7 @@ func TestHostileConfigs(t *testing.T) {
 		config := []byte(`{"a":"` + long + name + `"}`)
 		r.pushImage("app", config, nil, "v1")
 		harm(string(digest.FromBytes(config)))
-		if p := get[Image](r, "/image", "repository", "app", "reference", "v1").Platforms[0]; p.Problem == "" || p.Config != nil {
+		if p := r.get[Image]("/image", "repository", "app", "reference", "v1").Platforms[0]; p.Problem == "" || p.Config != nil {
 			t.Errorf("%s: %+v", name, p)
 		}
 	}
@@ -148,7 +148,7 @@ func TestManyPlatforms(t *testing.T) {
 	if w.Code != http.StatusOK || w.Body.Len() > readBytes+imageBytesOfState {
 		t.Errorf("%d with %d bytes", w.Code, w.Body.Len())
 	}
-	image := get[Image](r, "/image", "repository", "app", "reference", "all")
+	image := r.get[Image]("/image", "repository", "app", "reference", "all")
 	leftOut := 0
 	for _, p := range image.Platforms {
 		if p.Problem == errLeftOut.Error() {
@@ -180,11 +180,11 @@ func TestHugeIndex(t *testing.T) {
 	if err != nil || !records.Partial || len(records.Parts) == 0 || len(records.Parts) == images {
 		t.Errorf("%v; %d of %d images are read", err, len(records.Parts), images)
 	}
-	image := get[Image](r, "/image", "repository", "team/app", "reference", "huge")
+	image := r.get[Image]("/image", "repository", "team/app", "reference", "huge")
 	if len(image.Platforms) == 0 || len(image.Platforms)+image.Omitted != images {
 		t.Errorf("%d are described, %d omitted", len(image.Platforms), image.Omitted)
 	}
-	if tags := get[api.List[Tag]](r, "/tags", "repository", "team/app"); len(tags.Items) != 1 {
+	if tags := r.get[api.List[Tag]]("/tags", "repository", "team/app"); len(tags.Items) != 1 {
 		t.Errorf("tags are %+v", tags)
 	}
 }
@@ -197,7 +197,7 @@ func TestManifestWithTooManyValues(t *testing.T) {
 	part := r.putManifest("team/app", image, ocispec.MediaTypeImageManifest)
 	index := ocispec.Index{Versioned: image.Versioned, Manifests: []ocispec.Descriptor{part, part}}
 	r.putManifest("team/app", index, ocispec.MediaTypeImageIndex, "twice")
-	shown := get[Image](r, "/image", "repository", "team/app", "reference", "twice").Platforms
+	shown := r.get[Image]("/image", "repository", "team/app", "reference", "twice").Platforms
 	if len(shown) != 2 || shown[0].Problem != "" || shown[1].Problem != errManyValues.Message {
 		t.Errorf("the platforms are %+v", shown)
 	}
@@ -207,7 +207,7 @@ func TestDifference(t *testing.T) {
 	r := open(t, nil)
 	r.pushImage("app", configOf(t, "amd64", map[string]string{"version": "1", "gone": "x"}), []int64{50_000, 700}, "v1")
 	r.pushImage("new", configOf(t, "amd64", map[string]string{"version": "2", "come": "y"}), []int64{50_000, 900, 30}, "v2")
-	d := get[Difference](r, "/difference", "repository", "new", "from-repository", "app", "from", "v1", "to", "v2")
+	d := r.get[Difference]("/difference", "repository", "new", "from-repository", "app", "from", "v1", "to", "v2")
 	if len(d.Platforms) != 1 {
 		t.Fatalf("%+v", d)
 	}

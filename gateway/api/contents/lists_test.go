@@ -53,7 +53,7 @@ func TestListsAreSortedAndFiltered(t *testing.T) {
 			t.Errorf("%s, %s: %q, want %q", c.who.Name(), c.asked, got, c.want)
 		}
 	}
-	if got := get[RepositoryDetails](r, "/repository", "repository", "public/base"); got.Kind != "image" || got.Description != "A small Base" || got.Visibility != "public" || got.Bytes < 300_000 || got.MainTag != "1" {
+	if got := r.get[RepositoryDetails]("/repository", "repository", "public/base"); got.Kind != "image" || got.Description != "A small Base" || got.Visibility != "public" || got.Bytes < 300_000 || got.MainTag != "1" {
 		t.Errorf("the repository is %+v", got)
 	}
 	for _, asked := range [][]string{{"text", "9fceb02"}, {"text", "team:9fceb02"}, {"text", "app:fceb"}, {"text", "9fceb02", "project", "team"}} {
@@ -63,7 +63,7 @@ func TestListsAreSortedAndFiltered(t *testing.T) {
 			t.Errorf("%q finds %+v", asked, found)
 		}
 	}
-	if found := get[Found](r, "/search", "text", "9fceb02", "project", "vault"); len(found.Tags) != 1 {
+	if found := r.get[Found]("/search", "text", "9fceb02", "project", "vault"); len(found.Tags) != 1 {
 		t.Errorf("in one project: %+v", found)
 	}
 }
@@ -74,7 +74,7 @@ func TestReadmes(t *testing.T) {
 	r.pushImage("team/app", encode(t, map[string]any{"config": map[string]any{"Labels": map[string]string{"description": long}}}), nil, "1")
 	want := func(text, tag, description string) {
 		t.Helper()
-		readme, details := get[Readme](r, "/repository/readme", "repository", "team/app"), get[RepositoryDetails](r, "/repository", "repository", "team/app")
+		readme, details := r.get[Readme]("/repository/readme", "repository", "team/app"), r.get[RepositoryDetails]("/repository", "repository", "team/app")
 		if readme.Text != text || readme.Tag != tag || details.Description != description {
 			t.Errorf("the README is %+v, and the description %q", readme, details.Description)
 		}

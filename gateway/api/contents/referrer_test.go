@@ -53,7 +53,7 @@ func TestReferrers(t *testing.T) {
 	for _, named := range []string{"v1", string(image.Digest)} {
 		var kinds []string
 		for after := ""; ; {
-			page := get[api.List[Referrer]](r, "/referrers", "repository", "app", "reference", named, "limit", "2", "after", after)
+			page := r.get[api.List[Referrer]]("/referrers", "repository", "app", "reference", named, "limit", "2", "after", after)
 			for _, referrer := range page.Items {
 				kinds = append(kinds, referrer.Kind)
 				switch {

@@ -108,7 +108,7 @@ func TestStatements(t *testing.T) {
 			r := open(t, nil)
 			image := r.pushImage("app", []byte(`{}`), nil, "v1")
 			r.refer(&image, test.artifactType, test.fileType, test.content, test.annotations, test.onFile)
-			list := get[api.List[Referrer]](r, "/referrers", "repository", "app", "reference", "v1", "statements", "true")
+			list := r.get[api.List[Referrer]]("/referrers", "repository", "app", "reference", "v1", "statements", "true")
 			if len(list.Items) != 1 || len(list.Items[0].Statements) != 1 {
 				t.Fatalf("%+v", list)
 			}
@@ -120,7 +120,7 @@ func TestStatements(t *testing.T) {
 			if !reflect.DeepEqual(got, test.want) {
 				t.Errorf("%+v\nwant %+v", got, test.want)
 			}
-			if list := get[api.List[Referrer]](r, "/referrers", "repository", "app", "reference", "v1"); list.Items[0].Statements != nil {
+			if list := r.get[api.List[Referrer]]("/referrers", "repository", "app", "reference", "v1"); list.Items[0].Statements != nil {
 				t.Errorf("nobody has asked for %+v", list.Items[0].Statements)
 			}
 		})
@@ -134,7 +134,7 @@ func TestChart(t *testing.T) {
 	r.putManifest("app", ocispec.Manifest{
 		Versioned: specs.Versioned{SchemaVersion: 2}, Config: config, Layers: []ocispec.Descriptor{r.pushBlob("app", "application/vnd.cncf.helm.chart.content.v1.tar+gzip", []byte("tar"), 0)},
 	}, ocispec.MediaTypeImageManifest, "1.2.3")
-	image := get[Image](r, "/image", "repository", "app", "reference", "1.2.3")
+	image := r.get[Image]("/image", "repository", "app", "reference", "1.2.3")
 	want := &Chart{Name: "shop", Version: "1.2.3", AppVersion: "7", Description: "<b>", Maintainers: []Maintainer{{Name: "ann"}}, Dependencies: []Dependency{{"db", "1"}}}
 	if got := image.Platforms[0].Statements; image.ArtifactType != chartType || len(got) != 1 || !reflect.DeepEqual(got[0].Chart, want) {
 		t.Errorf("%+v", image)
@@ -159,7 +159,7 @@ func TestTagsTellAll(t *testing.T) {
 		}
 	}
 	for range 2 { // read, and then remembered
-		for _, tag := range get[api.List[Tag]](r, "/tags", "repository", "app", "prefix", "v").Items {
+		for _, tag := range r.get[api.List[Tag]]("/tags", "repository", "app", "prefix", "v").Items {
 			if !reflect.DeepEqual(tag.Platforms, []string{"linux/arm64"}) {
 				t.Errorf("%s is for %q", tag.Name, tag.Platforms)
 			}

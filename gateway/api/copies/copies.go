@@ -57,11 +57,11 @@ func (cfg Config) Register(a *api.API) {
 	r := routes{cfg, newManifestBudget(), a}
 	g := api.Group{API: a, Store: cfg.Store}
 	CopyImage.HandlePointer(g, r.copy)
-	api.HandleResponse(g, ExportImage, r.export)
-	api.HandleResponse(g, DownloadFile, r.download)
+	ExportImage.HandleResponse(g, r.export)
+	DownloadFile.HandleResponse(g, r.download)
 	if cfg.Store != nil {
 		GetExportNotice.Handle(g, r.notice)
-		ListLayers.Handle(g, api.Searching(g, r.listLayers))
+		ListLayers.Handle(g, g.Searching(r.listLayers))
 		DateImport.Handle(g, r.dateImport)
 	}
 }

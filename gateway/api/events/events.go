@@ -102,10 +102,10 @@ func Register(a *api.API, store *metadata.Store) *Events {
 	e := &Events{api: a, store: store, beat: beat, places: share.NewPool("readers of events", MaxReaders)}
 	e.ending, e.end = context.WithCancel(context.Background())
 	g := api.Group{API: a, Store: store}
-	ListChanges.HandlePointer(g, api.Searching(g, e.listChanges))
-	api.HandleResponse(g, ReadEvents, e.readFeed)
-	ListLog.Handle(g, api.Searching(g, e.listLog))
-	ListActivity.Handle(g, api.Searching(g, e.listActivity))
+	ListChanges.HandlePointer(g, g.Searching(e.listChanges))
+	ReadEvents.HandleResponse(g, e.readFeed)
+	ListLog.Handle(g, g.Searching(e.listLog))
+	ListActivity.Handle(g, g.Searching(e.listActivity))
 	return e
 }
 

@@ -61,7 +61,7 @@ func Register(a *api.API, source Source, store *metadata.Store, trail Trail, rel
 	r := &routes{a, source, store, release}
 	g := api.Group{API: a, Trail: trail}
 	GetPackages.HandlePointer(g, r.list)
-	api.HandleResponse(g, GetSBOM, r.sbom)
+	GetSBOM.HandleResponse(g, r.sbom)
 	FindPackage.HandlePointer(g, r.find)
 	GetInventory.HandlePointer(g, r.status)
 	ListUnexaminedLayers.HandlePointer(g, r.unexamined)

@@ -63,7 +63,7 @@ func (p *plan) planAccounts() {
 	listed := map[string]configfile.Path{}
 	for _, written := range names(p.in.Users) {
 		if e := p.beginAccount(listed, pathOf(kindUser, written), proto.AccountKind_ACCOUNT_KIND_USER); e != nil {
-			user := complete(p, e.at, p.in.Users[written], userOf(e.old), e.old != nil)
+			user := p.complete(e.at, p.in.Users[written], userOf(e.old), e.old != nil)
 			p.describeAccount(e, user)
 			_, same := p.samePassword.Load(written)
 			withheld := p.withholdsPassword(e, supplied(user.Password), same)
@@ -76,7 +76,7 @@ func (p *plan) planAccounts() {
 	}
 	for _, written := range names(p.in.Robots) {
 		if e := p.beginAccount(listed, pathOf(kindRobot, written), proto.AccountKind_ACCOUNT_KIND_ROBOT); e != nil {
-			p.wantRobot(e, complete(p, e.at, p.in.Robots[written], robotOf(e.old), e.old != nil))
+			p.wantRobot(e, p.complete(e.at, p.in.Robots[written], robotOf(e.old), e.old != nil))
 			p.planAccount(e)
 		}
 	}
@@ -153,7 +153,7 @@ func (p *plan) describeAccount(e *accountEdit, given configfile.User) {
 	written := e.next.GetGroups()
 	e.next.Groups = p.mergeGroups(e.at, e.old.GetGroups(), written)
 	if p.prune || p.in.Has(e.at.To("groups")) {
-		e.next.Groups = keepUneditedEntries(p, e.at, written, e.next.GetGroups(), e.old.GetGroups(), func(group string) entryName { return nameEntry(group, "") })
+		e.next.Groups = p.keepUneditedEntries(e.at, written, e.next.GetGroups(), e.old.GetGroups(), func(group string) entryName { return nameEntry(group, "") })
 	}
 	slices.Sort(e.next.Groups)
 	e.next.Groups = slices.Compact(e.next.Groups)
@@ -172,7 +172,7 @@ func (p *plan) wantRobot(e *accountEdit, given configfile.Robot) {
 		rules = append(rules, &proto.PolicyRule{Repositories: rule.Repositories, Rights: rule.Rights})
 	}
 	if p.prune || p.in.Has(e.at.To("rules")) {
-		rules = keepUneditedEntries(p, e.at, rules, rules, e.old.GetRules(), nameRule)
+		rules = p.keepUneditedEntries(e.at, rules, rules, e.old.GetRules(), nameRule)
 	}
 	if at := e.at.To("rules"); !p.in.Damaged(e.at) && !p.in.Refuse(at, policy.CheckOwn(rules)) &&
 		(project == "" || !p.in.Refuse(at, policy.CheckProjectOwn(project, rules))) {

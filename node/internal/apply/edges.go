@@ -27,9 +27,9 @@ func edgeGroupOf(record *proto.EdgeGroup) configfile.EdgeGroup {
 // planEdgeGroups closes repositories early, and opens them once private projects are private.
 func (p *plan) planEdgeGroups() {
 	stored := byName(p.Store.LocalEdgeGroups())
-	removed := prune(p, stageRemove, kindEdgeGroup, stored, p.Store.DeleteEdgeGroup)
+	removed := p.removeUnnamed(stageRemove, kindEdgeGroup, stored, p.Store.DeleteEdgeGroup)
 	p.warn("the edges of these groups serve nothing until they get a new token: %s", removed...)
-	for _, e := range edits(p, kindEdgeGroup, p.in.EdgeGroups, stored, edgeGroupOf) {
+	for _, e := range p.edits(kindEdgeGroup, p.in.EdgeGroups, stored, edgeGroupOf) {
 		next := metadata.NewEdgeGroup(e.name)
 		p.in.Refuse(e.at.To("offline"), setEdgeGroup(next, e.given))
 		details := configfile.Differences(edgeGroupOf(e.old), edgeGroupOf(next))

@@ -25,7 +25,7 @@ func hashedPart(values ...string) string {
 }
 
 // keepUneditedKeys gives the wanted object the cluster's value of each independent key that is written as in the last unattended run.
-func keepUneditedKeys[T any](p *plan, at configfile.Path, written, wanted, old T) T {
+func (p *plan) keepUneditedKeys[T any](at configfile.Path, written, wanted, old T) T {
 	for field, value := range reflect.ValueOf(written).Fields() {
 		key := keyOf(field)
 		if !p.onlyChanged || !slices.Contains(independentKeys, key) {
@@ -52,7 +52,7 @@ func nameRule(r *proto.PolicyRule) entryName {
 
 // keepUneditedEntries returns the wanted entries without those that people have removed since the last unattended run, and with those
 // that they have added or changed. Where the files have changed or dropped the same entry, the files win.
-func keepUneditedEntries[E any](p *plan, at configfile.Path, written, wanted, old []E, nameOf func(E) entryName) (entries []E) {
+func (p *plan) keepUneditedEntries[E any](at configfile.Path, written, wanted, old []E, nameOf func(E) entryName) (entries []E) {
 	if !p.onlyChanged {
 		return wanted
 	}
@@ -84,7 +84,7 @@ func keepUneditedEntries[E any](p *plan, at configfile.Path, written, wanted, ol
 // keepUneditedRules is keepUneditedEntries for a policy. It returns nil if that leaves the wanted one as it is.
 func (p *plan) keepUneditedRules(at configfile.Path, written, wanted, old *proto.Policy) *proto.Policy {
 	given := entriesOf(wanted)
-	entries := keepUneditedEntries(p, at, entriesOf(written), given, entriesOf(old), func(entry *proto.Policy) entryName {
+	entries := p.keepUneditedEntries(at, entriesOf(written), given, entriesOf(old), func(entry *proto.Policy) entryName {
 		if rules := entry.GetRules(); len(rules) > 0 {
 			return nameRule(rules[0])
 		}

@@ -25,8 +25,8 @@ func issuerOf(record *proto.Issuer) configfile.Issuer {
 // planIssuers fetches no keys. The nodes do that once an issuer is there.
 func (p *plan) planIssuers() {
 	stored := byName(p.Store.LocalIssuers())
-	p.forgetKeys(kindIssuer, prune(p, stageRemove, kindIssuer, stored, p.Store.DeleteIssuer))
-	for _, e := range edits(p, kindIssuer, p.in.Issuers, stored, issuerOf) {
+	p.forgetKeys(kindIssuer, p.removeUnnamed(stageRemove, kindIssuer, stored, p.Store.DeleteIssuer))
+	for _, e := range p.edits(kindIssuer, p.in.Issuers, stored, issuerOf) {
 		next, err := p.issuerSettings(e).Record(e.name, e.old)
 		if p.in.Refuse(e.at, err) {
 			continue

@@ -35,12 +35,12 @@ type edit[R, T any] struct {
 }
 
 // edits returns the objects of a section that could be read, in the order of their names.
-func edits[R, T any](p *plan, kind string, section map[string]T, stored map[string]R, objectOf func(R) T) (all []edit[R, T]) {
+func (p *plan) edits[R, T any](kind string, section map[string]T, stored map[string]R, objectOf func(R) T) (all []edit[R, T]) {
 	count := len(stored)
 	for _, name := range names(section) {
 		old, exists := stored[name]
 		e := edit[R, T]{at: pathOf(kind, name), name: name, old: old}
-		e.given = complete(p, e.at, section[name], objectOf(old), exists)
+		e.given = p.complete(e.at, section[name], objectOf(old), exists)
 		if !exists {
 			count++
 			e.count = count
@@ -52,8 +52,8 @@ func edits[R, T any](p *plan, kind string, section map[string]T, stored map[stri
 	return all
 }
 
-// prune plans to remove the records that their section leaves out. It takes them out of stored, and returns their names.
-func prune[R any](p *plan, when stage, kind string, stored map[string]R, remove func(context.Context, R) error) (removed []string) {
+// removeUnnamed plans to remove the records that their section leaves out. It takes them out of stored, and returns their names.
+func (p *plan) removeUnnamed[R any](when stage, kind string, stored map[string]R, remove func(context.Context, R) error) (removed []string) {
 	for _, name := range names(stored) {
 		if old := stored[name]; !p.in.Has(pathOf(kind, name)) && p.goes(kind, name) {
 			p.at(when, p.note(configfile.Remove, kind, name, nil), func(ctx context.Context) error { return remove(ctx, old) })

@@ -28,8 +28,8 @@ func mirrorOf(record *proto.Mirror) configfile.Mirror {
 
 func (p *plan) planMirrors() {
 	stored := byName(p.Store.LocalMirrors())
-	prune(p, stageRemove, kindMirror, stored, p.Store.DeleteMirror)
-	for _, e := range edits(p, kindMirror, p.in.Mirrors, stored, mirrorOf) {
+	p.removeUnnamed(stageRemove, kindMirror, stored, p.Store.DeleteMirror)
+	for _, e := range p.edits(kindMirror, p.in.Mirrors, stored, mirrorOf) {
 		p.planMirror(e)
 	}
 }

@@ -103,16 +103,16 @@ func (p *plan) prunes(kind, name string) bool {
 
 // complete fills in the keys that an object leaves out: they stay as they are, and with prune they return to their defaults.
 // So do those that a source withdraws.
-func complete[T any](p *plan, at configfile.Path, written, old T, exists bool) T {
+func (p *plan) complete[T any](at configfile.Path, written, old T, exists bool) T {
 	wanted := written
 	if !p.prune {
 		staying := configfile.Without(old, func(key string) bool { return key != "groups" && p.withdraws(at, key) }) // Groups go one by one.
-		wanted = configfile.Complete(p.in, at, written, staying)
+		wanted = p.in.Complete(at, written, staying)
 	}
 	if p.onlyChanged && !exists { // It is made anew, from all of its keys.
 		delete(p.logins.earlier, contentObject(at))
 	}
-	return keepUneditedKeys(p, at, written, wanted, old)
+	return p.keepUneditedKeys(at, written, wanted, old)
 }
 
 // allows reports whether the state machine would take a command as far as that depends on the command alone, and notes a mistake if not.

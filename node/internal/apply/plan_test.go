@@ -169,7 +169,7 @@ func TestOtherSpellingsMeanTheSame(t *testing.T) {
 }
 
 // wantAgreement checks that the API's settings and a file make the same change to the only record of a kind.
-func wantAgreement[R pb.Message](f *fixture, stored func() []R, merge func(R) error, text string) {
+func (f *fixture) wantAgreement[R pb.Message](stored func() []R, merge func(R) error, text string) {
 	f.t.Helper()
 	byAPI := pb.CloneOf(stored()[0])
 	f.must(merge(byAPI))
@@ -187,15 +187,15 @@ func wantAgreement[R pb.Message](f *fixture, stored func() []R, merge func(R) er
 func TestTheAPIAndApplyAgree(t *testing.T) {
 	f := newFixture(t)
 	f.applied(keeping, everything)
-	wantAgreement(f, f.Store.LocalMirrors, mirrors.MirrorSettings{NoCA: true}.Merge, "mirrors: {west: {ca: ''}}")
-	wantAgreement(f, f.Store.LocalMirrors, mirrors.MirrorSettings{Prefix: new("b"), Platforms: []string{"linux/x86_64"}}.Merge,
+	f.wantAgreement(f.Store.LocalMirrors, mirrors.MirrorSettings{NoCA: true}.Merge, "mirrors: {west: {ca: ''}}")
+	f.wantAgreement(f.Store.LocalMirrors, mirrors.MirrorSettings{Prefix: new("b"), Platforms: []string{"linux/x86_64"}}.Merge,
 		"mirrors: {west: {prefix: b, platforms: [linux/x86_64]}}")
-	wantAgreement(f, f.Store.LocalMirrors, mirrors.MirrorSettings{User: new("")}.Merge, "mirrors: {west: {user: ''}}")
-	wantAgreement(f, f.Store.LocalUpstreams, upstreams.UpstreamSettings{NoCA: true}.Merge, "upstreams: {hub: {ca: ''}}")
-	wantAgreement(f, f.Store.LocalUpstreams, upstreams.UpstreamSettings{URL: "https://b.test/", Password: testSecret, TTL: "2d"}.Merge,
+	f.wantAgreement(f.Store.LocalMirrors, mirrors.MirrorSettings{User: new("")}.Merge, "mirrors: {west: {user: ''}}")
+	f.wantAgreement(f.Store.LocalUpstreams, upstreams.UpstreamSettings{NoCA: true}.Merge, "upstreams: {hub: {ca: ''}}")
+	f.wantAgreement(f.Store.LocalUpstreams, upstreams.UpstreamSettings{URL: "https://b.test/", Password: testSecret, TTL: "2d"}.Merge,
 		"upstreams: {hub: {url: 'https://b.test/', password: {env: SECRET}, ttl: 2d}}")
-	wantAgreement(f, f.Store.LocalUpstreams, upstreams.UpstreamSettings{NoLogin: true}.Merge, "upstreams: {hub: {user: ''}}")
-	wantAgreement(f, f.Store.LocalWebhooks, webhooks.WebhookSettings{NoCA: true}.Merge, "webhooks: {pay+cd: {ca: ''}}")
-	wantAgreement(f, f.Store.LocalWebhooks, webhooks.WebhookSettings{Headers: map[string]string{"A": "b"}}.Merge,
+	f.wantAgreement(f.Store.LocalUpstreams, upstreams.UpstreamSettings{NoLogin: true}.Merge, "upstreams: {hub: {user: ''}}")
+	f.wantAgreement(f.Store.LocalWebhooks, webhooks.WebhookSettings{NoCA: true}.Merge, "webhooks: {pay+cd: {ca: ''}}")
+	f.wantAgreement(f.Store.LocalWebhooks, webhooks.WebhookSettings{Headers: map[string]string{"A": "b"}}.Merge,
 		"webhooks: {pay+cd: {headers: {a: b}}}")
 }

@@ -84,7 +84,7 @@ func (p *plan) planProjects() {
 
 func (p *plan) wantedProject(at configfile.Path, name string) *proto.Project {
 	old := p.old.projects[name]
-	given, next := complete(p, at, p.in.Projects[name], projectOf(old), old != nil), copyOr(old, &proto.Project{Name: name})
+	given, next := p.complete(at, p.in.Projects[name], projectOf(old), old != nil), copyOr(old, &proto.Project{Name: name})
 	quota, err := policy.ParseBytes(cmp.Or(given.Quota, "0"))
 	if !p.in.Refuse(at.To("quota"), err) && quota > 0 && quota < minQuota && !strings.HasSuffix(given.Quota, "B") {
 		p.in.Refusef(at.To("quota"), "a quota of %d bytes probably lacks its unit: write it like %[1]dGiB, or 0 for no limit", quota)
@@ -167,7 +167,7 @@ func (p *plan) wantedMembers(project configfile.Path, old *proto.Project, given 
 		members = append(members, &proto.Member{Subject: subject, Role: roles[subject]})
 	}
 	withRole := func(m *proto.Member) entryName { return nameEntry(m.GetSubject(), policy.RoleName(m.GetRole())) }
-	members = keepUneditedEntries(p, project, inFiles, members, old.GetMembers(), withRole)
+	members = p.keepUneditedEntries(project, inFiles, members, old.GetMembers(), withRole)
 	slices.SortFunc(members, func(a, b *proto.Member) int { return strings.Compare(a.GetSubject(), b.GetSubject()) })
 	return members
 }

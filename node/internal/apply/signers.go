@@ -24,7 +24,7 @@ func signerOf(record *proto.Signer) configfile.Signer {
 // to a new key refuses no pull on its way.
 func (p *plan) planSigners() {
 	stored := byName(p.Store.LocalSigners())
-	for _, e := range edits(p, kindSigner, p.in.Signers, stored, signerOf) {
+	for _, e := range p.edits(kindSigner, p.in.Signers, stored, signerOf) {
 		next, stays := signerRecord(e.name, e.given, e.given.Repositories), signerRecord(e.name, signerOf(e.old), e.given.Repositories)
 		keys := strings.Join([]string{next.GetKey(), next.GetTrustedRoot(), next.GetAuthorities(), next.GetIssuer(), next.GetIdentity()}, "\n")
 		if p.withholdsKeys(kindSigner, e.name, keys, next.GetRevision() != stays.GetRevision()) {
@@ -43,7 +43,7 @@ func (p *plan) planSigners() {
 		change := p.put(e.old != nil, kindSigner, e.name, configfile.Differences(signerOf(e.old), signerOf(next)))
 		p.at(stageNarrow, change, func(ctx context.Context) error { return p.Store.PutSigner(ctx, next, e.old.GetRevision()) })
 	}
-	p.removedSigners = prune(p, stageRetire, kindSigner, stored, p.Store.DeleteSigner)
+	p.removedSigners = p.removeUnnamed(stageRetire, kindSigner, stored, p.Store.DeleteSigner)
 	p.forgetKeys(kindSigner, p.removedSigners)
 }
 

@@ -40,14 +40,14 @@ func (p *plan) planUpstreams() {
 	remove := func(ctx context.Context, old *proto.Upstream) error {
 		return p.Store.DeleteEmptyUpstream(ctx, old.GetName())
 	}
-	for _, name := range prune(p, stageRemove, kindUpstream, stored, remove) {
+	for _, name := range p.removeUnnamed(stageRemove, kindUpstream, stored, remove) {
 		if cached := p.firstBelow(name); cached != "" {
 			p.in.Refusef(pathOf(kindUpstream, name), "it is not in the files, but has cached repositories such as %s, "+
 				"and applying deletes no image: add it to the files, or remove it by itself first", cached)
 		}
 	}
 	chosen := p.defaultUpstream(stored)
-	for _, e := range edits(p, kindUpstream, p.in.Upstreams, stored, upstreamOf) {
+	for _, e := range p.edits(kindUpstream, p.in.Upstreams, stored, upstreamOf) {
 		written := p.in.Upstreams[e.name]
 		settings := upstreams.UpstreamSettings{
 			URL: written.URL, CA: e.given.CA.Text, NoLogin: e.given.User == "",

@@ -65,7 +65,7 @@ func (p *plan) planWebhooks() {
 		p.at(stageRemove, p.note(configfile.Remove, kindWebhook, name, nil), func(ctx context.Context) error { return p.Store.DeleteWebhook(ctx, old) })
 	}
 	var beyondReserve bool
-	for _, e := range edits(p, kindWebhook, p.in.Webhooks, stored, webhookOf) {
+	for _, e := range p.edits(kindWebhook, p.in.Webhooks, stored, webhookOf) {
 		project := metadata.ProjectOfWebhook(e.name)
 		if p.hasProject(e.at, project, "") {
 			p.planWebhook(e.at, e.old, p.wantedWebhook(e))

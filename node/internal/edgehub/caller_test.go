@@ -61,7 +61,7 @@ func TestWhoIsAccepted(t *testing.T) {
 			f.equal("a pull with a cached pass", codeOf(err), test.pull)
 			_, err = New(f.hub.cfg).Identify(f.Context(), f.e1.Pass)
 			f.equal("a pull at another node", codeOf(err), test.pull)
-			call[edgewire.Credentials](f, f.e1.Pass, edgewire.PathRenew, f.enrollment("e1"), test.renew)
+			f.call[edgewire.Credentials](f.e1.Pass, edgewire.PathRenew, f.enrollment("e1"), test.renew)
 			f.enroll("e1", test.enroll)
 			f.equal("commands in the log", f.Registry.Log.Count(), commands)
 		})
@@ -73,15 +73,15 @@ func TestEnrollment(t *testing.T) {
 	run(t, "only refusals are throttled", func(f *fixture) {
 		wrong := edgewire.Enrollment{Name: "e2", Token: "mistyped"}
 		for range refusalBurst {
-			call[any](f, "", edgewire.PathEnroll, wrong, edgewire.CodeToken)
+			f.call[any]("", edgewire.PathEnroll, wrong, edgewire.CodeToken)
 		}
-		call[any](f, "", edgewire.PathEnroll, wrong, "too_many_requests")
+		f.call[any]("", edgewire.PathEnroll, wrong, "too_many_requests")
 		f.enroll("e2", accepted)
 	})
 	run(t, "a renewal extends the pass for the same key", func(f *fixture) {
 		time.Sleep(89 * day)
-		call[any](f, f.e1.Pass, edgewire.PathRenew, f.enrollment("e2"), "invalid")
-		renewed := call[edgewire.Credentials](f, f.e1.Pass, edgewire.PathRenew, f.enrollment("e1"), accepted)
+		f.call[any](f.e1.Pass, edgewire.PathRenew, f.enrollment("e2"), "invalid")
+		renewed := f.call[edgewire.Credentials](f.e1.Pass, edgewire.PathRenew, f.enrollment("e1"), accepted)
 		time.Sleep(89 * day)
 		f.equal("the edge", f.caller(renewed).Edge, f.e1.Edge)
 	})

@@ -151,7 +151,7 @@ func (f *fixture) post(ctx context.Context, pass, path string, message any) *htt
 }
 
 // call sends a message to the hub, checks the code of the answer, and returns that answer.
-func call[Answer any](f *fixture, pass, path string, message any, wantCode string) (answer Answer) {
+func (f *fixture) call[Answer any](pass, path string, message any, wantCode string) (answer Answer) {
 	f.Helper()
 	response := f.post(f.Context(), pass, path, message)
 	code := accepted
@@ -177,12 +177,12 @@ func (f *fixture) enrollment(name string) edgewire.Enrollment {
 
 func (f *fixture) enroll(name, wantCode string) edgewire.Credentials {
 	f.Helper()
-	return call[edgewire.Credentials](f, "", edgewire.PathEnroll, f.enrollment(name), wantCode)
+	return f.call[edgewire.Credentials]("", edgewire.PathEnroll, f.enrollment(name), wantCode)
 }
 
 func (f *fixture) report(edge edgewire.Credentials, report edgewire.Report, wantCode string) edgewire.Orders {
 	f.Helper()
-	return call[edgewire.Orders](f, edge.Pass, edgewire.PathReport, report, wantCode)
+	return f.call[edgewire.Orders](edge.Pass, edgewire.PathReport, report, wantCode)
 }
 
 func (f *fixture) orders() edgewire.Orders {

@@ -21,7 +21,7 @@ func TestNewKey(t *testing.T) {
 		f.equal("a stream goes on", f.hub.StillAdmits(running), true)
 		f.equal("the edge has a retired key", f.caller(f.e1).HasRetiredKey(), true)
 		f.equal("it is told to renew", f.orders().Issuer != f.e1.Issuer, true)
-		renewed := call[edgewire.Credentials](f, f.e1.Pass, edgewire.PathRenew, f.enrollment("e1"), accepted)
+		renewed := f.call[edgewire.Credentials](f.e1.Pass, edgewire.PathRenew, f.enrollment("e1"), accepted)
 		f.equal("the issuer", renewed.Issuer, f.orders().Issuer)
 		_, err = f.hub.Granted(f.Context(), f.caller(renewed), grant)
 		f.Must(err)

@@ -68,7 +68,7 @@ func (f *fixture) warm(tag string, image v1.Descriptor) string {
 
 func (f *fixture) resolve(id, platform, wantCode string) edgewire.Contents {
 	f.Helper()
-	return call[edgewire.Contents](f, f.e1.Pass, edgewire.PathResolve, edgewire.Resolve{ID: id, Platform: platform}, wantCode)
+	return f.call[edgewire.Contents](f.e1.Pass, edgewire.PathResolve, edgewire.Resolve{ID: id, Platform: platform}, wantCode)
 }
 
 func TestOrders(t *testing.T) {

@@ -16,7 +16,7 @@ func (f *fixture) moveTag(tag string) {
 
 func (f *fixture) review(held edgewire.Holdings, wantCode string) edgewire.Holdings {
 	f.Helper()
-	return call[edgewire.Holdings](f, f.e1.Pass, edgewire.PathReview, held, wantCode)
+	return f.call[edgewire.Holdings](f.e1.Pass, edgewire.PathReview, held, wantCode)
 }
 
 func TestReviewOfManifests(t *testing.T) {

@@ -87,24 +87,24 @@ func (w *world) logins() []*login {
 // drawLogin returns somebody who has a role in a project, and sometimes anybody.
 func (s *step) drawLogin(project, role string) *login {
 	if s.chance(20) {
-		return oneOf(s.dice, s.logins()...)
+		return s.dice.oneOf(s.logins()...)
 	}
 	v := s.viewOf(s.primary)
-	return oneOf(s.dice, those(s.logins(), func(l *login) bool { return v.hasRole(l, project, role).may })...)
+	return s.dice.oneOf(those(s.logins(), func(l *login) bool { return v.hasRole(l, project, role).may })...)
 }
 
 // settleIn gives the first site its policy, projects and accounts, and images that are in use.
 func (s *step) settleIn() {
 	c := bySocket(s.node(s.primary))
-	s.must(request(s, c, access.SetPolicy, api.WithBody(access.NewPolicy{Text: sitePolicy}))())
-	s.must(request(s, c, operator.ChangeRepairOp, operator.ChangeRepairInput{BytesPerSecond: s.repairRate})())
-	admin, err := call(s.world, c, access.CreateAccount, api.WithBody(access.NewAccount{Name: "admin", Kind: access.KindRobot, Groups: []string{"admins"}}))
+	s.must(s.request(c, access.SetPolicy, api.WithBody(access.NewPolicy{Text: sitePolicy}))())
+	s.must(s.request(c, operator.ChangeRepairOp, operator.ChangeRepairInput{BytesPerSecond: s.repairRate})())
+	admin, err := s.world.call(c, access.CreateAccount, api.WithBody(access.NewAccount{Name: "admin", Kind: access.KindRobot, Groups: []string{"admins"}}))
 	s.must(err)
 	s.admin = &login{name: "admin", user: "admin", secret: string(admin.Secret)}
 	s.anonymous = &login{name: "anonymous"}
 	s.bans = map[string]string{}
 	for _, name := range projectNames {
-		add := request(s, c, projects.AddProject, projects.AddProjectInput{Body: projects.NewProject{Name: name}})
+		add := s.request(c, projects.AddProject, projects.AddProjectInput{Body: projects.NewProject{Name: name}})
 		s.must(s.change(s.primary, add, s.begin(key{ofVisibility, "", name}, "private")))
 	}
 	for range 3 {
@@ -119,7 +119,7 @@ func (s *step) settleIn() {
 
 // addAccount adds a robot or a user, with a role in each project.
 func (s *step) addAccount() {
-	a := &account{kind: oneOf(s.dice, access.KindRobot, access.KindRobot, access.KindRobot, access.KindUser)}
+	a := &account{kind: s.dice.oneOf(access.KindRobot, access.KindRobot, access.KindRobot, access.KindUser)}
 	a.name = s.name(a.kind) + "x" // So no name is the beginning of another.
 	wanted := access.NewAccount{Name: a.name, Kind: a.kind}
 	if a.kind == access.KindUser && s.chance(50) {
@@ -129,14 +129,14 @@ func (s *step) addAccount() {
 	added := s.begin(a.key(), present)
 	var secret access.Secret
 	err := s.change(c.at.site, func() error {
-		made, err := call(s.world, c, access.CreateAccount, api.WithBody(wanted))
+		made, err := s.world.call(c, access.CreateAccount, api.WithBody(wanted))
 		secret = made.Secret
 		if err != nil || wanted.Invite == nil {
 			return err
 		}
 		secret = access.Secret(s.name("a long enough password "))
 		accepted := access.Acceptance{Invitation: made.Link, Password: secret}
-		return request(s, caller{c.at, s.anonymous}, access.AcceptInvitation, api.WithBody(accepted))()
+		return s.request(caller{c.at, s.anonymous}, access.AcceptInvitation, api.WithBody(accepted))()
 	}, added)
 	s.tell("%s %s: %s", a.name, c, told(err))
 	if err != nil {
@@ -145,12 +145,12 @@ func (s *step) addAccount() {
 	s.addLogin(added, a, secret)
 	s.accounts = append(s.accounts, a)
 	for _, project := range projectNames {
-		s.setRole(a, project, oneOf(s.dice, roles...))
+		s.setRole(a, project, s.dice.oneOf(roles...))
 	}
 }
 
 func (s *step) changeRole() {
-	s.setRole(oneOf(s.dice, s.accounts...), oneOf(s.dice, projectNames...), oneOf(s.dice, append([]string{revoked, revoked}, roles...)...))
+	s.setRole(s.dice.oneOf(s.accounts...), s.dice.oneOf(projectNames...), s.dice.oneOf(append([]string{revoked, revoked}, roles...)...))
 }
 
 func (s *step) setRole(a *account, project, role string) {
@@ -160,9 +160,9 @@ func (s *step) setRole(a *account, project, role string) {
 	}
 	confirmed := projects.OwnerConfirmation{WithoutOwner: true}
 	member := projects.Member{Subject: a.kind + ":" + a.name, Role: role}
-	change := request(s, c, projects.PutMember, projects.PutMemberInput{Name: project, OwnerConfirmation: confirmed, Body: member})
+	change := s.request(c, projects.PutMember, projects.PutMemberInput{Name: project, OwnerConfirmation: confirmed, Body: member})
 	if role == revoked {
-		change = request(s, c, projects.RemoveMember, projects.RemoveMemberInput{Name: project, OwnerConfirmation: confirmed, Subject: member.Subject})
+		change = s.request(c, projects.RemoveMember, projects.RemoveMemberInput{Name: project, OwnerConfirmation: confirmed, Subject: member.Subject})
 	}
 	needed := "owner"
 	if role == revoked && c.login != nil && c.login.account == a {
@@ -173,11 +173,11 @@ func (s *step) setRole(a *account, project, role string) {
 }
 
 func (s *step) changeVisibility() {
-	in := projects.ChangeProjectInput{Name: oneOf(s.dice, projectNames...), Trial: projects.Trial{DryRun: s.chance(20)}}
-	visibility := oneOf(s.dice, "private", "private", "internal", "public")
+	in := projects.ChangeProjectInput{Name: s.dice.oneOf(projectNames...), Trial: projects.Trial{DryRun: s.chance(20)}}
+	visibility := s.dice.oneOf("private", "private", "internal", "public")
 	in.Body.Visibility = &visibility
 	c := s.member(in.Name, "owner")
-	err := s.changeAs(c, in.Name, "owner", request(s, c, projects.ChangeProject, in), s.unlessDry(in.DryRun, key{ofVisibility, "", in.Name}, visibility)...)
+	err := s.changeAs(c, in.Name, "owner", s.request(c, projects.ChangeProject, in), s.unlessDry(in.DryRun, key{ofVisibility, "", in.Name}, visibility)...)
 	s.tell("%s is %s, dry run %t, %s: %s", in.Name, visibility, in.DryRun, c, told(err))
 }
 
@@ -216,7 +216,7 @@ func (a *account) password() *login {
 
 // replaceSecret gives a robot a new secret or a user a new password, which ends all earlier logins.
 func (s *step) replaceSecret() {
-	a := oneOf(s.dice, s.accounts...)
+	a := s.dice.oneOf(s.accounts...)
 	if a.busy {
 		return
 	}
@@ -227,34 +227,34 @@ func (s *step) replaceSecret() {
 		switch {
 		case a.kind == access.KindRobot:
 			in.Body.Rotate = &access.Rotation{}
-			changed, err := call(s.world, c, access.ChangeAccount, in)
+			changed, err := s.world.call(c, access.ChangeAccount, in)
 			return changed.Secret, err
 		case s.chance(50):
 			c.login = a.password()
-			return password, request(s, c, access.ChangePassword, api.WithBody(access.ChangePasswordRequest{Password: password}))()
+			return password, s.request(c, access.ChangePassword, api.WithBody(access.ChangePasswordRequest{Password: password}))()
 		}
 		in.Body.Password = &password
-		return password, request(s, c, access.ChangeAccount, in)()
+		return password, s.request(c, access.ChangeAccount, in)()
 	})
 	s.tell("%s %s: %s", a.name, c, told(err))
 }
 
 // useAccessToken has a user make an access token, or revoke the last one.
 func (s *step) useAccessToken() {
-	a := oneOf(s.dice, those(s.accounts, func(a *account) bool { return a.kind == access.KindUser && !a.busy })...)
+	a := s.dice.oneOf(those(s.accounts, func(a *account) bool { return a.kind == access.KindUser && !a.busy })...)
 	if a == nil {
 		return
 	}
 	c := caller{s.node(s.primary), a.password()}
 	if last := a.logins[len(a.logins)-1]; last.id != "" && s.viewOf(s.primary).isValid(last).may {
-		revoke := request(s, c, access.RevokeSecret, access.RevokeSecretInput{ID: last.id})
+		revoke := s.request(c, access.RevokeSecret, access.RevokeSecretInput{ID: last.id})
 		_, err := s.changeSecrets(a, c, []*login{last}, func() (access.Secret, error) { return "", revoke() })
 		s.tell("%s is revoked %s: %s", last.name, c, told(err))
 		return
 	}
 	var made *access.NewSecret
 	token, err := s.changeSecrets(a, c, nil, func() (_ access.Secret, err error) {
-		made, err = call(s.world, c, access.CreateSecret, api.WithBody(access.CreateSecretRequest{Description: "laptop", Days: 30}))
+		made, err = s.world.call(c, access.CreateSecret, api.WithBody(access.CreateSecretRequest{Description: "laptop", Days: 30}))
 		return made.Secret, err
 	})
 	if err == nil {
@@ -265,17 +265,17 @@ func (s *step) useAccessToken() {
 
 // lockAccount disables, enables or removes an account.
 func (s *step) lockAccount() {
-	a := oneOf(s.dice, s.accounts...)
+	a := s.dice.oneOf(s.accounts...)
 	c := s.operator(s.primary)
 	named := access.Named{Name: a.name}
-	fate := oneOf(s.dice, disabled, present, revoked)
+	fate := s.dice.oneOf(disabled, present, revoked)
 	dryRun := fate == disabled && s.chance(20)
-	change := request(s, c, access.RemoveAccount, access.OfAccount{Kind: a.kind, Named: named})
+	change := s.request(c, access.RemoveAccount, access.OfAccount{Kind: a.kind, Named: named})
 	switch fate {
 	case disabled:
-		change = request(s, c, access.Depart, api.WithBody(access.Departure{Kind: a.kind, Name: a.name, Action: "disable", DryRun: dryRun}))
+		change = s.request(c, access.Depart, api.WithBody(access.Departure{Kind: a.kind, Name: a.name, Action: "disable", DryRun: dryRun}))
 	case present:
-		change = request(s, c, access.ChangeAccount, access.ChangeAccountInput{Named: named, Body: access.AccountChange{Kind: a.kind, Disabled: new(false)}})
+		change = s.request(c, access.ChangeAccount, access.ChangeAccountInput{Named: named, Body: access.AccountChange{Kind: a.kind, Disabled: new(false)}})
 	}
 	err := s.change(c.at.site, change, s.unlessDry(dryRun, a.key(), fate)...)
 	s.tell("%s is %s, dry run %t, %s: %s", a.name, fate, dryRun, c, told(err))
@@ -291,7 +291,7 @@ func (s *step) ban() {
 	c := s.operator(s.primary)
 	ruling := gates.NewRuling{Image: stored.scope + "@" + stored.name, Reason: "it has a private key", DryRun: s.chance(15)}
 	err := s.change(c.at.site, func() error {
-		made, err := call(s.world, c, gates.AddBan, api.WithBody(ruling))
+		made, err := s.world.call(c, gates.AddBan, api.WithBody(ruling))
 		s.bans[stored.name] = made.ID
 		s.images[stored.name].banNamesParts = made.Parts > 0
 		return err
@@ -305,6 +305,6 @@ func (s *step) liftBan() {
 		return
 	}
 	c := s.operator(s.primary)
-	err := s.change(c.at.site, request(s, c, gates.RevokeRuling, gates.RevokeRulingInput{ID: s.bans[k.name]}), s.begin(k, absent))
+	err := s.change(c.at.site, s.request(c, gates.RevokeRuling, gates.RevokeRulingInput{ID: s.bans[k.name]}), s.begin(k, absent))
 	s.tell("%s %s: %s", short(k.name), c, told(err))
 }

@@ -65,13 +65,13 @@ func told(err error) string {
 }
 
 // call asks for a route. Where nothing else can change the dump, a refusal or a dry run must leave it as it was.
-func call[In, Out any](w *world, c caller, op api.Op[In, Out], in In) (*Out, error) {
+func (w *world) call[In, Out any](c caller, op api.Op[In, Out], in In) (*Out, error) {
 	if op.Method == http.MethodGet {
-		return send(w, c, op, in)
+		return w.send(c, op, in)
 	}
 	before := w.calmDump(c.at)
 	end := w.stir()
-	out, err := send(w, c, op, in)
+	out, err := w.send(c, op, in)
 	end()
 	if err == nil {
 		w.report.Routes[op.ID]++
@@ -95,7 +95,7 @@ func isDryRun(request api.Request) bool {
 	return request.Query.Has("dry-run") || request.Query.Has("dry_run") || strings.Contains(string(body), `"dry_run":true`)
 }
 
-func send[In, Out any](w *world, c caller, op api.Op[In, Out], in In) (out *Out, err error) {
+func (w *world) send[In, Out any](c caller, op api.Op[In, Out], in In) (out *Out, err error) {
 	server := client.Client{Name: c.at.name, Explain: func(f client.Failure) error { return &failure{f.StatusCode, f.Text} }}
 	home := c.at.config.Home()
 	server.Base = "http://admin" + api.Prefix
@@ -125,7 +125,7 @@ func (w *world) calmDump(at *machine) *dump {
 	if !w.isCalm() || at.site != w.primary {
 		return nil
 	}
-	made, err := send(w, bySocket(at), configfile.DumpConfiguration, api.None{})
+	made, err := w.send(bySocket(at), configfile.DumpConfiguration, api.None{})
 	if err != nil || stirs != w.stirs {
 		return nil
 	}
@@ -158,9 +158,9 @@ func difference(a, b string) string {
 }
 
 // request returns a call whose answer is not needed.
-func request[In, Out any](s *step, c caller, op api.Op[In, Out], in In) func() error {
+func (s *step) request[In, Out any](c caller, op api.Op[In, Out], in In) func() error {
 	return func() error {
-		_, err := call(s.world, c, op, in)
+		_, err := s.world.call(c, op, in)
 		return err
 	}
 }

@@ -89,7 +89,7 @@ func (s *step) restoreSite() {
 	s.moving = true
 	s.restores++
 	from := s.backup
-	next := s.form(s.dice, &site{sealKeys: s.sealKeys}, oneOf(s.dice, 3, 3, 4))
+	next := s.form(s.dice, &site{sealKeys: s.sealKeys}, s.dice.oneOf(3, 3, 4))
 	s.tell("%s is gone, and %s takes its place", s.primary.name, next.name)
 	for _, m := range s.primary.machines {
 		m.retire()
@@ -117,7 +117,7 @@ func (s *step) runRestore(at *machine, resume bool) error {
 	if !s.closing {
 		s.network.SetSpeed(at.name, at.name, nettest.Speed{Delay: s.between(time.Millisecond, 100*time.Millisecond)})
 		defer s.network.SetSpeed(at.name, at.name, lan)
-		limit = oneOf(s.dice, limit, s.between(time.Second, 20*time.Second))
+		limit = s.dice.oneOf(limit, s.between(time.Second, 20*time.Second))
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()

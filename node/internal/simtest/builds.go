@@ -59,7 +59,7 @@ func (s *step) sign(i *image) *image {
 }
 
 func (s *step) push() {
-	repository := oneOf(s.dice, repositories...)
+	repository := s.dice.oneOf(repositories...)
 	pushed := s.images[s.drawKey(ofImage).name]
 	if pushed == nil || s.chance(85) {
 		pushed = s.drawBuild(repository)
@@ -76,7 +76,7 @@ func (s *step) buildSlowly() {
 }
 
 // drawPipeline returns one of the repositories in which releases follow each other quickly.
-func (s *step) drawPipeline() string { return oneOf(s.dice, "blue/tool", "blue/tool", "red/app") }
+func (s *step) drawPipeline() string { return s.dice.oneOf("blue/tool", "blue/tool", "red/app") }
 
 func (s *step) builder(repository string) registryClient {
 	return s.clientOf(s.node(s.primary), repository, s.drawLogin(projectOf(repository), "developer"))

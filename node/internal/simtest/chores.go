@@ -31,7 +31,7 @@ func chore[In, Out any](weight int, op api.Op[In, Out], draw func(*step) In) kin
 		in := draw(s)
 		if s.primary.restore == nil {
 			c := s.operator(s.primary)
-			s.tell("%s %s: %s", op.Request(in).Target(), c, told(request(s, c, op, in)()))
+			s.tell("%s %s: %s", op.Request(in).Target(), c, told(s.request(c, op, in)()))
 		}
 	}}
 }
@@ -52,23 +52,23 @@ var upkeepKinds = []kind{
 	chore(1, operator.FinishUpgradeOp, nothing),
 	chore(2, operator.CollectOp, func(s *step) operator.CollectInput { return operator.CollectInput{DryRun: s.chance(30)} }),
 	chore(3, operator.CollectNowOp, func(s *step) operator.CollectNowInput {
-		return operator.CollectNowInput{Spare: oneOf(s.dice, "0s", "1m"), DryRun: s.chance(20)}
+		return operator.CollectNowInput{Spare: s.dice.oneOf("0s", "1m"), DryRun: s.chance(20)}
 	}),
 	chore(2, operator.RunRetentionOp, func(s *step) operator.RunRetentionInput { return operator.RunRetentionInput{Forever: s.chance(50)} }),
 	chore(3, operator.ChangeRepairOp, func(s *step) operator.ChangeRepairInput {
-		return operator.ChangeRepairInput{BytesPerSecond: oneOf(s.dice, "auto", "1048576"), RebalancePaused: strconv.FormatBool(s.chance(30))}
+		return operator.ChangeRepairInput{BytesPerSecond: s.dice.oneOf("auto", "1048576"), RebalancePaused: strconv.FormatBool(s.chance(30))}
 	}),
 	chore(2, operator.SetSettingOp, func(s *step) operator.SetSettingInput {
-		return oneOf(s.dice, []operator.SetSettingInput{
+		return s.dice.oneOf([]operator.SetSettingInput{
 			{Name: "redundancy", Value: "node"}, {Name: "redundancy", Value: "zone"},
 			{Name: "retention.history", Value: "1m"}, {Name: "retention.history", Value: "soon"},
 		}...)
 	}),
 	chore(1, operator.UnsetSettingOp, func(s *step) operator.OfSetting {
-		return operator.OfSetting{Name: oneOf(s.dice, "redundancy", "retention.history")}
+		return operator.OfSetting{Name: s.dice.oneOf("redundancy", "retention.history")}
 	}),
 	chore(1, uploads.CancelUploads, func(s *step) uploads.CancelInput {
-		return uploads.CancelInput{Repository: oneOf(s.dice, repositories...), Idle: "1s"}
+		return uploads.CancelInput{Repository: s.dice.oneOf(repositories...), Idle: "1s"}
 	}),
 	chore(2, backups.BackUpNow, nothing),
 	{name: "freeze", weight: 2, take: (*step).freeze, routes: []string{freeze.FreezeCluster.ID, freeze.UnfreezeCluster.ID}},
@@ -81,11 +81,11 @@ const scratchProject = "green"
 
 var settingKinds = []kind{
 	chore(2, access.SetPolicy, func(s *step) api.Body[access.NewPolicy] {
-		extra := fmt.Sprintf("quotas:\n  - {repositories: [%q], bytes: %dMiB}\n", oneOf(s.dice, "red/**", "blue/**"), 4+s.IntN(60))
-		return api.WithBody(access.NewPolicy{Text: sitePolicy + oneOf(s.dice, "", extra, "rules: wrong"), DryRun: s.chance(30)})
+		extra := fmt.Sprintf("quotas:\n  - {repositories: [%q], bytes: %dMiB}\n", s.dice.oneOf("red/**", "blue/**"), 4+s.IntN(60))
+		return api.WithBody(access.NewPolicy{Text: sitePolicy + s.dice.oneOf("", extra, "rules: wrong"), DryRun: s.chance(30)})
 	}),
 	chore(2, configfile.ApplyConfiguration, func(s *step) api.Body[configfile.ApplyRequest] {
-		text := fmt.Sprintf("projects:\n  %s:\n    visibility: %s\n", scratchProject, oneOf(s.dice, "private", "internal", "secret"))
+		text := fmt.Sprintf("projects:\n  %s:\n    visibility: %s\n", scratchProject, s.dice.oneOf("private", "internal", "secret"))
 		return api.WithBody(configfile.ApplyRequest{Files: []configfile.ConfigSource{{Name: "site.yaml", Text: text}}, DryRun: s.chance(30), Unattended: s.chance(50)})
 	}),
 	chore(2, projects.AddProject, func(s *step) projects.AddProjectInput {
@@ -100,7 +100,7 @@ var settingKinds = []kind{
 	chore(1, access.Why, always(api.WithBody(access.WhyQuestion{Image: "red/app:1", Account: "anonymous", Push: true}))),
 	chore(1, projects.PreviewTags, always(projects.PreviewTagsInput{Name: "red", Body: projects.DraftRules{Rules: "retention: [{keep: {newest: 1}}]"}})),
 	chore(1, contents.DescribeRepository, func(s *step) contents.DescribeRepositoryInput {
-		return contents.DescribeRepositoryInput{Repository: oneOf(s.dice, repositories...), Body: contents.DescriptionChange{Readme: new(s.name("# Text "))}}
+		return contents.DescribeRepositoryInput{Repository: s.dice.oneOf(repositories...), Body: contents.DescriptionChange{Readme: new(s.name("# Text "))}}
 	}),
 	chore(1, gates.AddException, always(api.WithBody(gates.NewRuling{Repositories: "red/**", Reason: "it lifts no ban", TTLSeconds: 120}))),
 	chore(2, signers.AddSigner, func(*step) api.Body[signers.NewSigner] {
@@ -130,19 +130,19 @@ var undrawn = map[string]string{
 
 func (s *step) verify() {
 	c := s.operator(s.primary)
-	task, err := call(s.world, c, operator.VerifyOp, operator.VerifyInput{Rate: oneOf[uint64](s.dice, 0, 1<<20)})
+	task, err := s.world.call(c, operator.VerifyOp, operator.VerifyInput{Rate: s.dice.oneOf[uint64](0, 1<<20)})
 	if err == nil {
 		s.sleep(s.between(0, 5*time.Second))
-		err = request(s, c, operator.EndTaskOp, operator.OfTask{ID: task.ID})()
+		err = s.request(c, operator.EndTaskOp, operator.OfTask{ID: task.ID})()
 	}
 	s.tell("%s: %s", c, told(err))
 }
 
 func (s *step) revokeJoinToken() {
 	c := s.operator(s.primary)
-	token, err := call(s.world, c, operator.CreateJoinTokenOp, operator.CreateJoinTokenInput{TTL: "1h", Uses: "1"})
+	token, err := s.world.call(c, operator.CreateJoinTokenOp, operator.CreateJoinTokenInput{TTL: "1h", Uses: "1"})
 	if err == nil {
-		err = request(s, c, operator.RevokeJoinTokenOp, operator.RevokeJoinTokenInput{ID: token.ID})()
+		err = s.request(c, operator.RevokeJoinTokenOp, operator.RevokeJoinTokenInput{ID: token.ID})()
 	}
 	s.tell("%s: %s", c, told(err))
 }
@@ -152,7 +152,7 @@ const sessionIdle = 20 * time.Second
 
 // leaveIdle uses a session once, which renews it, and then for too long not at all.
 func (s *step) leaveIdle(session *login) {
-	use := func() error { return request(s, caller{s.node(s.primary), session}, access.ListSessions, api.None{})() }
+	use := func() error { return s.request(caller{s.node(s.primary), session}, access.ListSessions, api.None{})() }
 	s.sleep(sessionIdle / 2)
 	s.tell("%s is used: %s", session.name, told(use()))
 	s.sleep(2 * sessionIdle)
@@ -162,13 +162,13 @@ func (s *step) leaveIdle(session *login) {
 }
 
 func (s *step) logInAndOut() {
-	a := oneOf(s.dice, those(s.accounts, func(a *account) bool { return a.kind == access.KindUser })...)
+	a := s.dice.oneOf(those(s.accounts, func(a *account) bool { return a.kind == access.KindUser })...)
 	if a == nil {
 		return
 	}
 	c := caller{s.node(s.primary), a.password()}
 	v := s.viewOf(s.primary)
-	begun, err := call(s.world, c, access.BeginSession, api.WithBody(access.BeginSessionRequest{Client: "laptop"}))
+	begun, err := s.world.call(c, access.BeginSession, api.WithBody(access.BeginSessionRequest{Client: "laptop"}))
 	if err == nil {
 		v.judgeRight(c.login, v.isValid(c.login), a.name+" has logged in")
 	}
@@ -176,9 +176,9 @@ func (s *step) logInAndOut() {
 		s.spawn(func() { s.leaveIdle(&login{name: a.name + "/session", user: a.name, secret: string(begun.Secret)}) })
 		return
 	}
-	sessions, _ := call(s.world, c, access.ListSessions, api.None{}) // After a failure there are none to end.
+	sessions, _ := s.world.call(c, access.ListSessions, api.None{}) // After a failure there are none to end.
 	for _, session := range *sessions {
-		err = request(s, c, access.EndSession, access.EndSessionInput{ID: session.ID})()
+		err = s.request(c, access.EndSession, access.EndSessionInput{ID: session.ID})()
 	}
 	s.tell("%s: %s", c, told(err))
 }

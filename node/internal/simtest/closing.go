@@ -38,7 +38,7 @@ func (s *step) close() {
 		s.violate(okMeansServed, "%d steps do not end after the last fault", s.tasks)
 	}
 	for _, at := range those(s.sites(), func(at *site) bool { return len(at.rotten) > 0 }) {
-		s.tell("%s looks for rot that nobody has met: %s", at.name, told(request(s, bySocket(s.node(at)), operator.ScrubOp, api.None{})()))
+		s.tell("%s looks for rot that nobody has met: %s", at.name, told(s.request(bySocket(s.node(at)), operator.ScrubOp, api.None{})()))
 		s.sleep(10 * time.Second)
 	}
 	unsettled := s.persist(settleTime, s.settleSites)
@@ -147,7 +147,7 @@ func (s *step) checkImages(at *site) {
 	for _, k := range those(s.keys, func(k key) bool { return k.kind == ofTag || k.kind == ofImage }) {
 		asked := members
 		if k.kind == ofTag && len(members) > 0 {
-			asked = []*machine{oneOf(s.dice, members...)}
+			asked = []*machine{s.dice.oneOf(members...)}
 		}
 		for _, m := range asked {
 			s.insist(acknowledgedIsServed, patience, func() error {
@@ -170,7 +170,7 @@ func (s *step) checkLogins(at *site) {
 	}
 	for _, project := range projectNames {
 		v := s.viewOf(at)
-		k := oneOf(s.dice, those(s.keys, func(k key) bool {
+		k := s.dice.oneOf(those(s.keys, func(k key) bool {
 			return k.kind == ofImage && projectOf(k.scope) == project && v.mustServe(k.scope, k.name)
 		})...)
 		for _, l := range s.logins() {
@@ -186,9 +186,9 @@ func (s *step) checkNothingReturns() {
 	v := s.viewOf(s.primary)
 	c := bySocket(s.node(s.primary))
 	for _, k := range those(s.keys, func(k key) bool { return k.kind == ofImage && v.has(k, gone).must }) {
-		_ = s.undo(c, k, request(s, c, contents.RestoreImage, contents.RestoreImageInput{Repository: k.scope, Digest: k.name})) // It judges a success.
+		_ = s.undo(c, k, s.request(c, contents.RestoreImage, contents.RestoreImageInput{Repository: k.scope, Digest: k.name})) // It judges a success.
 	}
-	status, _ := call(s.world, c, standbys.GetStatus, api.None{}) // The other checks notice a site that does not answer.
+	status, _ := s.world.call(c, standbys.GetStatus, api.None{}) // The other checks notice a site that does not answer.
 	for _, token := range status.Tokens {
 		if v.has(key{ofStandbyToken, "", token.Name}, revoked).must {
 			s.violate(removedStaysGone, "the revoked standby token %s is valid again", token.Name)
@@ -218,11 +218,11 @@ func (s *step) compareDumps() error {
 	if s.standby == nil {
 		return nil
 	}
-	original, err := call(s.world, bySocket(s.node(s.primary)), configfile.DumpConfiguration, api.None{})
+	original, err := s.world.call(bySocket(s.node(s.primary)), configfile.DumpConfiguration, api.None{})
 	if err != nil {
 		return err
 	}
-	copied, err := call(s.world, bySocket(s.node(s.standby)), configfile.DumpConfiguration, api.None{})
+	copied, err := s.world.call(bySocket(s.node(s.standby)), configfile.DumpConfiguration, api.None{})
 	if err != nil {
 		return err
 	}

@@ -131,14 +131,14 @@ func (w *world) unusedSize(size int) int {
 
 // drawImage returns a new image, which may share its first layer.
 func (w *world) drawImage(d dice) *image {
-	own := w.newLayer(d, oneOf(d, 8<<10, 100<<10, 300<<10, 300<<10, 300<<10, 1500<<10))
+	own := w.newLayer(d, d.oneOf(8<<10, 100<<10, 300<<10, 300<<10, 300<<10, 1500<<10))
 	if d.chance(60) {
 		return w.newImage(own)
 	}
 	if len(w.bases) < 3 {
 		w.bases = append(w.bases, w.newLayer(d, 400<<10))
 	}
-	return w.newImage(oneOf(d, w.bases...), own)
+	return w.newImage(d.oneOf(w.bases...), own)
 }
 
 func describe(mediaType string, blob []byte) v1.Descriptor {

@@ -37,7 +37,7 @@ func (s *step) rot() {
 	if m == nil {
 		return
 	}
-	percent := oneOf(s.dice, 10, 30, 100)
+	percent := s.dice.oneOf(10, 30, 100)
 	hit := those(files(m.volumes, shardFiles), func(string) bool { return s.chance(percent) })
 	s.rotFiles([]*machine{m}, hit, isSecond)
 }
@@ -99,9 +99,9 @@ func (s *step) startWithoutDisk() {
 	if m == nil || len(m.site.machines) < 3 {
 		return
 	}
-	token, err := call(s.world, bySocket(m), operator.CreateJoinTokenOp, operator.CreateJoinTokenInput{TTL: "2h", Uses: "1"})
+	token, err := s.world.call(bySocket(m), operator.CreateJoinTokenOp, operator.CreateJoinTokenInput{TTL: "2h", Uses: "1"})
 	if err == nil && s.chance(50) { // Many nodes have a token that has ended.
-		err = request(s, bySocket(m), operator.RevokeJoinTokenOp, operator.RevokeJoinTokenInput{ID: token.ID})()
+		err = s.request(bySocket(m), operator.RevokeJoinTokenOp, operator.RevokeJoinTokenInput{ID: token.ID})()
 	}
 	if err != nil || !m.isFree() || m.site.isDamagedBeside(m) || !m.hasJoined() {
 		return
@@ -142,7 +142,7 @@ func (s *step) damageMetadata() {
 	if m == nil || len(m.site.machines) < 3 || len(m.site.damaged) > 0 || m.site.hasLockedOut() { // A second lost voter could cost the quorum for good.
 		return
 	}
-	name := oneOf(s.dice, "state/state.db", "raft/raft.db")
+	name := s.dice.oneOf("state/state.db", "raft/raft.db")
 	m.site.noteDamage(m)
 	s.outage([]*machine{m}, func(m *machine) func() {
 		switchOn := s.switchOff(m)
@@ -194,11 +194,11 @@ func (s *step) fillDisk() {
 		machines = those(first.site.machines, (*machine).isFree)
 	}
 	name := s.name("flood")
-	left := oneOf[int64](s.dice, 0, 0, 1<<20, 12<<20)
+	left := s.dice.oneOf[int64](0, 0, 1<<20, 12<<20)
 	s.rest()
 	for _, m := range machines {
 		s.noteLosses(m.site, func() { m.floods++ })
-		s.must(oneOf(s.dice, m.volumes...).fill(name, func(int64) int64 { return left }))
+		s.must(s.dice.oneOf(m.volumes...).fill(name, func(int64) int64 { return left }))
 	}
 	s.last(namesOf(machines), machines, func() func() {
 		return func() {

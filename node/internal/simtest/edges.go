@@ -23,14 +23,14 @@ var edgeKinds = []kind{
 	{name: "pull through an edge", weight: 24, take: (*step).pullThroughEdge},
 	{name: "stop an edge", weight: 1, take: (*step).stopEdge},
 	chore(1, edges.SetEdgeGroup, func(s *step) edges.SetEdgeGroupInput {
-		settings := edges.EdgeGroupSettings{Open: &[]string{canaryRepository}, OfflineSeconds: new(oneOf[int64](s.dice, 0, 3600))}
+		settings := edges.EdgeGroupSettings{Open: &[]string{canaryRepository}, OfflineSeconds: new(s.dice.oneOf[int64](0, 3600))}
 		return edges.SetEdgeGroupInput{Group: edgeGroup, Body: settings}
 	}),
 	chore(2, edges.Warm, func(s *step) edges.WarmInput {
-		return edges.WarmInput{Group: edgeGroup, Body: edges.NewWarmImage{Repository: oneOf(s.dice, repositories...), Reference: "latest"}}
+		return edges.WarmInput{Group: edgeGroup, Body: edges.NewWarmImage{Repository: s.dice.oneOf(repositories...), Reference: "latest"}}
 	}),
 	chore(2, edges.StopWarming, func(s *step) edges.ImageQuery {
-		return edges.ImageQuery{NamedGroup: edges.NamedGroup{Group: edgeGroup}, Repository: oneOf(s.dice, repositories...), Reference: "latest"}
+		return edges.ImageQuery{NamedGroup: edges.NamedGroup{Group: edgeGroup}, Repository: s.dice.oneOf(repositories...), Reference: "latest"}
 	}),
 	chore(2, edges.SetWarmRule, always(edges.SetWarmRuleInput{Group: edgeGroup, Body: edges.WarmRule{Repositories: "red/**", Tags: "*", Newest: 2}})),
 	chore(1, edges.RemoveWarmRule, always(edges.RemoveWarmRuleInput{Group: edgeGroup, Repositories: "red/**", Tags: "*"})),
@@ -57,7 +57,7 @@ type edgeHost struct {
 
 // drawEdge returns one that is unknown to the cluster if there is none.
 func (s *step) drawEdge() *edgeHost {
-	return cmp.Or(oneOf(s.dice, s.edges...), &edgeHost{host: &host{name: "unknown"}, token: 1})
+	return cmp.Or(s.dice.oneOf(s.edges...), &edgeHost{host: &host{name: "unknown"}, token: 1})
 }
 
 func (s *step) startEdge() {
@@ -71,7 +71,7 @@ func (s *step) startEdge() {
 
 // enrol gives an edge a new token, and starts it unless it runs.
 func (s *step) enrol(e *edgeHost) {
-	token, err := call(s.world, s.operator(s.primary), edges.CreateEdgeToken, edges.CreateEdgeTokenInput{Group: edgeGroup})
+	token, err := s.world.call(s.operator(s.primary), edges.CreateEdgeToken, edges.CreateEdgeTokenInput{Group: edgeGroup})
 	if err != nil {
 		return
 	}

@@ -30,16 +30,16 @@ const maxFaults = 2
 
 // victim returns a machine for a new fault, mostly at the primary; nil for none.
 func (s *step) victim() *machine {
-	at := oneOf(s.dice, append(s.sites(), s.primary)...)
+	at := s.dice.oneOf(append(s.sites(), s.primary)...)
 	if s.faults >= maxFaults {
 		return nil
 	}
-	return oneOf(s.dice, those(at.machines, (*machine).isFree)...)
+	return s.dice.oneOf(those(at.machines, (*machine).isFree)...)
 }
 
 // last has a fault last for a drawn time, or until the closing checks. It troubles some machines until end returns.
 func (s *step) last(what string, troubled []*machine, begin func() (end func())) {
-	duration := s.between(time.Second, oneOf(s.dice, 10*time.Second, 40*time.Second, 100*time.Second, 150*time.Second))
+	duration := s.between(time.Second, s.dice.oneOf(10*time.Second, 40*time.Second, 100*time.Second, 150*time.Second))
 	s.tell("%s for %s", what, duration.Round(time.Second))
 	pass := s.trouble(troubled)
 	s.spawn(func() {
@@ -136,7 +136,7 @@ func (s *step) cutLink() {
 	if m == nil {
 		return
 	}
-	other := oneOf(s.dice, m.site.machines...)
+	other := s.dice.oneOf(m.site.machines...)
 	cut, direction := s.separate, " and "
 	if s.chance(50) {
 		cut, direction = s.cut, " to "
@@ -180,7 +180,7 @@ func (s *step) slowLinks() {
 		return
 	}
 	s.slowed = true
-	slow := nettest.Speed{Delay: s.between(5*time.Millisecond, 200*time.Millisecond), BytesPerSecond: oneOf(s.dice, 0, 128<<10, 1<<20)}
+	slow := nettest.Speed{Delay: s.between(5*time.Millisecond, 200*time.Millisecond), BytesPerSecond: s.dice.oneOf(0, 128<<10, 1<<20)}
 	s.last(fmt.Sprintf("%s has %s and %d bytes a second", m.name, slow.Delay.Round(time.Millisecond), slow.BytesPerSecond), []*machine{m}, func() func() {
 		m.setSpeed(slow)
 		return func() {

@@ -16,7 +16,7 @@ func (s *step) freeze() {
 	s.freezing = true
 	defer func() { s.freezing = false }()
 	c, thaws := s.operator(at), s.thaws
-	err := request(s, c, freeze.FreezeCluster, api.WithBody(freeze.NewFreeze{Reason: "a move"}))()
+	err := s.request(c, freeze.FreezeCluster, api.WithBody(freeze.NewFreeze{Reason: "a move"}))()
 	s.tell("%s: %s", c, told(err))
 	s.sleep(s.between(0, 30*time.Second))
 	if at != s.primary {
@@ -30,5 +30,5 @@ func (s *step) freeze() {
 
 func (s *step) unfreeze(at *machine) error {
 	s.thaws++
-	return request(s, bySocket(at), freeze.UnfreezeCluster, api.None{})()
+	return s.request(bySocket(at), freeze.UnfreezeCluster, api.None{})()
 }

@@ -75,7 +75,7 @@ func (s *step) replaceAtHub() {
 
 // checkWithdrawals fails while the primary calls an image withdrawn that the hub has, or whose tag has only moved forward.
 func (s *step) checkWithdrawals() error {
-	list, err := call(s.world, bySocket(s.node(s.primary)), upstreams.ListWithdrawn, upstreams.ListSightedInput{})
+	list, err := s.world.call(bySocket(s.node(s.primary)), upstreams.ListWithdrawn, upstreams.ListSightedInput{})
 	for _, image := range list.Items {
 		_, wasHijacked := s.hijacked[image.Digest]
 		switch {

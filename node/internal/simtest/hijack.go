@@ -48,8 +48,8 @@ func (s *step) updateTool() error {
 	}
 	upstream := upstreams.UpstreamSettings{URL: address, CA: s.ca, TTL: "5s", AgeSettings: age}
 	mirror := mirrors.MirrorSettings{From: address, CA: s.ca, Repositories: []string{hijackedRepository}, Prefix: new(agedMirror), Every: "15s", AgeSettings: age}
-	_ = request(s, s.operator(s.primary), upstreams.AddUpstream, api.WithBody(upstreams.NewUpstream{Name: agedUpstream, UpstreamSettings: upstream}))()
-	_ = request(s, s.operator(s.primary), mirrors.AddMirror, api.WithBody(mirrors.NewMirror{Name: agedMirror, MirrorSettings: mirror}))()
+	_ = s.request(s.operator(s.primary), upstreams.AddUpstream, api.WithBody(upstreams.NewUpstream{Name: agedUpstream, UpstreamSettings: upstream}))()
+	_ = s.request(s.operator(s.primary), mirrors.AddMirror, api.WithBody(mirrors.NewMirror{Name: agedMirror, MirrorSettings: mirror}))()
 	return nil
 }
 
@@ -65,7 +65,7 @@ func (s *step) beginAging() {
 
 func (s *step) hijack() {
 	s.beginAging()
-	bad, tag, began := s.newImage(s.newLayer(s.dice, 8<<10)), oneOf(s.dice, "latest", "added"), time.Now()
+	bad, tag, began := s.newImage(s.newLayer(s.dice, 8<<10)), s.dice.oneOf("latest", "added"), time.Now()
 	s.hijacked[bad.digest] = false
 	s.tell("%s is %s: %s", tag, short(bad.digest), told(s.atHijacked().push(s.dice, tag, bad)))
 	s.spawn(func() {
@@ -88,15 +88,15 @@ func (s *step) pullAged() {
 		return
 	}
 	references := append(slices.Sorted(maps.Keys(s.hijacked)), "latest", "latest", "latest", "added")
-	if got := s.getAged(oneOf(s.dice, references...)); got != nil && s.hijacked[got.digest] {
+	if got := s.getAged(s.dice.oneOf(references...)); got != nil && s.hijacked[got.digest] {
 		s.violate(withdrawnIsRefused, "%s was served, although the hub had withdrawn it while it was young", short(got.digest))
 	}
 }
 
 // getAged returns the image that a site serves through the upstream or from the mirror, or nil.
 func (s *step) getAged(reference string) *image {
-	at := s.node(oneOf(s.dice, s.primary, cmp.Or(s.standby, s.primary)))
-	c := s.clientOf(at, oneOf(s.dice, agedUpstream, agedUpstream, agedMirror)+"/"+hijackedRepository, s.admin)
+	at := s.node(s.dice.oneOf(s.primary, cmp.Or(s.standby, s.primary)))
+	c := s.clientOf(at, s.dice.oneOf(agedUpstream, agedUpstream, agedMirror)+"/"+hijackedRepository, s.admin)
 	got, _, err := c.getManifest(reference)
 	s.tell("%s %s at %s: %s", c.repository, short(reference), c.server, told(err))
 	return got
@@ -105,14 +105,14 @@ func (s *step) getAged(reference string) *image {
 // banWithdrawn bans what the status names as withdrawn.
 func (s *step) banWithdrawn(*machine) error {
 	c := s.operator(s.primary)
-	list, err := call(s.world, c, upstreams.ListWithdrawn, upstreams.ListSightedInput{})
+	list, err := s.world.call(c, upstreams.ListWithdrawn, upstreams.ListSightedInput{})
 	for _, image := range list.Items {
 		if _, wasHijacked := s.hijacked[image.Digest]; image.Soon && !wasHijacked {
 			s.violate(okMeansServed, "the status advises a ban of %s@%s, whose tag has only moved forward", image.Repository, short(image.Digest))
 		}
 		if image.State == "served" {
 			ban := gates.NewRuling{Image: image.Repository + "@" + image.Digest, Reason: "hijacked", WithDerived: true}
-			banErr := request(s, c, gates.AddBan, api.WithBody(ban))()
+			banErr := s.request(c, gates.AddBan, api.WithBody(ban))()
 			err = cmp.Or(err, banErr)
 		}
 	}

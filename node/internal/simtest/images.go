@@ -41,13 +41,13 @@ func (s *step) drawKey(kinds ...string) key {
 	if s.chance(40) {
 		keys = keys[max(0, len(keys)-6):]
 	}
-	return oneOf(s.dice, keys...)
+	return s.dice.oneOf(keys...)
 }
 
 // drawTag returns a tag to push to.
 func (s *step) drawTag(repository string) string {
 	if repository == "blue/tool" || s.chance(65) {
-		return oneOf(s.dice, "latest", "stable", s.name("build-"))
+		return s.dice.oneOf("latest", "stable", s.name("build-"))
 	}
 	return fmt.Sprint("v", s.IntN(4))
 }
@@ -79,7 +79,7 @@ func (s *step) member(repository, role string) caller {
 
 // abandonPush leaves blobs without a manifest, and an upload that it cancels or never ends.
 func (s *step) abandonPush() {
-	c := s.clientOf(s.node(s.primary), oneOf(s.dice, repositories...), s.admin)
+	c := s.clientOf(s.node(s.primary), s.dice.oneOf(repositories...), s.admin)
 	err := c.pushBlobs(s.dice, s.drawImage(s.dice))
 	var begun answer
 	if err == nil {
@@ -96,7 +96,7 @@ func (s *step) abandonPush() {
 
 func (s *step) copyImage() {
 	from := s.drawKey(ofImage)
-	to := oneOf(s.dice, repositories...)
+	to := s.dice.oneOf(repositories...)
 	tag := s.drawTag(to)
 	if from.name == "" {
 		return
@@ -105,7 +105,7 @@ func (s *step) copyImage() {
 	in := copies.CopyImageInput{OfImage: copies.OfImage{Repository: from.scope, Reference: from.name}, To: to, Tag: tag}
 	v := s.viewOf(c.at.site)
 	family := s.begin(key{ofFamily, to, from.name}, partial)
-	err := s.tagAs(c, to, tag, s.images[from.name], request(s, c, copies.CopyImage, in))
+	err := s.tagAs(c, to, tag, s.images[from.name], s.request(c, copies.CopyImage, in))
 	mayBeDeleted := func(part *image) bool { return v.has(key{ofPart, from.scope, part.digest}, inHistory).may }
 	isWhole := v.has(key{ofFamily, from.scope, from.name}, whole).must && !slices.ContainsFunc(s.images[from.name].parts, mayBeDeleted)
 	s.settleFamily(family, c.at.site, err, isWhole && v.mustServe(from.scope, from.name))
@@ -152,19 +152,19 @@ func (s *step) deleteTag() {
 		return
 	}
 	c := s.member(tag.scope, "maintainer")
-	byAPI := request(s, c, contents.DeleteTag, contents.DeleteTagInput{Repository: tag.scope, Tag: tag.name})
+	byAPI := s.request(c, contents.DeleteTag, contents.DeleteTagInput{Repository: tag.scope, Tag: tag.name})
 	err := s.changeAs(c, tag.scope, "maintainer", s.byEitherProtocol(c, tag, byAPI), s.begin(tag, absent))
 	s.tell("%s:%s %s: %s", tag.scope, tag.name, c, told(err))
 }
 
-func (s *step) deleteImage() { s.deleteStored(s.drawKey(ofImage), oneOf(s.dice, inHistory, gone)) }
+func (s *step) deleteImage() { s.deleteStored(s.drawKey(ofImage), s.dice.oneOf(inHistory, gone)) }
 
 func (s *step) deleteStored(stored key, fate string) {
 	if stored.name == "" {
 		return
 	}
 	c := s.member(stored.scope, "owner")
-	deletion := s.byEitherProtocol(c, stored, request(s, c, contents.DeleteImage, contents.DeleteImageInput{Repository: stored.scope, Digest: stored.name}))
+	deletion := s.byEitherProtocol(c, stored, s.request(c, contents.DeleteImage, contents.DeleteImageInput{Repository: stored.scope, Digest: stored.name}))
 	v := s.viewOf(c.at.site)
 	deleted := s.begin(stored, fate)
 	writes := []*write{deleted}
@@ -185,7 +185,7 @@ func (s *step) deleteStored(stored key, fate string) {
 // deleteForGood believes an answer that spares a part for a push or for a tag of its own, which the ledger does not follow.
 func (s *step) deleteForGood(c caller, family *write) error {
 	in := contents.DeleteAndReportInput{Repository: family.scope, Reference: family.name, ForGood: contents.ForGood{Forever: true}}
-	report, err := call(s.world, c, contents.DeleteAndReport, in)
+	report, err := s.world.call(c, contents.DeleteAndReport, in)
 	for _, spared := range report.Spared {
 		s.tell("%s", spared.Sentence())
 		if !strings.HasPrefix(spared.Reason, "the image ") {
@@ -231,9 +231,9 @@ func (s *step) changeRepository(repository, fate string, send func(caller) func(
 }
 
 func (s *step) deleteRepository() {
-	fate := oneOf(s.dice, inHistory, inHistory, gone)
-	in := contents.DeleteRepositoryInput{Repository: oneOf(s.dice, "blue/tool", "blue/tool", "blue/app"), ForGood: contents.ForGood{Forever: fate == gone}}
-	send := func(c caller) func() error { return request(s, c, contents.DeleteRepository, in) }
+	fate := s.dice.oneOf(inHistory, inHistory, gone)
+	in := contents.DeleteRepositoryInput{Repository: s.dice.oneOf("blue/tool", "blue/tool", "blue/app"), ForGood: contents.ForGood{Forever: fate == gone}}
+	send := func(c caller) func() error { return s.request(c, contents.DeleteRepository, in) }
 	s.changeRepository(in.Repository, fate, send, func(v view, cause *write, k key) {
 		switch {
 		case k.kind == ofTag:
@@ -245,8 +245,8 @@ func (s *step) deleteRepository() {
 }
 
 func (s *step) deleteHistory() {
-	in := contents.InRepository{Repository: oneOf(s.dice, repositories...)}
-	send := func(c caller) func() error { return request(s, c, contents.DeleteHistory, in) }
+	in := contents.InRepository{Repository: s.dice.oneOf(repositories...)}
+	send := func(c caller) func() error { return s.request(c, contents.DeleteHistory, in) }
 	s.changeRepository(in.Repository, gone, send, func(v view, cause *write, k key) {
 		if v.has(k, inHistory).must {
 			s.follows(cause, k, gone)
@@ -256,7 +256,7 @@ func (s *step) deleteHistory() {
 
 func (s *step) restoreRepository() {
 	in := contents.InRepository{Repository: "blue/tool"}
-	send := func(c caller) func() error { return request(s, c, contents.RestoreRepository, in) }
+	send := func(c caller) func() error { return s.request(c, contents.RestoreRepository, in) }
 	s.changeRepository(in.Repository, present, send, func(v view, cause *write, k key) {
 		for _, earlier := range s.writes[k] {
 			if k.kind == ofTag || earlier.value == present && v.has(k, inHistory).may {
@@ -268,14 +268,14 @@ func (s *step) restoreRepository() {
 
 func (s *step) restoreTag() {
 	tag := s.drawKey(ofTag)
-	earlier := oneOf(s.dice, s.writes[tag]...)
+	earlier := s.dice.oneOf(s.writes[tag]...)
 	if earlier == nil || earlier.value == absent {
 		return
 	}
 	c := s.member(tag.scope, "developer")
 	in := contents.RestoreTagInput{Repository: tag.scope, Tag: tag.name, Digest: earlier.value}
 	tagged := s.begin(tag, earlier.value)
-	err := s.undo(c, key{ofImage, tag.scope, earlier.value}, request(s, c, contents.RestoreTag, in), tagged)
+	err := s.undo(c, key{ofImage, tag.scope, earlier.value}, s.request(c, contents.RestoreTag, in), tagged)
 	if err == nil {
 		s.judgeTagged(tagged)
 	}
@@ -284,12 +284,12 @@ func (s *step) restoreTag() {
 
 func (s *step) restoreImage() {
 	v := s.viewOf(s.primary)
-	stored := oneOf(s.dice, those(s.keys, func(k key) bool { return k.kind == ofImage && v.has(k, inHistory, gone).may })...)
+	stored := s.dice.oneOf(those(s.keys, func(k key) bool { return k.kind == ofImage && v.has(k, inHistory, gone).may })...)
 	if stored.name == "" {
 		return
 	}
 	c := s.member(stored.scope, "developer")
-	err := s.undo(c, stored, request(s, c, contents.RestoreImage, contents.RestoreImageInput{Repository: stored.scope, Digest: stored.name}))
+	err := s.undo(c, stored, s.request(c, contents.RestoreImage, contents.RestoreImageInput{Repository: stored.scope, Digest: stored.name}))
 	s.tell("%s@%s %s: %s", stored.scope, short(stored.name), c, told(err))
 }
 

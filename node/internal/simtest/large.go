@@ -23,7 +23,7 @@ var largeKinds = []kind{
 
 // slowly returns a client that moves a large layer in about a minute.
 func (s *step) slowly(c registryClient) registryClient {
-	c.bytesPerSecond = scaledBytesPerSecond / oneOf(s.dice, 2, 4)
+	c.bytesPerSecond = scaledBytesPerSecond / s.dice.oneOf(2, 4)
 	return c
 }
 
@@ -31,14 +31,14 @@ func (s *step) pushLarge() {
 	if len(s.large) == maxLargeLayers {
 		return
 	}
-	c := s.slowly(s.builder(oneOf(s.dice, repositories...)))
+	c := s.slowly(s.builder(s.dice.oneOf(repositories...)))
 	pushed := s.newImage(s.newLayer(s.dice, largeLayerBytes))
 	s.large = append(s.large, key{ofImage, c.repository, pushed.digest})
 	s.spawn(func() { s.pushBuild(c, pushed, 0) })
 }
 
 func (s *step) pullLarge() {
-	wanted := oneOf(s.dice, s.large...)
+	wanted := s.dice.oneOf(s.large...)
 	if wanted.name == "" {
 		return
 	}

@@ -48,7 +48,7 @@ func (s *step) joinAgain(m *machine) error {
 func (s *step) bringBackRemoved() {
 	at := s.primary
 	token, err := s.joinToken(s.node(at))
-	m := oneOf(s.dice, those(at.former, func(m *machine) bool { return m.hasJoined() && !m.held })...)
+	m := s.dice.oneOf(those(at.former, func(m *machine) bool { return m.hasJoined() && !m.held })...)
 	if err != nil || m == nil || at != s.primary || len(at.machines) == maxMachines {
 		return
 	}
@@ -70,7 +70,7 @@ func (s *step) drain() {
 	if len(s.primary.machines) > 3 {
 		m.isDrained = true
 		c := s.operator(s.primary)
-		s.tell("%s, cancel %t, %s: %s", in.Node, in.Cancel, c, told(request(s, c, operator.DrainOp, in)()))
+		s.tell("%s, cancel %t, %s: %s", in.Node, in.Cancel, c, told(s.request(c, operator.DrainOp, in)()))
 	}
 }
 
@@ -81,7 +81,7 @@ func (s *step) remove(m *machine) error {
 		return errAvoided
 	}
 	m.mayBeRemoved = true
-	removal, err := call(s.world, s.operator(at), operator.RemoveNodeOp, operator.RemoveNodeInput{Node: m.name})
+	removal, err := s.world.call(s.operator(at), operator.RemoveNodeOp, operator.RemoveNodeInput{Node: m.name})
 	if err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ var (
 	theWebhook  = webhooks.Named{Name: "deploy"}
 )
 
-func drawMirror(s *step) mirrors.Named { return mirrors.Named{Name: oneOf(s.dice, "in", "out")} }
+func drawMirror(s *step) mirrors.Named { return mirrors.Named{Name: s.dice.oneOf("in", "out")} }
 
 var neighbourKinds = slices.Concat(upstreamKinds, mirrorKinds, hijackKinds, webhookKinds, issuerKinds)
 
@@ -43,7 +43,7 @@ var upstreamKinds = []kind{
 		return api.WithBody(upstreams.NewUpstream{Name: theUpstream.Name, UpstreamSettings: settings})
 	}),
 	chore(1, upstreams.ChangeUpstream, func(s *step) upstreams.ChangeUpstreamInput {
-		return upstreams.ChangeUpstreamInput{Named: theUpstream, Body: upstreams.UpstreamSettings{TTL: oneOf(s.dice, "10s", "1h")}}
+		return upstreams.ChangeUpstreamInput{Named: theUpstream, Body: upstreams.UpstreamSettings{TTL: s.dice.oneOf("10s", "1h")}}
 	}),
 	chore(1, upstreams.CheckUpstream, always(upstreams.CheckUpstreamInput{Name: theUpstream.Name})),
 	chore(1, upstreams.RemoveUpstream, always(theUpstream)),
@@ -83,7 +83,7 @@ var webhookKinds = []kind{
 		return api.WithBody(webhooks.NewWebhook{Name: theWebhook.Name, WebhookSettings: webhooks.WebhookSettings{URL: serviceURL + "/hook", CA: s.ca}})
 	}),
 	chore(1, webhooks.ChangeWebhook, func(s *step) webhooks.ChangeWebhookInput {
-		return webhooks.ChangeWebhookInput{Named: theWebhook, Body: webhooks.WebhookSettings{Actions: oneOf(s.dice, []string{"push"}, []string{"push", "pull"})}}
+		return webhooks.ChangeWebhookInput{Named: theWebhook, Body: webhooks.WebhookSettings{Actions: s.dice.oneOf([]string{"push"}, []string{"push", "pull"})}}
 	}),
 	chore(1, webhooks.RetryWebhook, always(webhooks.RetryWebhookInput{Name: theWebhook.Name})),
 	chore(1, webhooks.TestWebhook, always(theWebhook)),
@@ -128,8 +128,8 @@ func (s *step) pullFromHub() {
 	if s.hub == nil {
 		return
 	}
-	prefix := oneOf(s.dice, theUpstream.Name, theUpstream.Name, theUpstream.Name, "mirrored", "imported")
-	c := s.clientOf(s.node(oneOf(s.dice, s.primary, cmp.Or(s.standby, s.primary))), prefix+"/"+hubRepository, s.admin)
+	prefix := s.dice.oneOf(theUpstream.Name, theUpstream.Name, theUpstream.Name, "mirrored", "imported")
+	c := s.clientOf(s.node(s.dice.oneOf(s.primary, cmp.Or(s.standby, s.primary))), prefix+"/"+hubRepository, s.admin)
 	s.tell("%s at %s: %s", c.repository, c.server, told(c.pull(fmt.Sprint(s.IntN(hubTags)))))
 }
 

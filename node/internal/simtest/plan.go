@@ -83,18 +83,18 @@ func drawPlan(seed uint64) (setup, []planned) {
 	var urn []theme
 	for _, t := range themes {
 		if d.chance(t.percent) {
-			urn = append(urn, slices.Repeat([]theme{t}, t.weight*oneOf(d, 1, 1, 2))...)
+			urn = append(urn, slices.Repeat([]theme{t}, t.weight*d.oneOf(1, 1, 2))...)
 		}
 	}
 	plan := make([]planned, minSteps+d.IntN(maxSteps-minSteps))
 	for i := range plan {
-		t := oneOf(d, urn...)
+		t := d.oneOf(urn...)
 		var kinds []kind
 		for _, k := range t.kinds {
 			kinds = append(kinds, slices.Repeat([]kind{k}, k.weight)...)
 		}
-		longest := oneOf(d, 20*time.Millisecond, 20*time.Millisecond, time.Second, time.Second, 4*time.Second, 4*time.Second, 25*time.Second)
-		plan[i] = planned{number: i + 1, kind: oneOf(d, kinds...), isFault: t.isFault, pause: d.between(0, longest), beside: d.chance(40)}
+		longest := d.oneOf(20*time.Millisecond, 20*time.Millisecond, time.Second, time.Second, 4*time.Second, 4*time.Second, 25*time.Second)
+		plan[i] = planned{number: i + 1, kind: d.oneOf(kinds...), isFault: t.isFault, pause: d.between(0, longest), beside: d.chance(40)}
 	}
 	return drawn, plan
 }
@@ -175,9 +175,9 @@ func (w *world) run(seed uint64, only []int) {
 // node returns a machine of a site to send a request to, as a balancer would: one that runs, if any does.
 func (s *step) node(at *site) *machine {
 	if running := at.running(); len(running) > 0 {
-		return oneOf(s.dice, running...)
+		return s.dice.oneOf(running...)
 	}
-	return oneOf(s.dice, slices.Concat(at.machines, at.former)...)
+	return s.dice.oneOf(slices.Concat(at.machines, at.former)...)
 }
 
 // operator returns an operator at a site, on a node or logged in from elsewhere.

@@ -16,7 +16,7 @@ func (s *step) loseQuorum() {
 	if !s.awaitQuiet() {
 		return
 	}
-	if s.scheduledBackups && request(s, bySocket(s.node(at)), backups.BackUpNow, api.None{})() == nil {
+	if s.scheduledBackups && s.request(bySocket(s.node(at)), backups.BackUpNow, api.None{})() == nil {
 		s.sleep(5 * time.Second)
 	}
 	replicated := s.now()

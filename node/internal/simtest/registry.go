@@ -112,8 +112,8 @@ func (c registryClient) pushBlobs(d dice, i *image) error {
 		if _, err := c.do(http.MethodHead, c.path("blobs", id), nil); err == nil {
 			continue
 		}
-		mount := oneOf(d, "", "?"+url.Values{"mount": {id}, "from": {oneOf(d, repositories...)}}.Encode())
-		if err := c.upload(mount, id, content, oneOf(d, 0, 1, 1, 1, 1, 3)); err != nil {
+		mount := d.oneOf("", "?"+url.Values{"mount": {id}, "from": {d.oneOf(repositories...)}}.Encode())
+		if err := c.upload(mount, id, content, d.oneOf(0, 1, 1, 1, 1, 3)); err != nil {
 			return err
 		}
 	}

@@ -55,7 +55,7 @@ var remedies = []remedy{
 
 func (s *step) followSomeAdvice() {
 	if !s.unattended {
-		s.followAdvice(oneOf(s.dice, s.sites()...))
+		s.followAdvice(s.dice.oneOf(s.sites()...))
 	}
 }
 
@@ -101,10 +101,10 @@ func (s *step) refill(m *machine) error {
 		}
 	}
 	for _, folder := range folders {
-		task, err := call(s.world, bySocket(m), operator.RefillOp, operator.RefillInput{From: folder})
+		task, err := s.world.call(bySocket(m), operator.RefillOp, operator.RefillInput{From: folder})
 		for err == nil && task.State == operator.TaskRunning {
 			s.sleep(time.Second)
-			task, err = call(s.world, bySocket(m), operator.GetTaskOp, operator.OfTask{ID: task.ID})
+			task, err = s.world.call(bySocket(m), operator.GetTaskOp, operator.OfTask{ID: task.ID})
 		}
 		if err != nil {
 			return err
@@ -162,31 +162,31 @@ func (s *step) restorePart(asked *machine) error {
 		return err
 	}
 	repository, digest, _ := strings.Cut(advice[len(advice)-1], "@")
-	return request(s, s.operator(s.primary), contents.RestoreImage, contents.RestoreImageInput{Repository: repository, Digest: digest})()
+	return s.request(s.operator(s.primary), contents.RestoreImage, contents.RestoreImageInput{Repository: repository, Digest: digest})()
 }
 
 func (s *step) cancelDrain(m *machine) error {
-	return request(s, s.operator(m.site), operator.DrainOp, operator.DrainInput{Node: m.name, Cancel: true})()
+	return s.request(s.operator(m.site), operator.DrainOp, operator.DrainInput{Node: m.name, Cancel: true})()
 }
 
 func (s *step) resumeRebalancing(m *machine) error {
-	return request(s, s.operator(m.site), operator.ChangeRepairOp, operator.ChangeRepairInput{RebalancePaused: "false"})()
+	return s.request(s.operator(m.site), operator.ChangeRepairOp, operator.ChangeRepairInput{RebalancePaused: "false"})()
 }
 
 func (s *step) resetRedundancy(m *machine) error {
-	return request(s, s.operator(m.site), operator.SetSettingOp, operator.SetSettingInput{Name: "redundancy", Value: "auto"})()
+	return s.request(s.operator(m.site), operator.SetSettingOp, operator.SetSettingInput{Name: "redundancy", Value: "auto"})()
 }
 
 // lookAfterMirrors lets the mirrors delete what they have held back, and removes one that fails because of a ban.
 func (s *step) lookAfterMirrors(m *machine) error {
-	list, err := call(s.world, bySocket(m), mirrors.ListMirrors, api.Page{})
+	list, err := s.world.call(bySocket(m), mirrors.ListMirrors, api.Page{})
 	for _, mirror := range list.Items {
 		shown, _ := json.Marshal(mirror) // It has come as JSON.
 		switch {
 		case mirror.Hold != nil:
-			err = request(s, bySocket(m), mirrors.RunMirror, mirrors.RunMirrorInput{Name: mirror.Name, Confirm: mirror.Hold.ID})()
+			err = s.request(bySocket(m), mirrors.RunMirror, mirrors.RunMirrorInput{Name: mirror.Name, Confirm: mirror.Hold.ID})()
 		case strings.Contains(string(shown), "is banned"):
-			err = request(s, bySocket(m), mirrors.RemoveMirror, mirrors.Named{Name: mirror.Name})()
+			err = s.request(bySocket(m), mirrors.RemoveMirror, mirrors.Named{Name: mirror.Name})()
 		}
 	}
 	return err
@@ -203,7 +203,7 @@ func (s *step) giveMemberTokens(asked *machine) error {
 		if _, found := m.readCertificate(); !found { // With new disks it is a new node, which needs a plain token.
 			continue
 		}
-		token, err := call(s.world, bySocket(asked), operator.CreateJoinTokenOp, operator.CreateJoinTokenInput{TTL: "2h", Uses: "1", Member: m.name})
+		token, err := s.world.call(bySocket(asked), operator.CreateJoinTokenOp, operator.CreateJoinTokenInput{TTL: "2h", Uses: "1", Member: m.name})
 		if err != nil {
 			return err
 		}

@@ -15,7 +15,7 @@ func reporterOf(held key) running.OfReporter {
 func (s *step) reportRunning() {
 	held := s.drawKey(ofImage)
 	if ruled := those(s.keys, func(k key) bool { return k.kind == ofImage && hasRetention(k.scope) }); s.chance(60) {
-		held = oneOf(s.dice, ruled...)
+		held = s.dice.oneOf(ruled...)
 	}
 	if held.kind = ofRunning; held.name == "" {
 		return
@@ -24,7 +24,7 @@ func (s *step) reportRunning() {
 	in := running.ReportInput{OfReporter: reporterOf(held), Body: running.RunningReport{Lines: held.scope + "@" + held.name}}
 	runs := s.begin(held, present)
 	err := s.change(c.at.site, func() error {
-		if err := request(s, c, running.Report, in)(); err != nil {
+		if err := s.request(c, running.Report, in)(); err != nil {
 			return err
 		}
 		_, got, err := s.clientOf(c.at, held.scope, s.admin).getManifest(held.name)
@@ -41,6 +41,6 @@ func (s *step) stopRunning() {
 	}
 	c := s.operator(s.primary)
 	empty := running.ReportInput{OfReporter: reporterOf(held), Body: running.RunningReport{AllowEmpty: true}}
-	stop := oneOf(s.dice, request(s, c, running.Report, empty), request(s, c, running.RemoveReporter, empty.OfReporter))
+	stop := s.dice.oneOf(s.request(c, running.Report, empty), s.request(c, running.RemoveReporter, empty.OfReporter))
 	s.tell("%s@%s %s: %s", held.scope, short(held.name), c, told(s.change(c.at.site, stop, s.begin(held, absent))))
 }

@@ -56,19 +56,19 @@ func (s *step) turnSealingOn() {
 }
 
 func (s *step) rotateSealKey() {
-	at := oneOf(s.dice, s.primary, cmp.Or(s.standby, s.primary))
+	at := s.dice.oneOf(s.primary, cmp.Or(s.standby, s.primary))
 	if at.sealFile == "" {
 		return
 	}
 	s.addSealKey(at)
 	c := s.operator(at)
-	s.tell("%s: %s", c, told(request(s, c, keys.RotateSealKey, api.None{})()))
+	s.tell("%s: %s", c, told(s.request(c, keys.RotateSealKey, api.None{})()))
 }
 
 // checkSealed fails until every node has all its secrets under the one key in use, and can open them.
 func (s *step) checkSealed(at *site) error {
 	for _, m := range those(at.machines, func(*machine) bool { return at.sealFile != "" }) {
-		status, err := call(s.world, bySocket(m), keys.GetSealing, api.None{})
+		status, err := s.world.call(bySocket(m), keys.GetSealing, api.None{})
 		if err != nil || !status.Settled || len(status.Lost) > 0 {
 			return errors.Join(err, fmt.Errorf("the sealing at %s is %+v", m.name, status))
 		}

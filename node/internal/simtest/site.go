@@ -36,13 +36,13 @@ type setup struct {
 
 func drawSetup(d dice) setup {
 	return setup{
-		nodes: oneOf(d, 3, 3, 3, 3, 4, 4, 5, 6), zones: oneOf(d, 0, 0, 2, 3), fullPercent: oneOf(d, 0, 0, 0, 55, 60), secondDiskPercent: oneOf(d, 0, 50, 100),
+		nodes: d.oneOf(3, 3, 3, 3, 4, 4, 5, 6), zones: d.oneOf(0, 0, 2, 3), fullPercent: d.oneOf(0, 0, 0, 55, 60), secondDiskPercent: d.oneOf(0, 50, 100),
 		byName: d.chance(50), scheduledBackups: d.chance(40),
-		redirect: oneOf(d, "auto", "auto", "always", "off"), reads: oneOf(d, node.ReadsConsistent, node.ReadsConsistent, node.ReadsAvailable),
-		downAfter: oneOf(d, 15*time.Second, 20*time.Second, time.Minute), scrubPeriod: oneOf(d, 3*time.Minute, 14*24*time.Hour),
-		sweepGrace: oneOf(d, time.Minute, 2*time.Minute), blobGrace: oneOf(d, time.Minute, 3*time.Minute),
-		history: oneOf(d, 2*time.Minute, 24*time.Hour, 24*time.Hour), untagged: oneOf(d, 0, 0, 3*time.Minute),
-		repairRate: oneOf(d, "auto", "1048576"), oldImages: oneOf(d, 0, 10, 20),
+		redirect: d.oneOf("auto", "auto", "always", "off"), reads: d.oneOf(node.ReadsConsistent, node.ReadsConsistent, node.ReadsAvailable),
+		downAfter: d.oneOf(15*time.Second, 20*time.Second, time.Minute), scrubPeriod: d.oneOf(3*time.Minute, 14*24*time.Hour),
+		sweepGrace: d.oneOf(time.Minute, 2*time.Minute), blobGrace: d.oneOf(time.Minute, 3*time.Minute),
+		history: d.oneOf(2*time.Minute, 24*time.Hour, 24*time.Hour), untagged: d.oneOf(0, 0, 3*time.Minute),
+		repairRate: d.oneOf("auto", "1048576"), oldImages: d.oneOf(0, 10, 20),
 	}
 }
 
@@ -143,7 +143,7 @@ func (m *machine) prepareJoin(token string) {
 }
 
 func (w *world) joinToken(at *machine) (string, error) {
-	token, err := call(w, bySocket(at), operator.CreateJoinTokenOp, operator.CreateJoinTokenInput{TTL: "2h", Uses: "1"})
+	token, err := w.call(bySocket(at), operator.CreateJoinTokenOp, operator.CreateJoinTokenInput{TTL: "2h", Uses: "1"})
 	return token.Token, err
 }
 
@@ -171,7 +171,7 @@ func (w *world) form(d dice, s *site, nodes int) *site {
 }
 
 func (w *world) status(m *machine) (*operator.Status, error) {
-	return call(w, bySocket(m), operator.GetStatusOp, operator.Quickly{})
+	return w.call(bySocket(m), operator.GetStatusOp, operator.Quickly{})
 }
 
 // checkOK says why not all machines of a site call it ok, with themselves as its members.

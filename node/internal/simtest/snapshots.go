@@ -36,8 +36,8 @@ func (m *machine) keep(latest *snapshot) {
 
 // takeSnapshots copies the disks of all machines of a site, at once or one after the other.
 func (s *step) takeSnapshots() {
-	at := oneOf(s.dice, s.primary, s.primary, cmp.Or(s.standby, s.primary))
-	longestGap := oneOf(s.dice, 0, 10*time.Second, time.Minute)
+	at := s.dice.oneOf(s.primary, s.primary, cmp.Or(s.standby, s.primary))
+	longestGap := s.dice.oneOf(0, 10*time.Second, time.Minute)
 	machines := slices.Clone(at.machines)
 	s.Shuffle(len(machines), func(i, j int) { machines[i], machines[j] = machines[j], machines[i] })
 	s.spawn(func() {

@@ -72,7 +72,7 @@ func (s *step) stallDisks(onAllMachines bool, disks int) {
 	if onAllMachines {
 		machines = those(first.site.machines, (*machine).isFree)
 	}
-	hits := oneOf(s.dice, "reads", "writes", "reads and writes", "reads and writes")
+	hits := s.dice.oneOf("reads", "writes", "reads and writes", "reads and writes")
 	st := &stall{reads: strings.Contains(hits, "reads"), writes: strings.Contains(hits, "writes"), over: make(chan struct{})}
 	how := "hang"
 	if s.chance(30) {

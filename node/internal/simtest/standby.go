@@ -43,14 +43,14 @@ func (s *step) setUpStandby() {
 	if s.newPairToken() != nil {
 		return
 	}
-	s.standby = s.form(s.dice, &site{}, oneOf(s.dice, 1, 1, 3))
+	s.standby = s.form(s.dice, &site{}, s.dice.oneOf(1, 1, 3))
 	s.tell("%s follows %s: %s", s.standby.name, s.primary.name, told(s.follow(false)))
 	s.watch(s.standby)
 	s.background(s.watchPair)
 }
 
 func (s *step) newPairToken() error {
-	made, err := call(s.world, s.operator(s.primary), standbys.AddToken, api.WithBody(standbys.NewStandbyToken{Name: s.world.name("pair")}))
+	made, err := s.world.call(s.operator(s.primary), standbys.AddToken, api.WithBody(standbys.NewStandbyToken{Name: s.world.name("pair")}))
 	s.pair.token = made.Token
 	return err
 }
@@ -58,9 +58,9 @@ func (s *step) newPairToken() error {
 func (s *step) follow(force bool) error {
 	in := standbys.PrimaryToFollow{URL: s.primary.url(), Token: s.pair.token, CA: s.ca, OwnURL: s.standby.url(), Force: force}
 	c := bySocket(s.node(s.standby))
-	s.tell("%s asks what speaks against following: %s", c, told(request(s, c, standbys.WarnOfFollowing, api.WithBody(in))()))
+	s.tell("%s asks what speaks against following: %s", c, told(s.request(c, standbys.WarnOfFollowing, api.WithBody(in))()))
 	s.standby.forgetSnapshots()
-	err := request(s, c, standbys.Follow, api.WithBody(in))()
+	err := s.request(c, standbys.Follow, api.WithBody(in))()
 	s.standby.forgetSnapshots()
 	s.pair.follows = err == nil
 	return err
@@ -71,11 +71,11 @@ func (s *step) watchPair() {
 	for ; ; s.sleep(2 * time.Second) {
 		if s.pair.mark == nil {
 			s.pair.marked = s.now()
-			if got, err := call(s.world, bySocket(s.node(s.primary)), standbys.GetMark, api.None{}); err == nil && s.pair.marked != 0 {
+			if got, err := s.world.call(bySocket(s.node(s.primary)), standbys.GetMark, api.None{}); err == nil && s.pair.marked != 0 {
 				s.pair.mark = got
 			}
 		}
-		status, err := call(s.world, bySocket(s.node(s.standby)), standbys.GetStatus, api.None{})
+		status, err := s.world.call(bySocket(s.node(s.standby)), standbys.GetStatus, api.None{})
 		switch {
 		case err != nil:
 		case status.Role == standbys.RolePrimary && status.Epoch > s.pair.epoch && s.pair.promoting:
@@ -110,7 +110,7 @@ func (s *step) isFenced() bool {
 	if s.standby == nil || s.pair.follows {
 		return false
 	}
-	status, _ := call(s.world, bySocket(s.node(s.standby)), standbys.GetStatus, api.None{}) // After a failure it has no role.
+	status, _ := s.world.call(bySocket(s.node(s.standby)), standbys.GetStatus, api.None{}) // After a failure it has no role.
 	return status.Role == standbys.RoleFenced
 }
 
@@ -126,7 +126,7 @@ func (s *step) promote(force bool) {
 	s.pair.forcing = force
 	promotion := func() error {
 		c := s.operator(s.standby)
-		err := request(s, c, standbys.Promote, api.WithBody(standbys.Promotion{Force: force}))()
+		err := s.request(c, standbys.Promote, api.WithBody(standbys.Promotion{Force: force}))()
 		s.tell("%s: %s", c, told(err))
 		return err
 	}
@@ -145,14 +145,14 @@ func (s *step) promote(force bool) {
 func (s *step) useStandbyToken() {
 	c := s.operator(s.primary)
 	v := s.viewOf(s.primary)
-	k := oneOf(s.dice, those(s.keysOf(ofStandbyToken, ""), func(k key) bool { return v.has(k, present).may })...)
+	k := s.dice.oneOf(those(s.keysOf(ofStandbyToken, ""), func(k key) bool { return v.has(k, present).may })...)
 	if k.name != "" && s.chance(60) {
-		err := s.change(c.at.site, request(s, c, standbys.Remove, standbys.NamedStandby{Name: k.name}), s.begin(k, revoked))
+		err := s.change(c.at.site, s.request(c, standbys.Remove, standbys.NamedStandby{Name: k.name}), s.begin(k, revoked))
 		s.tell("%s is revoked %s: %s", k.name, c, told(err))
 		return
 	}
 	k = key{ofStandbyToken, "", s.name("token") + "x"}
-	err := s.change(c.at.site, request(s, c, standbys.AddToken, api.WithBody(standbys.NewStandbyToken{Name: k.name})), s.begin(k, present))
+	err := s.change(c.at.site, s.request(c, standbys.AddToken, api.WithBody(standbys.NewStandbyToken{Name: k.name})), s.begin(k, present))
 	s.tell("%s is made %s: %s", k.name, c, told(err))
 }
 

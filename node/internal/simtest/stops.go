@@ -33,7 +33,7 @@ func (s *step) awaitNotice() {
 
 // mayStop asks as 'atoll upgrade check' does.
 func (s *step) mayStop(m *machine) bool {
-	check, err := call(s.world, bySocket(m), operator.CheckStopOp, operator.CheckStopInput{})
+	check, err := s.world.call(bySocket(m), operator.CheckStopOp, operator.CheckStopInput{})
 	return err == nil && check.Ready
 }
 
@@ -47,8 +47,8 @@ func (s *step) stopAfterCheck() {
 func (s *step) maintain() {
 	s.awaitNotice()
 	m := s.node(s.primary)
-	in := operator.BeginMaintenanceInput{Node: m.name, For: oneOf(s.dice, "1m", "3m")}
-	begun, err := call(s.world, s.operator(m.site), operator.BeginMaintenanceOp, in)
+	in := operator.BeginMaintenanceInput{Node: m.name, For: s.dice.oneOf("1m", "3m")}
+	begun, err := s.world.call(s.operator(m.site), operator.BeginMaintenanceOp, in)
 	s.tell("%s for %s: %s", m.name, in.For, told(err))
 	if err != nil || begun.Until == nil {
 		return
@@ -56,7 +56,7 @@ func (s *step) maintain() {
 	s.tryWithout(m, "the site says that it can do without "+m.name)
 	s.spawn(func() {
 		s.await(time.Hour, func() bool { return !m.held })
-		s.tell("%s ends: %s", m.name, told(request(s, s.operator(m.site), operator.EndMaintenanceOp, operator.AboutNode{Node: m.name})()))
+		s.tell("%s ends: %s", m.name, told(s.request(s.operator(m.site), operator.EndMaintenanceOp, operator.AboutNode{Node: m.name})()))
 	})
 }
 
@@ -64,7 +64,7 @@ func (s *step) stopAnyNode() {
 	s.awaitNotice()
 	asked := s.node(s.primary)
 	status, err := s.status(asked)
-	stopped := oneOf(s.dice, those(asked.site.machines, (*machine).isFree)...)
+	stopped := s.dice.oneOf(those(asked.site.machines, (*machine).isFree)...)
 	if err == nil && stopped != nil && status.Survives != nil && status.Survives.Nodes > 0 {
 		s.tryWithout(stopped, asked.name+" says that the site survives "+status.SurvivesText)
 	}
@@ -99,7 +99,7 @@ func (s *step) tryWithout(m *machine, promise string) {
 
 // pullSome reads the newest images at a node without a fault, if there is one.
 func (s *step) pullSome(at *site) error {
-	m := oneOf(s.dice, those(at.running(), func(m *machine) bool { return m.troubles == 0 })...)
+	m := s.dice.oneOf(those(at.running(), func(m *machine) bool { return m.troubles == 0 })...)
 	if m == nil {
 		return nil
 	}

@@ -41,7 +41,7 @@ func (s *step) tryCanary(m *machine) error {
 	if err := c.pull(canaryTag); err != nil || m.site != s.primary || s.pair.promoting {
 		return err
 	}
-	return c.push(s.dice, canaryTag, s.newImage(s.newLayer(s.dice, oneOf(s.dice, 8<<10, 40<<10, 280<<10))))
+	return c.push(s.dice, canaryTag, s.newImage(s.newLayer(s.dice, s.dice.oneOf(8<<10, 40<<10, 280<<10))))
 }
 
 // checkOKIsTrue tries a node that says ok, and keeps at it while it fails.

@@ -70,7 +70,7 @@ func (s *step) comeBack(*machine) error {
 // rescueSite runs 'atoll standby rescue' if a site waits for that.
 func (s *step) rescueSite(at *site) error {
 	rescue := func(options standbys.RescueOptions) error {
-		report, err := call(s.world, bySocket(s.node(at)), standbys.Rescue, api.WithBody(options))
+		report, err := s.world.call(bySocket(s.node(at)), standbys.Rescue, api.WithBody(options))
 		s.pair.reported = append(s.pair.reported, report.Records...)
 		if outcomeOf(err) == unknown {
 			s.pair.stranded = nil // Its report is lost.
@@ -78,7 +78,7 @@ func (s *step) rescueSite(at *site) error {
 		s.say("the rescue at %s reports %v: %s", at.name, report.Records, told(err))
 		return err
 	}
-	status, err := call(s.world, bySocket(s.node(at)), standbys.GetStatus, api.None{})
+	status, err := s.world.call(bySocket(s.node(at)), standbys.GetStatus, api.None{})
 	if status.Role != standbys.RoleFenced && !status.AwaitsRescue {
 		return err
 	}

@@ -250,7 +250,7 @@ func (d dice) between(low, high time.Duration) time.Duration {
 }
 
 // oneOf returns the zero value if there is no choice.
-func oneOf[T any](d dice, choices ...T) (chosen T) {
+func (d dice) oneOf[T any](choices ...T) (chosen T) {
 	if len(choices) > 0 {
 		chosen = choices[d.IntN(len(choices))]
 	}

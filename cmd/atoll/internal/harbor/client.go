@@ -139,9 +139,9 @@ func (c *Client) fetch(ctx context.Context, path string, answer any) (http.Heade
 }
 
 // list reads all pages of a route. With errIncomplete it also returns what it has got.
-func list[T any](ctx context.Context, c *Client, route string) (all []T, err error) {
+func (c *Client) list[T any](ctx context.Context, route string) (all []T, err error) {
 	for range listTries {
-		if all, err = listOnce[T](ctx, c, route); !errors.Is(err, errIncomplete) {
+		if all, err = c.listOnce[T](ctx, route); !errors.Is(err, errIncomplete) {
 			return all, err
 		}
 	}
@@ -151,7 +151,7 @@ func list[T any](ctx context.Context, c *Client, route string) (all []T, err err
 
 // listOnce counts the pages itself, since Harbor's links are not escaped. Pages are by position: an entry that is added meanwhile makes
 // another come twice, and one that is removed makes another slip by.
-func listOnce[T any](ctx context.Context, c *Client, route string) (all []T, _ error) {
+func (c *Client) listOnce[T any](ctx context.Context, route string) (all []T, _ error) {
 	separator := "?"
 	if strings.Contains(route, "?") {
 		separator = "&"

@@ -130,7 +130,7 @@ func (s *Images) readCatalog(ctx context.Context) (*catalog, error) {
 			s.tell(fmt.Sprintf("project %s is a proxy cache, and is left out: its upstream fetches the images again", p.Name))
 			continue
 		}
-		repositories, err := list[named](ctx, s.client, repositoriesOf(p.Name))
+		repositories, err := s.client.list[named](ctx, repositoriesOf(p.Name))
 		if outbound.Status(err) == http.StatusForbidden && !s.admin {
 			s.tell(fmt.Sprintf("%s may not list the repositories of project %s: name them with --repositories", s.client.user, p.Name))
 		} else if err != nil {

@@ -84,7 +84,7 @@ func (s *Images) listArtifacts(ctx context.Context, repository string) (*listing
 	if !strings.Contains(repository, "/") {
 		return nil, transfer.Errorf(transfer.ErrMissing, "names in Harbor begin with a project")
 	}
-	artifacts, err := list[artifact](ctx, s.client, artifactsOf(repository)+"?with_tag=true&with_accessory=true&q=base%3D*") // with the parts of indexes
+	artifacts, err := s.client.list[artifact](ctx, artifactsOf(repository)+"?with_tag=true&with_accessory=true&q=base%3D*") // with the parts of indexes
 	if outbound.Status(err) == http.StatusNotFound {
 		return nil, transfer.Errorf(transfer.ErrMissing, "%v", err)
 	}

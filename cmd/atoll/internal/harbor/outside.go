@@ -80,7 +80,7 @@ func (t *translation) webhook(about, name string, target webhookTarget, address 
 
 func (t *translation) readRegistries() {
 	t.registries = map[int]registry{}
-	for _, r := range all[registry](t, "Harbor", "its registries", "/registries") {
+	for _, r := range t.all[registry]("Harbor", "its registries", "/registries") {
 		t.registries[r.ID] = r
 	}
 }
@@ -161,7 +161,7 @@ func namePatterns(filter string) ([]string, error) {
 }
 
 func (t *translation) addMirrors() {
-	for _, r := range all[replication](t, "Harbor", "its replication rules", "/replication/policies") {
+	for _, r := range t.all[replication]("Harbor", "its replication rules", "/replication/policies") {
 		about := fmt.Sprintf("replication %q", r.Name)
 		if err := t.addMirror(about, r); err != nil {
 			t.note(about, "left out: %v", err)

@@ -51,7 +51,7 @@ func (t *translation) addPeople() {
 	if t.me.ID == builtInAdmin {
 		admin.Updated = t.me.Updated
 	}
-	users := append(all[user](t, "Harbor", "its users and system administrators", "/users"), admin)
+	users := append(t.all[user]("Harbor", "its users and system administrators", "/users"), admin)
 	for _, u := range users {
 		if t.mode() != byIssuer { // whose names atoll compares exactly
 			t.people.claim(t.userPrefix(u.ID)+u.Username, fmt.Sprint(u.ID))
@@ -182,7 +182,7 @@ func (t *translation) issuersSubject(about string, id int) (string, error) {
 
 // readGroups finds the DNs of the directory's groups. Their names in Harbor are only labels, which anybody could have chosen.
 func (t *translation) readGroups() {
-	for _, g := range all[group](t, "Harbor", "its groups", "/usergroups") {
+	for _, g := range t.all[group]("Harbor", "its groups", "/usergroups") {
 		t.people.groups[g.ID] = g.DN
 	}
 }
@@ -223,7 +223,7 @@ func (t *translation) adminGroups() []string {
 // members returns a project's roles by subject.
 func (t *translation) members(p project) map[string]string {
 	made, limited := map[string]string{}, []string(nil)
-	for _, m := range all[member](t, p.about(), "its members", p.route("members")) {
+	for _, m := range t.all[member](p.about(), "its members", p.route("members")) {
 		subject, err := t.member(m)
 		if err == nil && len(made) == policy.MaxMembers {
 			err = fmt.Errorf("a project has at most %d members, so use groups", policy.MaxMembers)

@@ -24,7 +24,7 @@ func (p project) route(rest string) string { return fmt.Sprintf("/projects/%d/%s
 
 func (t *translation) addProjects() {
 	quotas := map[int]quota{}
-	for _, q := range all[quota](t, "Harbor", "its quotas", "/quotas?reference=project") {
+	for _, q := range t.all[quota]("Harbor", "its quotas", "/quotas?reference=project") {
 		quotas[q.Ref.ID] = q
 	}
 	if t.err != nil {
@@ -44,10 +44,10 @@ func (t *translation) addProjects() {
 			made.Visibility = "public"
 		}
 		put(&t.file.Projects, p.Name, made)
-		for _, r := range all[robot](t, p.about(), "its robots", "/robots?q="+url.QueryEscape(fmt.Sprint("Level=project,ProjectID=", p.ID))) {
+		for _, r := range t.all[robot](p.about(), "its robots", "/robots?q="+url.QueryEscape(fmt.Sprint("Level=project,ProjectID=", p.ID))) {
 			t.addRobot(r, p.Name)
 		}
-		for _, hook := range all[webhook](t, p.about(), "its webhooks", p.route("webhook/policies")) {
+		for _, hook := range t.all[webhook](p.about(), "its webhooks", p.route("webhook/policies")) {
 			t.addWebhook(p, hook)
 		}
 		if p.Registry != 0 {
@@ -73,11 +73,11 @@ func (t *translation) quota(p project, q quota) string {
 // rules returns a project's immutable tags, gates and retention rules. It is never empty, so that it replaces earlier ones.
 func (t *translation) rules(p project) configfile.Rules {
 	r := &ruleSet{project: p.Name, note: func(format string, args ...any) { t.note(p.about(), format, args...) }}
-	for _, repository := range all[named](t, p.about(), "its repositories", repositoriesOf(p.Name)) {
+	for _, repository := range t.all[named](p.about(), "its repositories", repositoriesOf(p.Name)) {
 		r.repositories = append(r.repositories, strings.TrimPrefix(repository.Name, p.Name+"/"))
 	}
 	unread := t.unread
-	rules := &proto.Policy{Immutable: r.immutable(all[rule](t, p.about(), "its immutability rules", p.route("immutabletagrules")))}
+	rules := &proto.Policy{Immutable: r.immutable(t.all[rule](p.about(), "its immutability rules", p.route("immutabletagrules")))}
 	knowsImmutable := t.unread == unread
 	for _, protection := range r.protections {
 		if !protection.translated && (!protection.where.known || len(protection.where.patterns) > 0) {
@@ -139,7 +139,7 @@ func (t *translation) noteExtras(p project) {
 func (t *translation) noteAll(about, what, route string) {
 	unread := t.unread
 	var names []string
-	for _, object := range all[named](t, about, what, route) {
+	for _, object := range t.all[named](about, what, route) {
 		names = append(names, strconv.Quote(object.Name))
 	}
 	t.unread = unread // The file would have none of them anyway.

@@ -87,7 +87,7 @@ func (s *ruleSet) spareByShortName(rules []*proto.RetentionRule) []*proto.Retent
 func (t *translation) spareNotarized(p project, s *ruleSet, rules []*proto.RetentionRule) []*proto.RetentionRule {
 	names := s.reached(rules, func(name string) bool {
 		unread := t.unread
-		artifacts := all[artifact](t, p.about(), "the signed tags of "+name, artifactsOf(p.Name+"/"+name)+"?with_tag=true&with_signature=true")
+		artifacts := t.all[artifact](p.about(), "the signed tags of "+name, artifactsOf(p.Name+"/"+name)+"?with_tag=true&with_signature=true")
 		return t.unread > unread || slices.ContainsFunc(artifacts, artifact.isNotarized)
 	})
 	if len(names) == 0 {

@@ -171,7 +171,7 @@ func (c *Client) renew(ctx context.Context, s *session) *session {
 func (c *Client) projects(ctx context.Context) ([]project, error) {
 	for range listTries {
 		s := c.session.Load()
-		projects, err := list[project](ctx, c, "/projects")
+		projects, err := c.list[project](ctx, "/projects")
 		if c.renew(ctx, s) == s {
 			return projects, err
 		}

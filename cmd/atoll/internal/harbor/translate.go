@@ -127,7 +127,7 @@ func (c *Client) translate(ctx context.Context, options Options) (*translation, 
 	t.addPeople()
 	t.readRegistries()
 	t.addProjects()
-	for _, r := range all[robot](t, "Harbor", "its system robots", "/robots") {
+	for _, r := range t.all[robot]("Harbor", "its system robots", "/robots") {
 		t.addRobot(r, "")
 	}
 	t.addMirrors()
@@ -168,11 +168,11 @@ func (t *translation) read(about, what, route string, answer any) bool {
 }
 
 // all returns as much of a list as Harbor shows.
-func all[T any](t *translation, about, what, route string) []T {
+func (t *translation) all[T any](about, what, route string) []T {
 	if t.err != nil {
 		return nil
 	}
-	entries, err := list[T](t.ctx, t.client, route)
+	entries, err := t.client.list[T](t.ctx, route)
 	t.succeeded(about, what, err)
 	return entries
 }

@@ -140,7 +140,7 @@ func TestListsThatChangeWhileTheyAreRead(t *testing.T) {
 			}
 			return false
 		})
-		got, err := list[named](t.Context(), connect(t, s, "admin", harbortest.Password), "/labels?scope=g")
+		got, err := connect(t, s, "admin", harbortest.Password).list[named](t.Context(), "/labels?scope=g")
 		if c.times > 0 && moves.Load() == 0 {
 			t.Errorf("%s: the list has not changed while it was read", name)
 		}

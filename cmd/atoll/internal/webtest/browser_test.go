@@ -91,7 +91,7 @@ func (b *browser) takeComplaints() []string {
 }
 
 // step fails the test unless something works in time.
-func step[T any](b *browser, do func(context.Context) (T, error)) T {
+func (b *browser) step[T any](do func(context.Context) (T, error)) T {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.ctx, stepTimeout)
 	defer cancel()
@@ -102,14 +102,14 @@ func step[T any](b *browser, do func(context.Context) (T, error)) T {
 	return result
 }
 
-func run[T any](b *browser, action chromedp.Action[T]) T {
+func (b *browser) run[T any](action chromedp.Action[T]) T {
 	b.t.Helper()
-	return step(b, func(ctx context.Context) (T, error) { return chromedp.Run(ctx, action) })
+	return b.step(func(ctx context.Context) (T, error) { return chromedp.Run(ctx, action) })
 }
 
-func call[P any](b *browser, method cdp.Command[P, cdp.Empty], parameters P) {
+func (b *browser) call[P any](method cdp.Command[P, cdp.Empty], parameters P) {
 	b.t.Helper()
-	step(b, func(ctx context.Context) (cdp.Empty, error) {
+	b.step(func(ctx context.Context) (cdp.Empty, error) {
 		return chromedp.Call[P, cdp.Empty](ctx, method, parameters)
 	})
 }
@@ -117,7 +117,7 @@ func call[P any](b *browser, method cdp.Command[P, cdp.Empty], parameters P) {
 // follow does what leads to another page, and waits for that.
 func (b *browser) follow(action chromedp.Action[chromedp.Void]) {
 	b.t.Helper()
-	step(b, func(ctx context.Context) (*network.Response, error) { return chromedp.RunResponse(ctx, action) })
+	b.step(func(ctx context.Context) (*network.Response, error) { return chromedp.RunResponse(ctx, action) })
 }
 
 // logIn logs in as a user, or out if the name is empty.
@@ -128,8 +128,8 @@ func (b *browser) logIn(user string) {
 		b.follow(chromedp.Click(chromedp.CSS(".who button")))
 		return
 	}
-	run(b, chromedp.SetValue(chromedp.CSS("[name=name]"), user))
-	run(b, chromedp.SetValue(chromedp.CSS("[name=password]"), password))
+	b.run(chromedp.SetValue(chromedp.CSS("[name=name]"), user))
+	b.run(chromedp.SetValue(chromedp.CSS("[name=password]"), password))
 	b.follow(chromedp.Click(chromedp.CSS("main button")))
 }
 
@@ -150,14 +150,14 @@ func (b *browser) inspect(stage, address string) {
 		}
 	}
 	for _, width := range []int64{390, 1280} {
-		run(b, chromedp.EmulateViewport(width, 800))
+		b.run(chromedp.EmulateViewport(width, 800))
 		for _, scheme := range []string{"dark", "light"} {
-			call(b, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}})
+			b.call(emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}})
 			form := fmt.Sprintf("%d-%s", width, scheme)
 			if *pictures != "" {
 				b.takePicture(filepath.Join(*pictures, form), stage, address)
 			}
-			tell(form, run(b, chromedp.Evaluate[[]string](browsertest.FindFaults)))
+			tell(form, b.run(chromedp.Evaluate[[]string](browsertest.FindFaults)))
 		}
 	}
 	tell("by keyboard", b.useKeyboard(address))
@@ -179,7 +179,7 @@ func (b *browser) takePicture(folder, stage, address string) {
 	name := notInName.ReplaceAllString(shorten(address), "-") + "." + stage + ".png"
 	err := os.MkdirAll(folder, 0o755)
 	if err == nil {
-		err = os.WriteFile(filepath.Join(folder, name), run(b, chromedp.FullScreenshot(100)), 0o644)
+		err = os.WriteFile(filepath.Join(folder, name), b.run(chromedp.FullScreenshot(100)), 0o644)
 	}
 	if err != nil {
 		b.t.Fatal(err)

@@ -39,12 +39,12 @@ func (b *browser) useKeyboard(address string) (faults []string) {
 			part = "body"
 		}
 		b.walked[page] = true
-		b.press(strings.Repeat(kb.Tab, min(maxStops, run(b, chromedp.Evaluate[int](fmt.Sprintf(beginWalk, part))))))
-		faults = run(b, chromedp.Evaluate[[]string](`endWalk()`))
+		b.press(strings.Repeat(kb.Tab, min(maxStops, b.run(chromedp.Evaluate[int](fmt.Sprintf(beginWalk, part))))))
+		faults = b.run(chromedp.Evaluate[[]string](`endWalk()`))
 	}
 	hasMenu, hasDialog := b.has(menuButton), b.has(dialogButton)
 	for _, scripts := range []bool{false, true} {
-		call(b, emulation.SetScriptExecutionDisabled, emulation.SetScriptExecutionDisabledParams{Value: !scripts})
+		b.call(emulation.SetScriptExecutionDisabled, emulation.SetScriptExecutionDisabledParams{Value: !scripts})
 		want := func(what, selector string) {
 			if !b.has(selector) {
 				faults = append(faults, fmt.Sprintf("%s (scripts: %t)", what, scripts))
@@ -86,13 +86,13 @@ func (b *browser) useDialog(want func(what, selector string)) {
 	want("Enter does not lead into a dialog", "dialog:popover-open:focus-within")
 	b.press(kb.Escape)
 	want("Escape does not lead back from a dialog", "main:not(:has(:popover-open)) :focus:not(dialog *)")
-	run(b, chromedp.Evaluate[chromedp.Void](`document.querySelector(".menu[open]")?.removeAttribute("open")`))
+	b.run(chromedp.Evaluate[chromedp.Void](`document.querySelector(".menu[open]")?.removeAttribute("open")`))
 }
 
 // focus puts the focus on the first element that matches, and opens the menu that it is in.
 func (b *browser) focus(selector string) {
 	b.t.Helper()
-	run(b, chromedp.Evaluate[chromedp.Void](fmt.Sprintf(`{
+	b.run(chromedp.Evaluate[chromedp.Void](fmt.Sprintf(`{
 		const e = document.querySelector(%q);
 		e.closest("details > :not(summary)")?.parentElement.setAttribute("open", "");
 		e.focus({ focusVisible: true });
@@ -101,10 +101,10 @@ func (b *browser) focus(selector string) {
 
 func (b *browser) press(keys string) {
 	b.t.Helper()
-	run(b, chromedp.KeyEvent(keys))
+	b.run(chromedp.KeyEvent(keys))
 }
 
 func (b *browser) has(selector string) bool {
 	b.t.Helper()
-	return run(b, chromedp.Evaluate[bool](fmt.Sprintf(`document.querySelector(%q) !== null`, selector)))
+	return b.run(chromedp.Evaluate[bool](fmt.Sprintf(`document.querySelector(%q) !== null`, selector)))
 }
