@@ -114,7 +114,8 @@ func TestDebugHasNoSecrets(t *testing.T) {
 		}
 		check(t, debugArchive(t, "--data", n.data, "--log", log, "--profile=1s"), map[string]string{
 			"report.json": `"missing": {}`, "node/status.json": `"health"`, "node/settings.json": `"ATOLL_REGISTRY_HEADERS"`, "node/metrics.txt": "atoll_leader 1",
-			"node/goroutines.txt": "consensus", "node/heap.pprof": "inuse_space", "node/cpu.pprof": "samples",
+			"node/goroutines.txt": "consensus", "node/goroutine-leaks.txt": "goroutineleak profile: total",
+			"node/heap.pprof": "inuse_space", "node/cpu.pprof": "samples",
 			"logs/node.txt": "/v2/app/manifests/two", "logs/1-proxy.log": "PRIVATE KEY-----(hidden)",
 		})
 		if _, err := runCommand(t, "debug", "--data", n.data, "--to", log); !errors.Is(err, fs.ErrExist) {

@@ -37,9 +37,10 @@ func NewCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "debug",
 		Short: "Collect what a bug report needs, without secrets",
-		Long: `Write an archive with the cluster's status and a node's settings, metrics, goroutines and
-latest log. It works without a quorum, and with a node that is down or hangs: what can't
-be collected is listed. With --server it has only what the registry tells about the cluster.
+		Long: `Write an archive with the cluster's status and a node's settings, metrics, goroutines,
+leaked goroutines and latest log. It works without a quorum, and with a node that is down or
+hangs: what can't be collected is listed. With --server it has only what the registry tells
+about the cluster.
 
 The archive has no keys, passwords, tokens or images. It does name hosts, repositories,
 accounts and clients' addresses. Nothing is sent anywhere.`,

@@ -82,7 +82,9 @@ func nodeParts(name, folder string, profile time.Duration) []part {
 	parts := []part{
 		asked("settings.json", debug.SettingsPath), asked("metrics.txt", debug.MetricsPath),
 		// Profiles have functions and counts, but no contents of memory; debug=2 would show arguments.
-		asked("goroutines.txt", "/debug/pprof/goroutine?debug=1"), asked("heap"+profileSuffix, "/debug/pprof/heap"),
+		asked("goroutines.txt", "/debug/pprof/goroutine?debug=1"),
+		asked("goroutine-leaks.txt", "/debug/pprof/goroutineleak?debug=1"),
+		asked("heap"+profileSuffix, "/debug/pprof/heap"),
 		filePart(name+"/"+datafolder.IdentityFile, filepath.Join(folder, datafolder.IdentityFile)),
 		{name: name + "/files.txt", get: func(_ context.Context, w io.Writer) error { return listFolder(w, folder) }},
 	}
