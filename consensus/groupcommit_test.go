@@ -121,8 +121,7 @@ func TestGroupCommitAwaitsWriters(t *testing.T) {
 			for _, name := range writers {
 				g.add(&pendingEntry{ctx: t.Context(), data: []byte(name), answered: func(raft.ApplyFuture) {}})
 			}
-			time.Sleep(wait)
-			synctest.Wait()
+			synctest.Sleep(wait)
 			if got := fmt.Sprint(log.answer()); got != want {
 				t.Errorf("appended %s, not %s", got, want)
 			}

@@ -45,12 +45,13 @@ const (
 func parseScopes(parameters []string) (scopes []scope) {
 	for _, parameter := range parameters {
 		for text := range strings.FieldsSeq(parameter) {
-			first, last := strings.Index(text, ":"), strings.LastIndex(text, ":")
-			if first == last {
+			kind, rest, _ := strings.Cut(text, ":")
+			name, actions, found := strings.CutLast(rest, ":")
+			if !found {
 				continue
 			}
-			kind, _, _ := strings.Cut(text[:first], "(") // repository(plugin) is a repository
-			scopes = append(scopes, scope{kind: kind, name: text[first+1 : last], actions: strings.Split(text[last+1:], ",")})
+			kind, _, _ = strings.Cut(kind, "(") // repository(plugin) is a repository
+			scopes = append(scopes, scope{kind: kind, name: name, actions: strings.Split(actions, ",")})
 		}
 	}
 	return scopes

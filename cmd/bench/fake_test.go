@@ -52,7 +52,7 @@ func (f *fakeRegistry) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	part := r.URL.Path[strings.LastIndex(r.URL.Path, "/")+1:]
+	_, part, _ := strings.CutLast(r.URL.Path, "/")
 	switch {
 	case r.URL.Path == "/v2/":
 	case strings.Contains(r.URL.Path, "/blobs/uploads/"):

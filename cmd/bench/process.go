@@ -117,10 +117,10 @@ func (p processes) cpuSeconds() (float64, error) {
 // parseStat returns the ticks of user and system time in /proc/PID/stat.
 func parseStat(stat string) (ticks uint64, err error) {
 	// The second field is the program's name in parentheses, which may have anything in it.
-	end := strings.LastIndexByte(stat, ')')
-	fields := strings.Fields(stat[end+1:])
+	_, afterName, _ := strings.CutLast(stat, ")")
+	fields := strings.Fields(afterName)
 	// utime and stime are fields 14 and 15 (proc_pid_stat(5)); fields has those from 3 on.
-	if end < 0 || len(fields) < 13 {
+	if len(fields) < 13 {
 		return 0, errors.New("stat has another form")
 	}
 	for _, field := range fields[11:13] {

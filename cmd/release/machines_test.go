@@ -69,7 +69,7 @@ func bootSite(t *testing.T, floating bool, flags string, names []string) *site {
 	subnet := s.host.run(`docker network inspect --format '{{(index .IPAM.Config 0).Subnet}}' $(docker network create --internal ` + s.network + `)`)
 	s.host.run(`docker network rm ` + s.network + `; docker network create --internal --subnet ` + subnet + ` ` + s.network)
 	t.Cleanup(func() { s.host.run(`docker network rm ` + s.network) })
-	s.subnet = subnet[:strings.LastIndex(subnet, ".")]
+	s.subnet, _, _ = strings.CutLast(subnet, ".")
 	if floating {
 		s.flags += " --cap-add NET_ADMIN"
 		s.addresses = append(s.addresses, "10.0.0.14", s.subnet+".14")

@@ -55,12 +55,12 @@ func (p *prometheus) scrape(metrics []string) map[string]float64 {
 			response.Body.Close()
 		}
 		for line := range strings.Lines(text) {
-			end := strings.LastIndexByte(line, ' ')
-			name, labels, _ := strings.Cut(strings.TrimSuffix(line[:end], "}"), "{")
+			series, number, _ := strings.CutLast(line, " ")
+			name, labels, _ := strings.Cut(strings.TrimSuffix(series, "}"), "{")
 			if name != "up" && !slices.Contains(metrics, name) {
 				continue
 			}
-			value, err := strconv.ParseFloat(strings.TrimSpace(line[end:]), 64)
+			value, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
 			check(p.t, err)
 			values[fmt.Sprintf(`%s{job="atoll",instance=%q,%s}`, name, instance, labels)] = value
 		}

@@ -26,8 +26,8 @@ func ParseReference(text string) (Reference, error) {
 func Parse(text string) (Reference, error) {
 	name, digest, hasDigest := strings.Cut(text, "@")
 	tag, hasTag := "", false
-	if colon := strings.LastIndexByte(name, ':'); colon > strings.LastIndexByte(name, '/') {
-		name, tag, hasTag = name[:colon], name[colon+1:], true
+	if before, after, found := strings.CutLast(name, ":"); found && !strings.Contains(after, "/") {
+		name, tag, hasTag = before, after, true
 	}
 	switch {
 	case !ValidRepository(name):

@@ -58,8 +58,8 @@ func (l Location) open() (*place.Place, error) {
 // openAbove opens the place that a location is a file in.
 func (l Location) openAbove() (p *place.Place, name string, err error) {
 	if strings.Contains(l.Path, "://") {
-		slash := strings.LastIndexByte(l.Path, '/')
-		l.Path, name = l.Path[:slash+1], l.Path[slash+1:]
+		l.Path, name, _ = strings.CutLast(l.Path, "/")
+		l.Path += "/"
 	} else {
 		l.Path, name = filepath.Dir(l.Path), filepath.Base(l.Path)
 	}

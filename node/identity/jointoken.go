@@ -87,9 +87,9 @@ func ParseToken(text string) (Token, error) {
 	if !strings.HasPrefix(text, joinTokenPrefix) {
 		return Token{}, fmt.Errorf("not a join token: those begin with %s and come from 'atoll node token create'", joinTokenPrefix)
 	}
-	end := strings.LastIndexByte(text, '.')
+	checked, check, _ := strings.CutLast(text, ".")
 	parts := strings.Split(text, ".")
-	if len(parts) != 5 || tokenCheck(text[:end]) != parts[4] {
+	if len(parts) != 5 || tokenCheck(checked) != check {
 		return Token{}, errors.New("the join token is incomplete or mistyped: copy the whole line that 'atoll node token create' printed")
 	}
 	t := Token{ID: parts[1]}

@@ -56,8 +56,8 @@ func (r *routes) find(ctx context.Context, in *FindPackageInput) (*Matches, erro
 
 // splitPackage splits NAME@VERSION. Names of npm may begin with "@".
 func splitPackage(text string) (name, version string) {
-	if at := strings.LastIndexByte(text, '@'); at > 0 {
-		return text[:at], text[at+1:]
+	if name, version, _ = strings.CutLast(text, "@"); name == "" { // The @ begins a scope of npm.
+		return text, ""
 	}
-	return text, ""
+	return name, version
 }

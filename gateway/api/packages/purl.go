@@ -21,8 +21,8 @@ func (p Package) URL(system *System) string {
 	case PyPI:
 		name = strings.ToLower(strings.ReplaceAll(name, "_", "-"))
 	case Go, NPM, Composer:
-		if at := strings.LastIndexByte(name, '/'); at >= 0 {
-			namespace, name = name[:at], name[at+1:]
+		if before, after, found := strings.CutLast(name, "/"); found {
+			namespace, name = before, after
 		}
 	default:
 	}

@@ -83,8 +83,7 @@ func TestDisastersLoseAndReviveNothing(t *testing.T) {
 							w.Log(step.name, "at", site.host, d.serial)
 							happened[step.name] = true
 						}
-						time.Sleep(time.Duration(5+d.random.IntN(1500)) * time.Millisecond)
-						synctest.Wait()
+						synctest.Sleep(time.Duration(5+d.random.IntN(1500)) * time.Millisecond)
 					}
 					d.settle()
 				}

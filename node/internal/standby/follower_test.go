@@ -193,8 +193,7 @@ func (w *world) randomStep(random *rand.Rand, happened *happenings) {
 		w.newLeader(w.second)
 		happened.newLeaders++
 	case 11, 12, 13:
-		time.Sleep(time.Duration(random.IntN(4000)) * time.Millisecond)
-		synctest.Wait()
+		synctest.Sleep(time.Duration(random.IntN(4000)) * time.Millisecond)
 	default:
 		w.main.Manifest(repository, v1.Manifest{Layers: []v1.Descriptor{w.main.Blob(repository, v1.MediaTypeImageLayer, layer)}}, tag)
 	}
@@ -238,8 +237,7 @@ func TestDownloadOutlastsAResync(t *testing.T) {
 		w.pair()
 		const size = 300_000 // 30 s
 		w.main.Blob("app", "", strings.Repeat("x", size))
-		time.Sleep(20 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(20 * time.Second)
 		w.forgetFeed()
 		w.awaitEqual(w.main, w.second)
 		if sent := w.sentBytes.Load(); sent > size*5/4 {

@@ -102,8 +102,8 @@ func (o *options) image(cmd *cobra.Command, text string) (reference.Reference, e
 	if err != nil {
 		return image, err
 	}
-	if end := strings.LastIndex(text, "/"+image.Repository); end > 0 {
-		o.data, err = remote.Server(text[:end])
+	if host, _, found := strings.CutLast(text, "/"+image.Repository); found && host != "" {
+		o.data, err = remote.Server(host)
 	}
 	return image, err
 }

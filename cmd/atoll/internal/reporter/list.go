@@ -91,8 +91,8 @@ func idOf(text string) string {
 // repositoryOf returns a name without its tag and digest.
 func repositoryOf(name string) string {
 	name, _, _ = strings.Cut(name, "@")
-	if colon := strings.LastIndexByte(name, ':'); colon > strings.LastIndexByte(name, '/') {
-		return name[:colon]
+	if repository, tag, _ := strings.CutLast(name, ":"); !strings.Contains(tag, "/") { // Else the colon is a port's.
+		return repository
 	}
 	return name
 }

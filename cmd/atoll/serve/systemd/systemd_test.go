@@ -67,8 +67,7 @@ func TestReports(t *testing.T) {
 			why.Store(&pulse)
 			told := ""
 			for range d / startInterval {
-				time.Sleep(startInterval)
-				synctest.Wait()
+				synctest.Sleep(startInterval)
 				told += received()
 			}
 			if !strings.Contains(told, want) || strings.Contains(told, never) {
