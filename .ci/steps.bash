@@ -97,6 +97,7 @@ sources() {
 	step 'gofmt' formatted
 	step 'go.mod is tidy' go mod tidy -diff
 	step 'generated code is up to date' generated
+	step 'go fix has nothing to change' go fix -diff ./...
 	step 'golangci-lint and go vet' go run "$golangci" run
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -238,9 +239,7 @@ func (n *testNode) Self() string { return n.id }
 func (n *testNode) Nodes() []NodeInfo {
 	n.mu.Lock()
 	suspects := make(map[string]error)
-	for id, err := range n.suspects {
-		suspects[id] = err
-	}
+	maps.Copy(suspects, n.suspects)
 	n.mu.Unlock()
 	var infos []NodeInfo
 	for _, other := range n.cluster.nodes {

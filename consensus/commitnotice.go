@@ -132,7 +132,7 @@ func (n *commitNotices) take(r *raft.Raft) commitNotice {
 func (n *commitNotices) tell(told commitNotice) {
 	answer := make(chan raft.RPCResponse, 1)
 	message := raft.RPC{RespChan: answer, Command: &raft.AppendEntriesRequest{
-		RPCHeader:    raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(told.leader), Addr: []byte(told.address)},
+		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(told.leader), Addr: []byte(told.address),
 		Term:         told.term,
 		PrevLogEntry: told.index, PrevLogTerm: told.term, LeaderCommitIndex: told.index,
 	}}

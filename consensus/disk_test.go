@@ -212,8 +212,8 @@ func testOneVoteInATerm(t *testing.T) {
 	for i, id := range candidates {
 		answer := make(chan raft.RPCResponse, 1)
 		voter.commitNotices.inbox <- raft.RPC{RespChan: answer, Command: &raft.RequestVoteRequest{
-			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte("one address")},
-			Term:      term, LastLogTerm: term - 1, LeadershipTransfer: true,
+			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte("one address"),
+			Term: term, LastLogTerm: term - 1, LeadershipTransfer: true,
 		}}
 		if granted := (<-answer).Response.(*raft.RequestVoteResponse).Granted; granted != (i == 0) {
 			t.Errorf("request %d in one term: granted: %v", i+1, granted)

@@ -65,7 +65,7 @@ func testHeartbeatOfANewLeaderWaitsInLine(t *testing.T) {
 	from := raft.NewNetworkTransport(promptStreams{other.streams, time.Minute}, 0, time.Second, io.Discard)
 	defer from.Close()
 	heartbeat := &raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("n2"), Addr: []byte(other.cfg.Address)}, Term: 100,
+		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("n2"), Addr: []byte(other.cfg.Address), Term: 100,
 	}
 	err := from.AppendEntries("n1", nodeAt("n1", raft.ServerAddress(leader.cfg.Address)), heartbeat, &raft.AppendEntriesResponse{})
 	if err == nil || !leader.IsLeader() {

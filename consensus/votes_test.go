@@ -13,8 +13,10 @@ import (
 func parseSeats(text string) (members seats) {
 	for word := range strings.FieldsSeq(text) {
 		has := func(marks string) bool { return strings.ContainsAny(word[2:], marks) }
-		s := seat{id: word[:2], voter: has("*+"), leader: has("*")}
-		s.Place = Place{Zone: strings.Trim(word[:1], "xw"), Witness: word[0] == 'w' || has("^")}
+		s := seat{
+			id: word[:2], voter: has("*+"), leader: has("*"),
+			Zone: strings.Trim(word[:1], "xw"), Witness: word[0] == 'w' || has("^"),
+		}
 		for mark, c := range map[string]condition{"~": rising, "?": failing, "!": gone} {
 			if has(mark) {
 				s.condition = c
@@ -150,12 +152,12 @@ func TestVotesConverge(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		zones := 1 + random.IntN(5)
 		zone := func() string { return string(rune('a' + random.IntN(zones))) }
-		members := seats{{id: "0", Place: Place{Zone: zone()}, voter: true, leader: true}}
+		members := seats{{id: "0", Zone: zone(), voter: true, leader: true}}
 		for i := range random.IntN(8) {
-			members = append(members, seat{id: fmt.Sprint(i + 1), Place: Place{Zone: zone()}, voter: i < 4 && random.IntN(2) == 0})
+			members = append(members, seat{id: fmt.Sprint(i + 1), Zone: zone(), voter: i < 4 && random.IntN(2) == 0})
 		}
 		if random.IntN(2) == 0 {
-			members = append(members, seat{id: "w", Place: Place{Zone: []string{"w", zone()}[random.IntN(2)], Witness: true}})
+			members = append(members, seat{id: "w", Zone: []string{"w", zone()}[random.IntN(2)], Witness: true})
 		}
 		for range 6 {
 			s := &members[random.IntN(len(members))]

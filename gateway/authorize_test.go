@@ -541,8 +541,7 @@ func TestOperator(t *testing.T) {
 			t.Errorf("%s %s: %d %s", c.method, c.path, w.Code, w.Body)
 		}
 	}
-	claims := login.Claims{Method: login.MethodOperator}
-	claims.Subject = "anonymous"
+	claims := login.Claims{Method: login.MethodOperator, Subject: "anonymous"}
 	token, _, err := s.gateway.auth.Tokens.Issue(login.AccessToken, claims, time.Hour)
 	if err != nil {
 		t.Fatal(err)

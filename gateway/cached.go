@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/opencontainers/image-spec/specs-go"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/atollregistry/atoll/gateway/errcode"
@@ -288,7 +287,7 @@ func (g *gateway) listCachedReferrers(ctx context.Context, x *exchange) error {
 	x.warnOfUpstream(warning)
 	switch {
 	case len(referrers) > 0:
-		return x.replyJSON(http.StatusOK, manifests.OCIIndexType, v1.Index{Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: manifests.OCIIndexType, Manifests: referrers})
+		return x.replyJSON(http.StatusOK, manifests.OCIIndexType, v1.Index{SchemaVersion: 2, MediaType: manifests.OCIIndexType, Manifests: referrers})
 	case x.cached.denial != nil:
 		if known, _ := g.cfg.Upstreams.Store.HasRepository(ctx, x.repository); !known {
 			return metadata.ErrRepositoryUnknown

@@ -12,8 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/golang-jwt/jwt/v5"
-
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/proxies"
 	"github.com/atollregistry/atoll/gateway/reference"
@@ -129,7 +127,7 @@ func (x *exchange) refuseLogin(a *login.Logins, err error) error {
 // one was requested or sent.
 func (g *gateway) replyToken(ctx context.Context, x *exchange, scopes []scope, offline bool, refresh string) error {
 	claims := login.Claims{
-		RegisteredClaims: jwt.RegisteredClaims{Subject: x.who.Subject.String()}, Access: g.grant(x.who.Subject, scopes),
+		Subject: x.who.Subject.String(), Access: g.grant(x.who.Subject, scopes),
 		Method: x.who.Method, Generation: x.who.Generation, Secret: x.who.Secret,
 	}
 	if x.who.Method == login.MethodNone {

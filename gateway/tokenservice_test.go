@@ -3,6 +3,7 @@ package gateway
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -106,9 +107,7 @@ func TestPostToken(t *testing.T) {
 	}
 	with := func(pairs ...string) url.Values {
 		form := url.Values{}
-		for name, values := range password {
-			form[name] = values
-		}
+		maps.Copy(form, password)
 		for i := 0; i < len(pairs); i += 2 {
 			form.Set(pairs[i], pairs[i+1])
 		}

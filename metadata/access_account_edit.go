@@ -56,7 +56,7 @@ func (s *Store) EditAccount(ctx context.Context, name string, decide func(rules 
 			return err
 		}
 		next = decided
-		revision := pb.Uint64(rules.Revision())
+		revision := new(rules.Revision())
 		if next != nil {
 			err = s.putAccount(ctx, next, &proto.PutAccount{Previous: current, PolicyRevision: revision, ProjectRevision: projectRevision(rules, next.GetProject())})
 		} else {

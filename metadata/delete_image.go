@@ -184,7 +184,7 @@ func (s *Store) families(ctx context.Context, d Deletion, digests []string) (all
 // pruneFamilies moves what nothing else needs into history, and for good then drops it there. So a call that was cut off leaves nothing
 // pullable that the next one would not find. A part that several of the images share goes with the last of them.
 func (s *Store) pruneFamilies(ctx context.Context, d Deletion, families []*family) (Retired, error) {
-	p := pruning{store: s, command: &proto.Prune{Repository: d.Repository}, RetireOptions: RetireOptions{Now: true, Forever: d.Forever}}
+	p := pruning{store: s, command: &proto.Prune{Repository: d.Repository}, Now: true, Forever: d.Forever}
 	if isDigest(d.Reference) {
 		p.command.Named = d.Reference
 	}

@@ -7,8 +7,6 @@ import (
 	"testing"
 	"time"
 
-	pb "google.golang.org/protobuf/proto"
-
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -80,7 +78,7 @@ func TestUnfinishedRestoreHoldsCollectionBack(t *testing.T) {
 		"abandoned": func(k *keeper) error { return k.AbandonRestore(t.Context()) },
 	} {
 		k, ctx := openKeeper(t, restoreHoldLevel), t.Context()
-		k.set(func(s *proto.Settings) { s.CollectUntaggedMs = pb.Int64(day.Milliseconds()) })
+		k.set(func(s *proto.Settings) { s.CollectUntaggedMs = new(day.Milliseconds()) })
 		expectError(t, "abandon nothing", k.AbandonRestore(ctx), ErrNoRestore)
 		noError(t, errors.Join(k.NoteRestore(ctx, "old", 7, false), k.layer("app", "layer of first")))
 		untagged := k.image("app", "second")

@@ -7,15 +7,13 @@ import (
 	"testing"
 	"time"
 
-	pb "google.golang.org/protobuf/proto"
-
 	"github.com/atollregistry/atoll/proto"
 )
 
 func TestOverwrittenTagIsKeptFor30Days(t *testing.T) {
 	t.Parallel()
 	k := openKeeper(t, historyLevel)
-	k.set(func(s *proto.Settings) { s.CollectUntaggedMs = pb.Int64(day.Milliseconds()) })
+	k.set(func(s *proto.Settings) { s.CollectUntaggedMs = new(day.Milliseconds()) })
 	good := k.image("app", "good", "latest")
 	k.image("app", "wrong", "latest")
 	k.pass(2 * day)
@@ -171,7 +169,7 @@ func (k *keeper) index(name string, parts ...string) string {
 func TestHistoryGivesWayByWholeImages(t *testing.T) {
 	t.Parallel()
 	k, ctx := openKeeper(t, historyLevel), t.Context()
-	for _, name := range strings.Split("abcdef", "") {
+	for name := range strings.SplitSeq("abcdef", "") {
 		k.index(name, name+" amd64", name+" arm64", "shared")
 	}
 	noError(t, k.DeleteRepository(ctx, "app"))

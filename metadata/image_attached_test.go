@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"testing"
 
-	pb "google.golang.org/protobuf/proto"
-
 	"github.com/atollregistry/atoll/metadata/attachment"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -32,7 +30,7 @@ func TestSignaturesInAnotherRepositoryStay(t *testing.T) {
 	t.Parallel()
 	for level, want := range map[uint32]int{historyLevel: 0, attachmentLevel: 1} {
 		k := openKeeper(t, level)
-		k.set(func(s *proto.Settings) { s.CollectUntaggedMs = pb.Int64(day.Milliseconds()) })
+		k.set(func(s *proto.Settings) { s.CollectUntaggedMs = new(day.Milliseconds()) })
 		signature := manifestOf("signature")
 		signature.Subject = k.image("app", "image", "v1")
 		noError(t, k.put("signatures", signature))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -57,11 +58,12 @@ func (l ProjectLimit) Of(settings *proto.Settings, project string) uint64 {
 
 // Text returns the limits in force as people set them, like 5000,ci=20000.
 func (l ProjectLimit) Text(settings *proto.Settings) string {
-	text := fmt.Sprint(l.Of(settings, ""))
+	var text strings.Builder
+	text.WriteString(fmt.Sprint(l.Of(settings, "")))
 	for _, project := range slices.Sorted(maps.Keys((*l.In(settings)).GetProjects())) {
-		text += fmt.Sprintf(",%s=%d", project, l.Of(settings, project))
+		fmt.Fprintf(&text, ",%s=%d", project, l.Of(settings, project))
 	}
-	return text
+	return text.String()
 }
 
 // LimitNotes tells the operators of a cluster from before the limits that its projects have none, until they have decided.
@@ -70,16 +72,16 @@ func (s *Store) LimitNotes() []string {
 	if s.Level() < sharesLevel || settings.GetLimitedByDefault() || s.LocalPolicy().Projects().Len() == 0 {
 		return nil
 	}
-	var commands string
+	var commands strings.Builder
 	for _, limit := range ProjectLimits() {
 		if *limit.In(settings) == nil {
-			commands += fmt.Sprintf(" 'atoll cluster settings set %s %d',", limit.Name, limit.preset)
+			fmt.Fprintf(&commands, " 'atoll cluster settings set %s %d',", limit.Name, limit.preset)
 		}
 	}
-	if commands == "" {
+	if commands.String() == "" {
 		return nil
 	}
-	return []string{"one project can flood the metadata, since this cluster is older than the limits on that: run" + commands +
+	return []string{"one project can flood the metadata, since this cluster is older than the limits on that: run" + commands.String() +
 		" or set 0 for no limit. Nothing that is stored is affected (docs/limits.md#how-teams-share-a-node)"}
 }
 

@@ -74,9 +74,9 @@ type script struct {
 // run returns the script with what its steps print now.
 func (s *script) run(content string) string {
 	var out []string
-	for _, block := range strings.Split(strings.TrimRight(content, "\n"), "\n\n") {
+	for block := range strings.SplitSeq(strings.TrimRight(content, "\n"), "\n\n") {
 		var comments, input []string
-		for _, line := range strings.Split(block, "\n") {
+		for line := range strings.SplitSeq(block, "\n") {
 			if line == "----" {
 				break
 			}

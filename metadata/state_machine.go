@@ -233,7 +233,7 @@ func (m *Machine) applySome(entries []consensus.Entry, results [][]byte) (applie
 
 func (m *Machine) beginCommands(tx *state.Tx) *commandTx {
 	c := &commandTx{
-		view:         view{View: tx.Reader()},
+		View:         tx.Reader(),
 		Tx:           tx,
 		level:        m.Level(),
 		policy:       m.access.policy.Load(),

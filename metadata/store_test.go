@@ -67,7 +67,7 @@ func (l *troubledLog) ReadIndex(ctx context.Context) error {
 
 func troubledStore(t *testing.T, cfg StoreConfig) (*Store, *troubledLog) {
 	t.Helper()
-	log := &troubledLog{localLog: localLog{machine: openMachine(t, t.TempDir())}}
+	log := &troubledLog{machine: openMachine(t, t.TempDir())}
 	return NewStore(log.machine, log, cfg), log
 }
 

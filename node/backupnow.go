@@ -46,11 +46,12 @@ func (b backupRequests) begin(ctx context.Context, _ *api.None) ([]backups.NodeB
 	if slices.ContainsFunc(nodes, func(n backups.NodeBackups) bool { return n.Error == "" }) {
 		return nodes, nil
 	}
-	message := "no backup was begun, since no node that answers has the setting backup.to: set it, or run 'atoll backup --to DIR' on a node (docs/backup.md#on-a-schedule)"
+	var message strings.Builder
+	message.WriteString("no backup was begun, since no node that answers has the setting backup.to: set it, or run 'atoll backup --to DIR' on a node (docs/backup.md#on-a-schedule)")
 	for _, n := range nodes {
-		message += "\n  " + n.Node + ": " + n.Error
+		message.WriteString("\n  " + n.Node + ": " + n.Error)
 	}
-	return nil, &api.Error{Status: http.StatusConflict, Code: "no_schedule", Message: message}
+	return nil, &api.Error{Status: http.StatusConflict, Code: "no_schedule", Message: message.String()}
 }
 
 func (b backupRequests) askAll(ctx context.Context, question *atoll.AskBackupRequest) []backups.NodeBackups {

@@ -22,13 +22,11 @@ import (
 // newOperations returns what an operator can do through this node.
 func (p *parts) newOperations() *operator.Operations {
 	return &operator.Operations{
-		Access: access.Access{
-			Trail: p.trail, Store: p.store, External: access.ExternalIdentitiesOf(p.cfg.Auth), Now: p.peers.Now, Workloads: &p.logins.workloads,
-			Gateway:  &p.untraced,
-			Recorder: p.logins.recorder, Directory: p.logins.directory, Htpasswd: p.logins.htpasswd, Guesses: &p.logins.guesses, Address: p.registryAddress,
-			SessionLife: p.cfg.Auth.SessionLife, SessionIdle: p.cfg.Auth.SessionIdle,
-			NoPasswords: p.cfg.Auth.RefusePasswords == settings.RefuseEverybody, MinPasswordLength: p.cfg.Auth.MinPasswordLength,
-		},
+		Trail: p.trail, Store: p.store, External: access.ExternalIdentitiesOf(p.cfg.Auth), Now: p.peers.Now, Workloads: &p.logins.workloads,
+		Gateway:  &p.untraced,
+		Recorder: p.logins.recorder, Directory: p.logins.directory, Htpasswd: p.logins.htpasswd, Guesses: &p.logins.guesses, Address: p.registryAddress,
+		SessionLife: p.cfg.Auth.SessionLife, SessionIdle: p.cfg.Auth.SessionIdle,
+		NoPasswords: p.cfg.Auth.RefusePasswords == settings.RefuseEverybody, MinPasswordLength: p.cfg.Auth.MinPasswordLength,
 		Self: p.self, Machine: p.machine, Replica: p.replica, Blobs: p.blobs, Peers: p.peers, Ready: p.ready.forWrites, Upgrades: p.upgrades,
 		Registry: gateway.AsOperator(&p.handler), Certificates: p.certificates, ProxyNotes: &p.proxyNotes, Followed: p.followed,
 		Warnings: p.cfg.Warnings, ConfigFault: p.configFault, Counted: &operator.Counts{}, DownAfter: p.cfg.DownAfter, AuditPulls: p.cfg.Audit.Pulls,

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -37,7 +38,6 @@ import (
 	"github.com/atollregistry/atoll/node/lineage"
 	"github.com/atollregistry/atoll/node/membership"
 	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/peers"
 	"github.com/atollregistry/atoll/node/settings"
 	"github.com/atollregistry/atoll/node/tracing"
@@ -115,9 +115,9 @@ type clusterPort struct {
 // open opens the node from the disk up. On an error it closes what it has opened.
 func (n *Node) open(ctx context.Context) (p *parts, err error) {
 	p = &parts{
-		core:        core{cfg: n.cfg, log: n.log, network: n.network},
-		clusterPort: clusterPort{published: make(chan struct{}, 1)},
-		began:       time.Now(), metrics: prometheus.NewRegistry(), followed: make(map[string]operator.Follower),
+		cfg: n.cfg, log: n.log, network: n.network,
+		published: make(chan struct{}, 1),
+		began:     time.Now(), metrics: prometheus.NewRegistry(), followed: make(map[string]operator.Follower),
 		lifetime: n.lifetime, token: n.token, notes: n.notes, layerReader: n.layerReader, configFault: n.configFault, shown: &n.shown,
 		nextConfig: &n.nextConfig,
 		logQueue:   n.logQueue, hostBook: n.hostBook,
@@ -341,7 +341,7 @@ func (p *parts) openServices(n *Node) (err error) {
 	}
 	p.sweeps.Store(p.blobs)
 	p.closers = append(p.closers, p.blobs.Close)
-	known := &operator.Operations{Access: access.Access{Store: p.store}, Self: p.self, Replica: p.replica, Blobs: p.blobs, Peers: p.peers}
+	known := &operator.Operations{Store: p.store, Self: p.self, Replica: p.replica, Blobs: p.blobs, Peers: p.peers}
 	cluster := &clusterMetrics{node: p, log: p.component("metrics")}
 	p.metrics.MustRegister(scrape.Func(cluster.export))
 	p.metrics.MustRegister(upkeepmetrics.Repair(known.Repair, p.blobs.ScrubStatus, p.component("metrics")), upkeepmetrics.Cache(p.blobs.Cache))
@@ -373,8 +373,8 @@ func (p *parts) openServices(n *Node) (err error) {
 // close closes everything in reverse order, and returns all errors.
 func (p *parts) close() error {
 	var errs []error
-	for i := len(p.closers) - 1; i >= 0; i-- {
-		errs = append(errs, p.closers[i]())
+	for _, closePart := range slices.Backward(p.closers) {
+		errs = append(errs, closePart())
 	}
 	return errors.Join(errs...)
 }

@@ -19,9 +19,9 @@ func TestExpiredWhileOff(t *testing.T) {
 		m := membertest.Found(t, -time.Minute)
 		self := &atoll.Node{Id: m.Folder.Identity.ID, Name: "n1"}
 		return m, &parts{
-			clusterPort: clusterPort{credentials: m.Keys},
+			credentials: m.Keys,
 			machine:     m.Log.Machine, lifetime: identity.IssuedLifetime,
-			core: core{self: self, log: zerolog.Nop()},
+			self: self, log: zerolog.Nop(),
 		}
 	}
 	_, p := expired()

@@ -102,7 +102,7 @@ func TestPowerFailure(t *testing.T) {
 		var all sync.WaitGroup
 		for worker := range 4 {
 			all.Go(func() {
-				for i := 0; i < 60; i++ {
+				for i := range 60 {
 					s := disktest.NewShard(byte(worker*64+i), 4<<10, 1+(round*7919+worker*1009+i*50021)%(200<<10))
 					if err := writeInPieces(d, s, 32<<10); err != nil {
 						return // The power is off.

@@ -14,7 +14,7 @@ import (
 func surveyOf(t *testing.T, text string) *Survey {
 	t.Helper()
 	var nodes []NodeInfo
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		word, state, _ := strings.Cut(word, ":")
 		id, zone, _ := strings.Cut(word, "@")
 		n := NodeInfo{ID: id, Zone: zone, Healthy: true, FreeBytes: 1 << 30, CapacityBytes: 1 << 30}

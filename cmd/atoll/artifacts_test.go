@@ -14,7 +14,6 @@ import (
 	"testing"
 
 	"github.com/opencontainers/go-digest"
-	"github.com/opencontainers/image-spec/specs-go"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/atollregistry/atoll/node"
@@ -51,7 +50,7 @@ func (s *site) encode(value any) []byte {
 func (s *site) artifact(tag, configType string, config any, layers ...ocispec.Descriptor) string {
 	s.t.Helper()
 	manifest := ocispec.Manifest{
-		Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: ocispec.MediaTypeImageManifest, Config: s.layer("team/things", configType, "", s.encode(config)),
+		SchemaVersion: 2, MediaType: ocispec.MediaTypeImageManifest, Config: s.layer("team/things", configType, "", s.encode(config)),
 		Layers: layers, Annotations: map[string]string{markup: markup, ocispec.AnnotationDescription: markup},
 	}
 	s.http(http.StatusCreated, http.MethodPut, "/v2/team/things/manifests/"+tag, string(s.encode(manifest)))

@@ -41,8 +41,7 @@ func listPackages(t *testing.T) []listedPackage {
 var goList = sync.OnceValues(func() (packages []listedPackage, err error) {
 	out, err := exec.Command("go", "list", "-json=ImportPath,Dir,GoFiles,Imports,TestImports,XTestImports", module+"/...").Output()
 	if err != nil {
-		var exit *exec.ExitError
-		if errors.As(err, &exit) {
+		if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 			return nil, fmt.Errorf("%w: %s", err, exit.Stderr)
 		}
 		return nil, err

@@ -271,8 +271,7 @@ func (x *theft) newKey() *ecdsa.PrivateKey {
 func (x *theft) useTokenKey() keyUse {
 	ann, err := x.state.LocalAccount("ann")
 	x.must(err)
-	claims := login.Claims{Method: login.MethodPassword, Generation: ann.GetGeneration()}
-	claims.Subject = "user:ann"
+	claims := login.Claims{Method: login.MethodPassword, Generation: ann.GetGeneration(), Subject: "user:ann"}
 	token, _, err := login.NewTokens(x.state.TokenKeys, "atoll", time.Now).Issue(login.AccessToken, claims, time.Hour)
 	x.must(err)
 	return func(m *nodetest.Member) bool {

@@ -157,7 +157,7 @@ func TestFaultsAreBounded(t *testing.T) {
 func TestRatios(t *testing.T) {
 	turns := func(seconds ...float64) (turns []Turn) {
 		for _, s := range seconds {
-			turns = append(turns, Turn{Seconds: s, Operations: 100, Bytes: 2e9, Servers: &Usage{CPUSeconds: s}, Latency: Latency{P50: s}})
+			turns = append(turns, Turn{Seconds: s, Operations: 100, Bytes: 2e9, Servers: &Usage{CPUSeconds: s}, P50: s})
 		}
 		return turns
 	}

@@ -79,7 +79,7 @@ func findProcesses(proc string, given []string) (processes, error) {
 
 // parsePIDs reads process ids with space between them, as pidof prints them.
 func parsePIDs(text string) (pids []int, err error) {
-	for _, field := range strings.Fields(text) {
+	for field := range strings.FieldsSeq(text) {
 		pid, err := strconv.Atoi(field)
 		if err != nil || pid < 1 {
 			return nil, fmt.Errorf("%q is not a process id", field)

@@ -151,8 +151,10 @@ func (l *arrivingLayer) Write(p []byte) (int, error) {
 // push makes an image of random bytes, with layers in the proportions of docs/contributing/scale.md.
 func (i *fleetImage) push(ctx context.Context, size int64, layers int) error {
 	registry := i.cluster.nodes[0].url
-	manifest := ocispec.Manifest{MediaType: ocispec.MediaTypeImageManifest, ArtifactType: "application/x.fleet", Config: ocispec.DescriptorEmptyJSON}
-	manifest.SchemaVersion = 2
+	manifest := ocispec.Manifest{
+		MediaType: ocispec.MediaTypeImageManifest, ArtifactType: "application/x.fleet", Config: ocispec.DescriptorEmptyJSON,
+		SchemaVersion: 2,
+	}
 	upload := func(blob digest.Digest, content io.Reader) error {
 		return i.call(ctx, os.Getpid(), http.MethodPost, registry, "/blobs/uploads/?digest="+blob.String(), content, io.Discard)
 	}

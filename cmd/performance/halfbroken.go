@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -103,11 +104,11 @@ func (s *strain) breakNode(ctx context.Context, fault nodeFault, ofLeader bool) 
 func (s *strain) awaitRecovery(ctx context.Context, routines []routine, victim *node) error {
 	ctx, cancel := context.WithTimeout(ctx, recoveryTime)
 	defer cancel()
-	var text string
+	var text strings.Builder
 	for i, outcome := range s.repeat(ctx, routines, s.options.nodes-1, ctx.Done()) {
-		text += fmt.Sprintf("%s %d done, %d failed; ", routines[i].what, outcome.Done, outcome.Failed)
+		fmt.Fprintf(&text, "%s %d done, %d failed; ", routines[i].what, outcome.Done, outcome.Failed)
 	}
 	won, err := s.ours.newElections()
-	s.tell(finding{What: fmt.Sprintf("first %s of %s's fault", recoveryTime, victim.name), Measured: fmt.Sprintf("%s%d elections", text, won)})
+	s.tell(finding{What: fmt.Sprintf("first %s of %s's fault", recoveryTime, victim.name), Measured: fmt.Sprintf("%s%d elections", text.String(), won)})
 	return err
 }

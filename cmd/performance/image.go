@@ -43,9 +43,8 @@ func newImage(folder, source string, sizes []int64) (*image, error) {
 		return nil, err
 	}
 	i := &image{folder: folder}
-	config := ocispec.Image{Platform: ocispec.Platform{OS: "linux", Architecture: runtime.GOARCH}, RootFS: ocispec.RootFS{Type: "layers"}}
-	manifest := ocispec.Manifest{MediaType: ocispec.MediaTypeImageManifest}
-	manifest.SchemaVersion = 2
+	config := ocispec.Image{OS: "linux", Architecture: runtime.GOARCH, RootFS: ocispec.RootFS{Type: "layers"}}
+	manifest := ocispec.Manifest{MediaType: ocispec.MediaTypeImageManifest, SchemaVersion: 2}
 	for _, files := range layers {
 		var packed bytes.Buffer
 		packer, unpacked := gzip.NewWriter(&packed), digest.SHA256.Digester()

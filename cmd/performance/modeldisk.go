@@ -50,7 +50,7 @@ func (d *modelDisk) mount(ctx context.Context, folder string) (err error) {
 		return err
 	}
 	root := &fs.Inode{}
-	options := &fs.Options{MountOptions: fuse.MountOptions{DirectMountStrict: true, DisableSplice: true, MaxWrite: mib}}
+	options := &fs.Options{DirectMountStrict: true, DisableSplice: true, MaxWrite: mib}
 	options.OnAdd = func(ctx context.Context) {
 		root.AddChild("disk", root.NewPersistentInode(ctx, d, fs.StableAttr{}), false)
 	}

@@ -13,7 +13,7 @@ import (
 
 // testReport is that of a server with one turn, in which every metric that rows go by has a value in its unit.
 func testReport(name server, by bench.Metric, value float64) bench.RegistryReport {
-	turn := bench.Turn{Seconds: 1, Operations: int(value), Bytes: int64(value * 1e6), Latency: bench.Latency{P50: value, Max: value}}
+	turn := bench.Turn{Seconds: 1, Operations: int(value), Bytes: int64(value * 1e6), P50: value, Max: value}
 	turn.Servers = &bench.Usage{}
 	turn.Client = &bench.Usage{}
 	median, _ := turn.Value(by)

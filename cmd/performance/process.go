@@ -149,7 +149,7 @@ func (p *process) children() (pids []int, err error) {
 			content = append(content, list...)
 		}
 	}
-	for _, field := range strings.Fields(string(content)) {
+	for field := range strings.FieldsSeq(string(content)) {
 		pid, err := strconv.Atoi(field)
 		if err != nil {
 			return nil, fmt.Errorf("find what %s has started: %w", p.name(), err)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/opencontainers/go-digest"
-	"github.com/opencontainers/image-spec/specs-go"
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
@@ -74,7 +73,7 @@ func (r *release) newImage(arch string, program []byte, common tree) image {
 		r.imageConfig(),
 	}))
 	i.manifest = i.blobs.addBlob(oci.MediaTypeImageManifest, encode(oci.Manifest{
-		Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: oci.MediaTypeImageManifest, Config: i.config, Layers: []oci.Descriptor{i.layer},
+		SchemaVersion: 2, MediaType: oci.MediaTypeImageManifest, Config: i.config, Layers: []oci.Descriptor{i.layer},
 	}))
 	i.manifest.Platform = &platform
 	return i
@@ -104,7 +103,7 @@ func (r *release) addImages(images []image) {
 func (r *release) tag() string { return strings.ReplaceAll(r.version, "+", "_") + r.flavor }
 
 func index(annotations map[string]string, manifests ...oci.Descriptor) []byte {
-	return encode(oci.Index{Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: oci.MediaTypeImageIndex, Manifests: manifests, Annotations: annotations})
+	return encode(oci.Index{SchemaVersion: 2, MediaType: oci.MediaTypeImageIndex, Manifests: manifests, Annotations: annotations})
 }
 
 func (t tree) addBlob(mediaType string, content []byte) oci.Descriptor {

@@ -449,7 +449,7 @@ func TestAlertsOfSettingsAndDisks(t *testing.T) {
 	p.expect("the node's certificate ends", "AtollNodeCertificateExpiring")
 
 	restart(func(*node.Config) {})
-	report := running.ReportInput{OfReporter: running.OfReporter{Name: "prod"}, Body: running.RunningReport{Lines: "app:1", SilentAfterSeconds: 1}}
+	report := running.ReportInput{Name: "prod", Body: running.RunningReport{Lines: "app:1", SilentAfterSeconds: 1}}
 	_, reportErr := running.Report.Call(t.Context(), remote.Sender(m.Config.Home()), report)
 	check(t, reportErr)
 	p.expect("a reporter is overdue", "AtollReporterSilent")

@@ -232,7 +232,7 @@ func (c *Compiler) addRecord(f *zip.File) error {
 
 func (c *Compiler) table(name string, in *ecosystem) *growingTable {
 	if c.tables[name] == nil {
-		c.tables[name] = &growingTable{Table: Table{Name: name, Attribution: in.attribution()}}
+		c.tables[name] = &growingTable{Name: name, Attribution: in.attribution()}
 	}
 	return c.tables[name]
 }

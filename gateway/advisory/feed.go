@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/opencontainers/go-digest"
-	"github.com/opencontainers/image-spec/specs-go"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
@@ -168,7 +167,7 @@ func (f *Feed) encode() (config, manifest []byte, err error) {
 		return nil, nil, err
 	}
 	m := v1.Manifest{
-		Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: v1.MediaTypeImageManifest, ArtifactType: ArtifactType,
+		SchemaVersion: 2, MediaType: v1.MediaTypeImageManifest, ArtifactType: ArtifactType,
 		Config: v1.Descriptor{MediaType: configMediaType, Digest: digest.FromBytes(config), Size: int64(len(config))},
 		Annotations: map[string]string{
 			v1.AnnotationCreated:     f.Date.Format(time.RFC3339),

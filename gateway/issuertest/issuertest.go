@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"html/template"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -92,9 +93,7 @@ func Start(t *testing.T) *Issuer {
 			return i.UserInfoStatus, r.Header.Get("Authorization")
 		}
 		told := map[string]any{"sub": "1"}
-		for name, value := range i.Asked {
-			told[name] = value
-		}
+		maps.Copy(told, i.Asked)
 		return http.StatusOK, told
 	}))
 	server := httptest.NewServer(mux)
@@ -179,9 +178,7 @@ func (i *Issuer) redeem(r *http.Request) (int, any) {
 	now := time.Now()
 	claims := jwt.MapClaims{"iss": i.URL, "aud": ClientID, "azp": ClientID, "sub": "1", "nonce": asked.nonce, "iat": now.Unix(), "exp": now.Add(5 * time.Minute).Unix()}
 	claims["auth_time"] = now.Unix()
-	for name, value := range i.Told {
-		claims[name] = value
-	}
+	maps.Copy(claims, i.Told)
 	if i.Forge != nil {
 		i.Forge(claims)
 	}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
-	"github.com/golang-jwt/jwt/v5"
 	"github.com/rs/zerolog"
 	"golang.org/x/oauth2"
 
@@ -94,7 +93,7 @@ func (b *Browsers) Begin(r *http.Request, from, callback, back string) (address 
 		back = ""
 	}
 	began := &BrowserLogin{Issuer: from, Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(), Callback: callback, Back: back}
-	claims := Claims{RegisteredClaims: jwt.RegisteredClaims{Subject: policy.Subject{}.String()}, Method: MethodNone, Browser: began}
+	claims := Claims{Subject: policy.Subject{}.String(), Method: MethodNone, Browser: began}
 	token, issued, err := b.logins.Tokens.Issue(browserToken, claims, browserLoginTime)
 	if err != nil {
 		return "", nil, b.refuse(i, callback, err)

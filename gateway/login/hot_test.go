@@ -14,8 +14,10 @@ func TestAllocations(t *testing.T) { alloctest.Check(t, hotFunctions) }
 func hotFunctions(t testing.TB) []alloctest.Function {
 	keys := newTestKeys()
 	made := NewTokens(keys.get, "atoll", time.Now)
-	claims := Claims{Method: MethodPassword, Generation: 1, Access: []Access{{Type: "repository", Name: "a/app", Actions: []string{"pull", "push"}}}}
-	claims.Subject = "user:alice"
+	claims := Claims{
+		Method: MethodPassword, Generation: 1, Access: []Access{{Type: "repository", Name: "a/app", Actions: []string{"pull", "push"}}},
+		Subject: "user:alice",
+	}
 	token, _, err := made.Issue(AccessToken, claims, time.Hour)
 	if err != nil {
 		t.Fatal(err)

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
-	"github.com/golang-jwt/jwt/v5"
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/rs/zerolog"
 	"golang.org/x/sync/singleflight"
@@ -139,7 +138,7 @@ func (e external) claims() *Claims {
 	if e.subject.Name == "" {
 		return nil
 	}
-	return &Claims{RegisteredClaims: jwt.RegisteredClaims{Subject: e.subject.String(), ID: e.tokenID}, Method: MethodIssuer}
+	return &Claims{Subject: e.subject.String(), ID: e.tokenID, Method: MethodIssuer}
 }
 
 func newIssuer(cfg Issuer, loginLife time.Duration, log zerolog.Logger, now func() time.Time) *issuer {

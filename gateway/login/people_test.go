@@ -144,8 +144,10 @@ func TestPeopleOfADirectory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	claims := Claims{Method: who.Method, Generation: who.Generation, Groups: who.Subject.Groups}
-	claims.Subject = who.Subject.String()
+	claims := Claims{
+		Method: who.Method, Generation: who.Generation, Groups: who.Subject.Groups,
+		Subject: who.Subject.String(),
+	}
 	token, _, err := logins.Tokens.Issue(AccessToken, claims, time.Minute)
 	if err != nil {
 		t.Fatal(err)

@@ -80,8 +80,8 @@ func (a *Logins) session(ctx context.Context, try *Attempt, secret string) (Iden
 	}
 	until := time.UnixMilli(max(session.GetExpiresUnixMs(), session.GetLatestUnixMs()))
 	who, err := a.resume(&Claims{
-		RegisteredClaims: jwt.RegisteredClaims{Subject: session.GetSubject(), ExpiresAt: jwt.NewNumericDate(until)},
-		Method:           Method(session.GetMethod()), Groups: session.GetGroups(), Generation: session.GetGeneration(), Secret: session.GetSecretId(),
+		Subject: session.GetSubject(), ExpiresAt: jwt.NewNumericDate(until),
+		Method: Method(session.GetMethod()), Groups: session.GetGroups(), Generation: session.GetGeneration(), Secret: session.GetSecretId(),
 		Login: session.GetLoginId(),
 	})
 	who.Claims = nil // All that the subject may do.

@@ -36,8 +36,7 @@ func TestTokensOfAllKinds(t *testing.T) {
 	now := time.Now()
 	made := NewTokens(keys.get, "atoll", func() time.Time { return now })
 	elsewhere := NewTokens(keys.get, "other", func() time.Time { return now })
-	claims := Claims{Method: MethodPassword, Generation: 7}
-	claims.Subject = "user:alice"
+	claims := Claims{Method: MethodPassword, Generation: 7, Subject: "user:alice"}
 	kinds := []TokenKind{AccessToken, RefreshToken}
 	for i, kind := range kinds {
 		token, issued, err := made.Issue(kind, claims, time.Hour)
@@ -80,8 +79,7 @@ func TestTokensOfAllKinds(t *testing.T) {
 func TestTokenKeysRotate(t *testing.T) {
 	keys := newTestKeys()
 	made := NewTokens(keys.get, "atoll", time.Now)
-	claims := Claims{Method: MethodNone}
-	claims.Subject = "anonymous"
+	claims := Claims{Method: MethodNone, Subject: "anonymous"}
 	old, _, err := made.Issue(AccessToken, claims, time.Hour)
 	if err != nil {
 		t.Fatal(err)
@@ -114,8 +112,7 @@ func TestVerifiedTokensAreBounded(t *testing.T) {
 	keys := newTestKeys()
 	made := NewTokens(keys.get, "atoll", time.Now)
 	made.verified.Resize(8)
-	claims := Claims{Method: MethodNone}
-	claims.Subject = "anonymous"
+	claims := Claims{Method: MethodNone, Subject: "anonymous"}
 	var running sync.WaitGroup
 	for range 4 {
 		running.Go(func() {
@@ -140,8 +137,10 @@ func TestVerifiedTokensAreBounded(t *testing.T) {
 // TestLongTokensAreNotRemembered: they are accepted all the same.
 func TestLongTokensAreNotRemembered(t *testing.T) {
 	made := NewTokens(newTestKeys().get, "atoll", time.Now)
-	claims := Claims{Method: MethodNone, Access: []Access{{Type: "repository", Name: strings.Repeat("x", maxVerifiedBytes)}}}
-	claims.Subject = "anonymous"
+	claims := Claims{
+		Method: MethodNone, Access: []Access{{Type: "repository", Name: strings.Repeat("x", maxVerifiedBytes)}},
+		Subject: "anonymous",
+	}
 	token, _, err := made.Issue(AccessToken, claims, time.Hour)
 	if err != nil {
 		t.Fatal(err)

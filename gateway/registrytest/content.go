@@ -88,7 +88,7 @@ type Image struct {
 
 // Image adds an image for this machine's platform. Real clients can unpack it if its layers are made by Layer.
 func (r *Registry) Image(name, tag string, layers ...[]byte) Image {
-	config := v1.Image{Platform: v1.Platform{OS: "linux", Architecture: runtime.GOARCH}, RootFS: v1.RootFS{Type: "layers"}}
+	config := v1.Image{OS: "linux", Architecture: runtime.GOARCH, RootFS: v1.RootFS{Type: "layers"}}
 	image := Image{Layers: []v1.Descriptor{}}
 	for _, layer := range layers {
 		d := r.Blob(name, v1.MediaTypeImageLayer, layer)

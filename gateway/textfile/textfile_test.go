@@ -1,6 +1,7 @@
 package textfile
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -52,11 +53,9 @@ func TestDecode(t *testing.T) {
 func TestWord(t *testing.T) {
 	const want = "atoll1.id.secret"
 	forms := saved(t, want+"\n")
-	for name, content := range map[string]string{
+	maps.Copy(forms, map[string]string{
 		"no line end": want, "in quotes": `"` + want + "\"\n", "in typographic quotes": "“" + want + "”", "spaces around": " \t" + want + "\u00a0\n\n", "broken by a mail program": "atoll1.id.\nsecret\n",
-	} {
-		forms[name] = content
-	}
+	})
 	for name, content := range forms {
 		if got, err := Word([]byte(content)); got != want || err != nil {
 			t.Errorf("%s: %q, %v", name, got, err)

@@ -127,7 +127,7 @@ func (a *attaching) attach(ctx context.Context, subject *node) error {
 	}
 	before := len(a.queue)
 	for _, digest := range referrers {
-		a.failed(ctx, digest, a.copyImage(ctx, job{Image: Image{Reference: digest}}, a.enqueue))
+		a.failed(ctx, digest, a.copyImage(ctx, job{Reference: digest}, a.enqueue))
 	}
 	return a.relist(ctx, subject, a.queue[before:])
 }

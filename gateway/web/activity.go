@@ -40,7 +40,7 @@ func (f activityFilter) Address(page, after string) string {
 func (f activityFilter) question(limit int, after string) events.ListActivityInput {
 	return events.ListActivityInput{
 		Project: f.Project, Repository: f.Repository, Tag: f.Tag, Account: f.Person, Kind: strings.Fields(f.Kind),
-		Page: api.Page{Limit: limit, After: after},
+		Limit: limit, After: after,
 	}
 }
 

@@ -68,7 +68,7 @@ func (p *Pages) findVulnerability(r *http.Request, shown *findView) error {
 	in := vulnerabilities.FindVulnerabilityInput{
 		ID:      shown.Vulnerability,
 		Partial: true,
-		Page:    api.Page{Limit: matchesPerPage, After: r.URL.Query().Get("after")},
+		Limit:   matchesPerPage, After: r.URL.Query().Get("after"),
 	}
 	affected, err := p.fetch(r, vulnerabilities.FindVulnerability, in)
 	shown.Affected = affected

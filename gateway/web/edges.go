@@ -32,7 +32,7 @@ func (p *Pages) showEdges(w http.ResponseWriter, r *http.Request, fault error) {
 
 func (p *Pages) showEdgesWith(w http.ResponseWriter, r *http.Request, group, made string, fault error) {
 	page, title := edgesView{Made: made, Registry: api.ClientOf(r.Context()).Registry()}, "Edges"
-	err := p.call(r, edges.ListEdges, edges.ListEdgesInput{Group: group, Page: api.Page{After: r.URL.Query().Get("after")}}, &page.Edges)
+	err := p.call(r, edges.ListEdges, edges.ListEdgesInput{Group: group, After: r.URL.Query().Get("after")}, &page.Edges)
 	if named := (edges.NamedGroup{Group: group}); err == nil && group != "" {
 		title = "Edges of " + group
 		if err = p.call(r, edges.GetEdgeGroup, named, &page.Group); err == nil {
@@ -97,7 +97,7 @@ func (p *Pages) sendEdgeForm(r *http.Request, do, group string, made *edges.Edge
 		}
 		return p.call(r, edges.Warm, in, nil)
 	case "stop":
-		in := edges.ImageQuery{NamedGroup: edges.NamedGroup{Group: group}, Repository: text("repository"), Reference: text("reference")}
+		in := edges.ImageQuery{Group: group, Repository: text("repository"), Reference: text("reference")}
 		return p.call(r, edges.StopWarming, in, nil)
 	case "rule":
 		in := edges.SetWarmRuleInput{

@@ -37,7 +37,7 @@ func (p *Pages) showGatesAfter(w http.ResponseWriter, r *http.Request, result ou
 	shown := gatesView{Repositories: asked.Get("repositories"), Image: asked.Get("image"), Warnings: result.Warnings}
 	err := p.call(r, gates.ListGates, api.None{}, &shown.GateList)
 	if err == nil && len(shown.Gates) > 0 {
-		in := gates.ReportGatesInput{Repositories: shown.Repositories, Page: api.Page{After: asked.Get("after"), Limit: reportPage}}
+		in := gates.ReportGatesInput{Repositories: shown.Repositories, After: asked.Get("after"), Limit: reportPage}
 		shown.Unreported = p.call(r, gates.ReportGates, in, &shown.Report)
 	}
 	if shown.Report.Next != "" {

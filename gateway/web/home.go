@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/projects"
 )
@@ -85,7 +84,7 @@ func (p *Pages) readSearch(r *http.Request, text string, into *homeView) error {
 	if err := p.call(r, contents.Search, contents.SearchInput{Text: text, TagsOnly: true}, &into.Found); err != nil {
 		return err
 	}
-	into.Table = repositoryTable{repositoryFilter: repositoryFilter{Text: into.Found.Text, Order: byPulls}, Plain: true}
+	into.Table = repositoryTable{Text: into.Found.Text, Order: byPulls, Plain: true}
 	err := p.readRepositories(r, &into.Table, "", repositoriesShown)
 	if codeOf(err) == "too_many" {
 		into.Table.Order = byName
@@ -98,7 +97,7 @@ func (p *Pages) readSearch(r *http.Request, text string, into *homeView) error {
 }
 
 func (p *Pages) readOverview(r *http.Request, who me, into *homeView) error {
-	into.Table = repositoryTable{repositoryFilter: repositoryFilter{Order: byTime}, Plain: true}
+	into.Table = repositoryTable{Order: byTime, Plain: true}
 	if err := p.readRepositories(r, &into.Table, "", latestShown); err != nil {
 		return err
 	}
@@ -114,7 +113,7 @@ func (p *Pages) readOverview(r *http.Request, who me, into *homeView) error {
 		return nil
 	}
 	into.Recent = p.recentOf(r, "**")
-	popular := repositoryTable{repositoryFilter: repositoryFilter{Order: byPulls}}
+	popular := repositoryTable{Order: byPulls}
 	err := p.readRepositories(r, &popular, "", popularShown)
 	if popular.Order == byPulls {
 		into.Popular = slices.DeleteFunc(popular.Items, func(r contents.Repository) bool { return r.Pulls == 0 })
@@ -126,13 +125,13 @@ func (p *Pages) readOverview(r *http.Request, who me, into *homeView) error {
 func (p *Pages) readCards(r *http.Request, who me, into *homeView) (err error) {
 	var list projects.ProjectList
 	if who.Name != "" {
-		err = p.call(r, projects.ListProjects, projects.ListProjectsInput{Mine: true, Page: api.Page{Limit: cardsShown}}, &list)
+		err = p.call(r, projects.ListProjects, projects.ListProjectsInput{Mine: true, Limit: cardsShown}, &list)
 	}
 	if into.Own = len(list.Items) > 0; err == nil && !into.Own {
-		err = p.call(r, projects.ListProjects, projects.ListProjectsInput{Page: api.Page{Limit: cardsShown}}, &list)
+		err = p.call(r, projects.ListProjects, projects.ListProjectsInput{Limit: cardsShown}, &list)
 	}
 	for i := 0; i < len(list.Items) && err == nil; i++ {
-		latest := repositoryTable{repositoryFilter: repositoryFilter{Project: list.Items[i].Name, Order: byTime}}
+		latest := repositoryTable{Project: list.Items[i].Name, Order: byTime}
 		err = p.readRepositories(r, &latest, "", cardRows)
 		into.Cards = append(into.Cards, projectCard{list.Items[i], latest.Items})
 	}

@@ -24,7 +24,7 @@ func (p *Pages) deleteImage(w http.ResponseWriter, r *http.Request) error {
 
 // deleteReference deletes a tag or an image, and returns to its repository unless something stays.
 func (p *Pages) deleteReference(w http.ResponseWriter, r *http.Request, repository, name, what string) error {
-	in := contents.DeleteAndReportInput{Repository: repository, Reference: name, ForGood: contents.ForGood{Forever: r.PostFormValue("forever") == "true"}}
+	in := contents.DeleteAndReportInput{Repository: repository, Reference: name, Forever: r.PostFormValue("forever") == "true"}
 	report, err := p.fetch(r, contents.DeleteAndReport, in)
 	if err != nil || len(report.Spared) == 0 {
 		return backUnless(w, err, query("repository", "name", repository), what)
@@ -69,7 +69,7 @@ func (p *Pages) copyImage(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	digest, to, tag := formText(r, "image"), target.Repository, formText(r, "tag")
-	in := copies.CopyImageInput{OfImage: copies.OfImage{Repository: r.URL.Query().Get("repository"), Reference: digest}, To: to, Tag: tag}
+	in := copies.CopyImageInput{Repository: r.URL.Query().Get("repository"), Reference: digest, To: to, Tag: tag}
 	if err := p.call(r, copies.CopyImage, in, nil); err != nil {
 		p.showImage(w, r, err)
 		return
@@ -93,7 +93,7 @@ func (p *Pages) showImage(w http.ResponseWriter, r *http.Request, fault error) {
 	err := p.call(r, contents.GetImage, in, &shown.Image)
 	if err == nil {
 		request := contents.ListReferrersInput{
-			Repository: repository, Reference: shown.Image.Digest, Page: api.Page{Limit: pageLength}, Statements: true,
+			Repository: repository, Reference: shown.Image.Digest, Limit: pageLength, Statements: true,
 		}
 		err = p.call(r, contents.ListReferrers, request, &shown.Referrers)
 	}
@@ -101,7 +101,7 @@ func (p *Pages) showImage(w http.ResponseWriter, r *http.Request, fault error) {
 		err = p.call(r, contents.GetRepository, contents.InRepository{Repository: repository}, &about)
 	}
 	if err == nil || isNotYet(err) {
-		request := contents.ListTagsInput{Repository: repository, Order: byTime, Page: api.Page{Limit: othersOffered}}
+		request := contents.ListTagsInput{Repository: repository, Order: byTime, Limit: othersOffered}
 		err = p.call(r, contents.ListTags, request, &others)
 	}
 	if err != nil && !isNotYet(err) { // What the cluster lacks until its upgrade is not offered.

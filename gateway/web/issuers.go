@@ -25,13 +25,12 @@ func (p *Pages) showIssuers(w http.ResponseWriter, r *http.Request, fault error)
 	}
 	err := p.call(r, issuers.ListIssuers, api.Page{Limit: 1000}, &page.List) // That is more than a cluster can have.
 	for _, kind := range []string{login.Kubernetes, login.GitHub, login.GitLab} {
-		form := issuerForm{ID: "add-" + kind, Do: "add"}
-		form.Kind = kind
+		form := issuerForm{ID: "add-" + kind, Do: "add", Kind: kind}
 		page.Forms = append(page.Forms, form)
 	}
 	for _, i := range page.Items {
 		saved := issuers.IssuerSettings{Kind: i.Kind, Audience: i.Audience, Require: i.Require, LoginLife: i.LoginLife, URL: i.URL}
-		page.Forms = append(page.Forms, issuerForm{NewIssuer: issuers.NewIssuer{Name: i.Name, IssuerSettings: saved}, ID: "change-" + i.Name, Do: "save"})
+		page.Forms = append(page.Forms, issuerForm{Name: i.Name, IssuerSettings: saved, ID: "change-" + i.Name, Do: "save"})
 	}
 	for i := range page.Forms {
 		if form := &page.Forms[i]; fault != nil && form.ID == r.PostFormValue("form") {

@@ -14,7 +14,9 @@ func (p *Pages) eventsOf(r *http.Request, repository string) string {
 	if err := p.call(r, events.ReadEvents, events.ReadEventsInput{After: "now"}, &now); err != nil {
 		return ""
 	}
-	in := events.ReadEventsInput{Follow: true, After: now.Cursor, Repository: repository}
-	in.Action = []string{"repository_deleted", "tag_deleted", "tag_moved"}
+	in := events.ReadEventsInput{
+		Follow: true, After: now.Cursor, Repository: repository,
+		Action: []string{"repository_deleted", "tag_deleted", "tag_moved"},
+	}
 	return ".." + api.Prefix + events.ReadEvents.Request(in).Target()
 }

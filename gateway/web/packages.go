@@ -97,7 +97,7 @@ func (p *Pages) showFind(w http.ResponseWriter, r *http.Request) {
 	shown := findView{Package: strings.TrimSpace(r.URL.Query().Get("package"))}
 	var fault error
 	if shown.Package != "" {
-		in := packages.FindPackageInput{Package: shown.Package, Partial: true, Page: api.Page{Limit: matchesPerPage, After: r.URL.Query().Get("after")}}
+		in := packages.FindPackageInput{Package: shown.Package, Partial: true, Limit: matchesPerPage, After: r.URL.Query().Get("after")}
 		shown.Matches, fault = p.fetch(r, packages.FindPackage, in)
 	}
 	if shown.Matches != nil && shown.Matches.Next != "" {

@@ -41,7 +41,7 @@ func (p *Pages) showAccess(w http.ResponseWriter, r *http.Request) {
 	v := view{Title: "Who has access", Section: "home"}
 	var fault error
 	if shown.Asked != "" {
-		in := permissions.GetAccessInput{Repository: shown.Asked, Page: api.Page{After: r.URL.Query().Get("after")}}
+		in := permissions.GetAccessInput{Repository: shown.Asked, After: r.URL.Query().Get("after")}
 		shown.Access, fault = p.fetch(r, permissions.GetAccess, in)
 	}
 	if shown.Access != nil {

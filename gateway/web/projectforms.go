@@ -60,7 +60,7 @@ func (f projectForm) run() (outcome, error) {
 		return outcome{done: "webhook-save"}, f.addWebhook()
 	case "project-ask":
 		asked := outcome{Removal: &projects.ProjectRemoval{}}
-		in := projects.RemoveProjectInput{Name: f.project, Trial: projects.Trial{DryRun: true}}
+		in := projects.RemoveProjectInput{Name: f.project, DryRun: true}
 		return asked, f.Pages.call(f.r, projects.RemoveProject, in, asked.Removal)
 	case "project-remove":
 		in := projects.RemoveProjectInput{Name: f.project, Confirm: formText(f.r, "confirm")}

@@ -43,7 +43,7 @@ func (f projectForm) preview() (outcome, error) {
 			gate.Mode = "enforce"
 		}
 	}
-	trial := projects.ChangeProjectInput{Name: f.project, Trial: projects.Trial{DryRun: true}, Body: change}
+	trial := projects.ChangeProjectInput{Name: f.project, DryRun: true, Body: change}
 	tried, err := f.Pages.fetch(f.r, projects.ChangeProject, trial)
 	if err != nil {
 		return outcome{}, err
@@ -51,7 +51,7 @@ func (f projectForm) preview() (outcome, error) {
 	// The plan goes by the saved rules, so the advice to look there would mislead.
 	preview.Warnings = slices.DeleteFunc(tried.Warnings, func(warning string) bool { return strings.HasPrefix(warning, "retention deletes what") })
 	if change.AddGate == nil {
-		in := projects.PreviewTagsInput{Name: f.project, Page: api.Page{Limit: pageLength}, Body: projects.DraftRules{Rules: tried.Project.Rules}}
+		in := projects.PreviewTagsInput{Name: f.project, Limit: pageLength, Body: projects.DraftRules{Rules: tried.Project.Rules}}
 		preview.Tags, err = f.Pages.fetch(f.r, projects.PreviewTags, in)
 	}
 	return outcome{Preview: preview}, err

@@ -17,7 +17,7 @@ type projectsView struct {
 func (p *Pages) showProjects(w http.ResponseWriter, r *http.Request, fault error) {
 	asked := r.URL.Query()
 	shown := projectsView{Search: strings.TrimSpace(asked.Get("search")), Mine: asked.Get("mine") == "true"}
-	in := projects.ListProjectsInput{Search: shown.Search, Mine: shown.Mine, Page: api.Page{Limit: pageLength, After: asked.Get("after")}}
+	in := projects.ListProjectsInput{Search: shown.Search, Mine: shown.Mine, Limit: pageLength, After: asked.Get("after")}
 	err := p.call(r, projects.ListProjects, in, &shown.ProjectList)
 	if api.StatusOf(fault) == http.StatusUnauthorized {
 		err = fault

@@ -72,7 +72,7 @@ func (p *Pages) readProjectTab(r *http.Request, who me, shown *projectView) {
 			_ = p.call(r, signers.ListSigners, api.Page{}, &shown.Signers) // They are only suggestions.
 		}
 	case "webhooks": // The limit is more than a project can have.
-		err = p.call(r, webhooks.ListWebhooks, webhooks.ListWebhooksInput{Project: shown.Name, Page: api.Page{Limit: 1000}}, &shown.Webhooks)
+		err = p.call(r, webhooks.ListWebhooks, webhooks.ListWebhooksInput{Project: shown.Name, Limit: 1000}, &shown.Webhooks)
 	case "usage":
 		shown.Trends, shown.Shares = p.trendsOf(r, scope), p.sharesOf(r, scope)
 	}

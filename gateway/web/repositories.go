@@ -105,7 +105,7 @@ func (p *Pages) readRepositories(r *http.Request, t *repositoryTable, after stri
 	read := func() error {
 		in := contents.ListRepositoriesInput{
 			Text: t.Text, Kind: t.Kind, Visibility: t.Visibility, Project: t.Project, Order: t.Order,
-			Page: api.Page{Limit: limit, After: after},
+			Limit: limit, After: after,
 		}
 		return p.call(r, contents.ListRepositories, in, &t.List)
 	}

@@ -86,7 +86,7 @@ func (p *Pages) pullOf(r *http.Request, shown repositoryView) string {
 	isMain := func(tag contents.Tag) bool { return tag.Name == main }
 	if main != "" && !slices.ContainsFunc(tags.Items, isMain) {
 		tags = api.List[contents.Tag]{}
-		in := contents.ListTagsInput{Repository: name, Prefix: main, Page: api.Page{Limit: 1}}
+		in := contents.ListTagsInput{Repository: name, Prefix: main, Limit: 1}
 		_ = p.call(r, contents.ListTags, in, &tags) // Each row has its commands, too.
 	}
 	if i := slices.IndexFunc(tags.Items, isMain); i >= 0 && tags.Items[i].Refusal == nil {
@@ -100,7 +100,7 @@ func (p *Pages) pullOf(r *http.Request, shown repositoryView) string {
 // showDeleted offers to restore a repository that is gone, and reports false if history has nothing of it.
 func (p *Pages) showDeleted(w http.ResponseWriter, r *http.Request, name string) bool {
 	var kept api.List[contents.UntaggedImage]
-	in := contents.ListImagesInput{Repository: name, Page: api.Page{Limit: 1}}
+	in := contents.ListImagesInput{Repository: name, Limit: 1}
 	if err := p.call(r, contents.ListDeletedImages, in, &kept); err != nil || len(kept.Items) == 0 {
 		return false
 	}
@@ -128,7 +128,7 @@ func (p *Pages) changeRepository(w http.ResponseWriter, r *http.Request) error {
 		did, err = "describe", p.call(r, contents.DescribeRepository, contents.DescribeRepositoryInput{Repository: name, Body: change}, nil)
 	case do == "delete":
 		next, did = "./", "repository"
-		in := contents.DeleteRepositoryInput{Repository: name, ForGood: contents.ForGood{Forever: forever == "true"}}
+		in := contents.DeleteRepositoryInput{Repository: name, Forever: forever == "true"}
 		err = p.call(r, contents.DeleteRepository, in, nil)
 	}
 	return backUnless(w, err, next, did)

@@ -51,7 +51,7 @@ func (p *Pages) showRestore(w http.ResponseWriter, r *http.Request, fault error)
 	if shown.Deleted {
 		title, list = "Deleted images", contents.ListDeletedImages
 	}
-	in := contents.ListImagesInput{Repository: shown.Repository, Page: api.Page{Limit: pageLength, After: asked.Get("after")}}
+	in := contents.ListImagesInput{Repository: shown.Repository, Limit: pageLength, After: asked.Get("after")}
 	err := p.call(r, list, in, &shown.Images)
 	p.showUnless(w, r, err, "restore", view{Title: title, Section: "home", Page: shown}, fault)
 }

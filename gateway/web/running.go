@@ -15,9 +15,9 @@ type runningView struct {
 
 func (p *Pages) showRunning(w http.ResponseWriter, r *http.Request, fault error) {
 	asked := r.URL.Query()
-	shown := runningView{ListInput: running.ListInput{
-		Page: api.Page{Limit: pageLength, After: asked.Get("after")}, Show: asked.Get("show"), Repository: asked.Get("repository"), Reference: asked.Get("reference"),
-	}}
+	shown := runningView{
+		Limit: pageLength, After: asked.Get("after"), Show: asked.Get("show"), Repository: asked.Get("repository"), Reference: asked.Get("reference"),
+	}
 	var err error
 	if shown.Show == "reporters" {
 		err = p.call(r, running.ListReporters, shown.Page, &shown.Reporters)
@@ -35,7 +35,7 @@ func (p *Pages) removeReporter(w http.ResponseWriter, r *http.Request) error {
 // runningOf returns the first places of an image or, without a reference, of a repository. A page does without them after an error.
 func (p *Pages) runningOf(r *http.Request, repository, reference string) runningView {
 	const places = 10
-	shown := runningView{ListInput: running.ListInput{Page: api.Page{Limit: places}, Repository: repository, Reference: reference}}
+	shown := runningView{Limit: places, Repository: repository, Reference: reference}
 	_ = p.call(r, running.List, shown.ListInput, &shown.Images)
 	return shown
 }

@@ -19,7 +19,7 @@ func (p *Pages) showSighted(w http.ResponseWriter, r *http.Request) {
 	if shown.Withdrawn {
 		op, title = upstreams.ListWithdrawn, "Withdrawn images"
 	}
-	err := p.call(r, op, upstreams.ListSightedInput{Page: api.Page{Limit: pageLength, After: r.URL.Query().Get("after")}}, &shown.List)
+	err := p.call(r, op, upstreams.ListSightedInput{Limit: pageLength, After: r.URL.Query().Get("after")}, &shown.List)
 	p.showUnless(w, r, err, "waiting", view{Title: title, Section: "registries", Page: shown}, nil)
 }
 

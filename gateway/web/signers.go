@@ -31,7 +31,7 @@ func (p *Pages) showSignersAfter(w http.ResponseWriter, r *http.Request, result 
 		page.Forms = append(page.Forms, signerForm{ID: "add-" + kind, Do: "add", Kind: kind})
 	}
 	for _, s := range page.Items {
-		saved := signers.NewSigner{Name: s.Name, SignerSettings: signers.SignerSettings{Issuer: s.Issuer, Identity: s.Identity, Repositories: s.Repositories}}
+		saved := signers.NewSigner{Name: s.Name, Issuer: s.Issuer, Identity: s.Identity, Repositories: s.Repositories}
 		page.Forms = append(page.Forms, signerForm{NewSigner: saved, ID: "change-" + s.Name, Do: "save", Kind: s.Kind})
 	}
 	for i := range page.Forms {
@@ -44,9 +44,10 @@ func (p *Pages) showSignersAfter(w http.ResponseWriter, r *http.Request, result 
 
 func typedSigner(r *http.Request) signers.NewSigner {
 	text := func(field string) string { return formText(r, field) }
-	typed := signers.NewSigner{Name: text("name"), SignerSettings: signers.SignerSettings{
-		Key: text("key"), Root: text("root"), CA: text("ca"), Issuer: text("issuer"), Identity: text("identity"), Repositories: formWords(r, "repositories"),
-	}}
+	typed := signers.NewSigner{
+		Name: text("name"),
+		Key:  text("key"), Root: text("root"), CA: text("ca"), Issuer: text("issuer"), Identity: text("identity"), Repositories: formWords(r, "repositories"),
+	}
 	if len(typed.Repositories) == 0 {
 		typed.Repositories = []string{"**"}
 	}

@@ -87,7 +87,7 @@ func (p *Pages) readTags(r *http.Request, t *tagTable, few bool) error {
 	read := func(order, after string) error {
 		in := contents.ListTagsInput{
 			Repository: t.Repository, Order: order, Prefix: t.Prefix, Contains: t.Contains, Unattached: true, Vulnerabilities: true,
-			Page: api.Page{Limit: limit, After: after},
+			Limit: limit, After: after,
 		}
 		return p.call(r, contents.ListTags, in, &t.List)
 	}

@@ -65,8 +65,10 @@ func chartsOf(columns int, all ...[]timelineapi.TrafficMinute) [][]trafficChart 
 			}
 		}
 		for i, values := range bySeries {
-			chart := trafficChart{Name: measure.name, Class: measure.class, Peak: slices.Max(values)}
-			chart.Plot = plot.Undated(values, columns, highest, measure.unit)
+			chart := trafficChart{
+				Name: measure.name, Class: measure.class, Peak: slices.Max(values),
+				Plot: plot.Undated(values, columns, highest, measure.unit),
+			}
 			for _, value := range values {
 				chart.Total += value
 			}

@@ -9,7 +9,7 @@ import (
 
 func (p *Pages) showUploads(w http.ResponseWriter, r *http.Request, fault error) {
 	var list api.List[uploads.Upload]
-	in := uploads.ListInput{Page: api.Page{Limit: pageLength, After: r.URL.Query().Get("after")}}
+	in := uploads.ListInput{Limit: pageLength, After: r.URL.Query().Get("after")}
 	err := p.call(r, uploads.ListUploads, in, &list)
 	p.showUnless(w, r, err, "uploads", view{Title: "Uploads", Section: "storage", Page: list}, fault)
 }

@@ -47,11 +47,12 @@ func (p *Pages) showUpstreamsWith(w http.ResponseWriter, r *http.Request, fault 
 
 func typedUpstream(r *http.Request) upstreams.NewUpstream {
 	text := func(field string) string { return formText(r, field) }
-	return upstreams.NewUpstream{Name: text("name"), UpstreamSettings: upstreams.UpstreamSettings{
-		URL: text("url"), User: text("user"), Password: text("password"), NoLogin: text("user") == "", CA: text("ca"), NoCA: text("no-ca") != "", TTL: text("ttl"),
+	return upstreams.NewUpstream{
+		Name: text("name"),
+		URL:  text("url"), User: text("user"), Password: text("password"), NoLogin: text("user") == "", CA: text("ca"), NoCA: text("no-ca") != "", TTL: text("ttl"),
 		Repositories: formWords(r, "repositories"), Default: new(text("default") != ""), NodePasswordFile: text("node-password-file"),
 		KeepRunning: new(text("keep-running") != ""), AgeSettings: typedAge(r), NoWatch: new(text("no-watch") != ""), BandwidthLimit: text("limit"),
-	}}
+	}
 }
 
 func (p *Pages) changeUpstreams(w http.ResponseWriter, r *http.Request) error {
@@ -65,7 +66,7 @@ func (p *Pages) changeUpstreams(w http.ResponseWriter, r *http.Request) error {
 		check := upstreams.CheckUpstream.Request(upstreams.CheckUpstreamInput{Name: typed.Name, Image: formText(r, "image")})
 		return p.showDiagnosis(w, r, "upstream "+typed.Name, check, "upstreams")
 	case "save":
-		in := upstreams.ChangeUpstreamInput{Named: upstreams.Named{Name: typed.Name}, Body: typed.UpstreamSettings}
+		in := upstreams.ChangeUpstreamInput{Name: typed.Name, Body: typed.UpstreamSettings}
 		err = p.call(r, upstreams.ChangeUpstream, in, &saved)
 	case "remove":
 		done, err = "upstream-remove", p.call(r, upstreams.RemoveUpstream, upstreams.Named{Name: typed.Name}, nil)

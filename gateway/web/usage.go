@@ -35,7 +35,7 @@ func (p *Pages) showUsage(w http.ResponseWriter, r *http.Request) {
 	err := p.call(r, contents.GetUsage, contents.InScope{Name: r.URL.Query().Get("name")}, &shown.Top)
 	name := shown.Top.Name
 	if err == nil && shown.Top.IsPrefix() {
-		in := contents.ListUsageInput{Name: name, Page: api.Page{Limit: pageLength, After: after}}
+		in := contents.ListUsageInput{Name: name, Limit: pageLength, After: after}
 		err = p.call(r, contents.ListUsage, in, &shown.Below)
 	}
 	if name != "**" {

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -32,9 +33,7 @@ func TestWithoutSession(t *testing.T) {
 		{"style again", "GET", "/ui/static/style.css", http.Header{"If-None-Match": {styled.Header().Get("Etag")}}, 304, "", ""},
 	} {
 		r := httptest.NewRequest(c.method, c.path, nil)
-		for name, values := range c.header {
-			r.Header[name] = values
-		}
+		maps.Copy(r.Header, c.header)
 		w := httptest.NewRecorder()
 		pages.ServeHTTP(w, r)
 		if w.Code != c.status || w.Header().Get("Location") != c.location || !strings.Contains(w.Body.String(), c.text) {

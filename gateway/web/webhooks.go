@@ -10,7 +10,7 @@ import (
 
 func (p *Pages) showWebhooks(w http.ResponseWriter, r *http.Request, fault error) {
 	var list api.List[webhooks.Webhook]
-	err := p.call(r, webhooks.ListWebhooks, webhooks.ListWebhooksInput{Page: api.Page{Limit: 200, After: r.URL.Query().Get("after")}}, &list)
+	err := p.call(r, webhooks.ListWebhooks, webhooks.ListWebhooksInput{Limit: 200, After: r.URL.Query().Get("after")}, &list)
 	p.showUnless(w, r, err, "webhooks", view{Title: "Webhooks", Section: "activity", Page: list}, fault)
 }
 
@@ -52,7 +52,7 @@ func (p *Pages) controlWebhook(w http.ResponseWriter, r *http.Request) error {
 	case "save":
 		var settings webhooks.WebhookSettings
 		if settings, err = webhookSettings(r); err == nil {
-			err = p.call(r, webhooks.ChangeWebhook, webhooks.ChangeWebhookInput{Named: webhooks.Named{Name: name}, Body: settings}, nil)
+			err = p.call(r, webhooks.ChangeWebhook, webhooks.ChangeWebhookInput{Name: name, Body: settings}, nil)
 		}
 	case "retry", "discard":
 		err = p.call(r, webhooks.RetryWebhook, webhooks.RetryWebhookInput{Name: name, Discard: do == "discard"}, nil)

@@ -89,8 +89,7 @@ func (n *Node) command(ctx context.Context, timeout time.Duration, args ...strin
 	cmd := exec.CommandContext(ctx, n.Program(), append(args, "--data="+n.Folders[0])...)
 	out, err := cmd.Output()
 	if err != nil {
-		var exit *exec.ExitError
-		if errors.As(err, &exit) {
+		if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 			return string(out), fmt.Errorf("%w: atoll %s on %s: %w: %s", ErrCommand, strings.Join(args, " "), n.Name, err, strings.TrimSpace(string(exit.Stderr)))
 		}
 		return "", fmt.Errorf("atoll %s on %s: %w", strings.Join(args, " "), n.Name, err)

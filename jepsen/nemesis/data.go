@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/atollregistry/atoll/jepsen/cluster"
@@ -146,14 +147,14 @@ func (f *Field) damageShards(ctx context.Context, nodes []*cluster.Node, files [
 	defer t.end()
 	heal, cancel := healing(ctx)
 	defer cancel()
-	var words string
+	var words strings.Builder
 	for i, n := range nodes {
 		done, err := f.rotShards(n, files[i])
 		if err != nil {
 			return err
 		}
 		if done.count() > 0 {
-			words += fmt.Sprintf("of %s %s; ", n.Name, done)
+			fmt.Fprintf(&words, "of %s %s; ", n.Name, done)
 		}
 	}
 	f.last(ctx, 3*time.Second, 8*time.Second)
@@ -161,8 +162,8 @@ func (f *Field) damageShards(ctx context.Context, nodes []*cluster.Node, files [
 	if err != nil {
 		return err
 	}
-	if words != "" {
-		t.saw("%sof %d shards a scrub found %d damaged and %d missing", words, found.Shards, found.Damaged, found.Missing)
+	if words.String() != "" {
+		t.saw("%sof %d shards a scrub found %d damaged and %d missing", words.String(), found.Shards, found.Damaged, found.Missing)
 	}
 	return f.Cluster.WaitHealthy(heal)
 }

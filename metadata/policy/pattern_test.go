@@ -36,12 +36,12 @@ func TestRepositoryPattern(t *testing.T) {
 		if p.String() != test.pattern {
 			t.Errorf("%s became %s", test.pattern, &p)
 		}
-		for _, name := range strings.Fields(test.matching) {
+		for name := range strings.FieldsSeq(test.matching) {
 			if !p.matches(name) {
 				t.Errorf("%s does not match %s", test.pattern, name)
 			}
 		}
-		for _, name := range strings.Fields(test.others) {
+		for name := range strings.FieldsSeq(test.others) {
 			if p.matches(name) {
 				t.Errorf("%s matches %s", test.pattern, name)
 			}
@@ -69,7 +69,7 @@ func TestPatternsThatAreNone(t *testing.T) {
 func regexpOf(pattern string) *regexp.Regexp {
 	// With a slash behind each element, ** is any number of elements with theirs.
 	expression := ""
-	for _, element := range strings.Split(pattern, "/") {
+	for element := range strings.SplitSeq(pattern, "/") {
 		if element == anyElements {
 			expression += "([^/]*/)*"
 			continue

@@ -59,7 +59,7 @@ func (s *Survey) Reasons() (all []Reason) {
 	}
 	for _, who := range slices.SortedFunc(maps.Keys(members), byRole) {
 		role := members[who]
-		all = append(all, Reason{Grant: Grant{Subject: who.String(), Repositories: repositories, Rights: RightsOfRole(role), Project: s.project.Name, Role: RoleName(role)}})
+		all = append(all, Reason{Subject: who.String(), Repositories: repositories, Rights: RightsOfRole(role), Project: s.project.Name, Role: RoleName(role)})
 	}
 	for _, grant := range s.policy.projectGrants(anyUser, s.scope.Name) { // It is no member, so this is the visibility.
 		all = append(all, Reason{Grant: grant})

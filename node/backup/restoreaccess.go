@@ -144,7 +144,7 @@ func (r *restore) sendAccess(ctx context.Context, part access.RestoredAccess) er
 	if err := socket.Ask(ctx, r.dataDir, http.MethodPost, "/access", part, &done); err != nil {
 		return err
 	}
-	for _, name := range strings.Fields(done.Shadowed) {
+	for name := range strings.FieldsSeq(done.Shadowed) {
 		r.warn("the cluster's own account " + name + " stays, and its password or secrets differ from the backup's: give its clients the new ones")
 	}
 	r.summary.Administrator = r.summary.Administrator || done.Administrator

@@ -14,7 +14,6 @@ import (
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/socket"
-	"github.com/atollregistry/atoll/node/operator/trail"
 )
 
 // cluster is an operator's socket in front of a state of its own.
@@ -32,7 +31,7 @@ func openCluster(t *testing.T) *cluster {
 	if err != nil {
 		t.Fatal(err)
 	}
-	operations := &operator.Operations{Access: access.Access{Trail: trail.Trail{Log: zerolog.Nop()}, Store: c.store}, Registry: http.NotFoundHandler()}
+	operations := &operator.Operations{Log: zerolog.Nop(), Store: c.store, Registry: http.NotFoundHandler()}
 	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: operations.Handler(), ReadHeaderTimeout: time.Minute}}
 	server.Start()
 	t.Cleanup(server.Close)

@@ -66,7 +66,7 @@ func (r *restore) checkProjectsAt(ctx context.Context, level uint32) error {
 	var warnings []string
 	for after, more := "", true; more; {
 		var page projects.ProjectList
-		in := projects.ListProjectsInput{Page: api.Page{Limit: 1000, After: after}}
+		in := projects.ListProjectsInput{Limit: 1000, After: after}
 		if err := r.get(ctx, projects.ListProjects.Request(in).Target(), &page); err != nil {
 			return err
 		}

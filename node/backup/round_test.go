@@ -13,8 +13,7 @@ import (
 
 func TestCopyOfTheStateLeavesTheReserve(t *testing.T) {
 	home := t.TempDir()
-	cfg := ScheduleConfig{Data: []string{home}, Now: time.Now}
-	cfg.To = t.TempDir()
+	cfg := ScheduleConfig{Data: []string{home}, Now: time.Now, To: t.TempDir()}
 	var disk syscall.Statfs_t
 	p, err := Location{Path: cfg.To}.open()
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"net/url"
@@ -71,9 +72,7 @@ func (m *Member) Do(method, path string, body io.Reader, header http.Header) (*h
 		password, _ := m.User.Password()
 		request.SetBasicAuth(m.User.Username(), password)
 	}
-	for key, values := range header {
-		request.Header[key] = values
-	}
+	maps.Copy(request.Header, header)
 	client := http.Client{Timeout: requestTimeout, Transport: m.transport()}
 	defer m.noteIfSlow(request, time.Now())
 	response, err := client.Do(request)

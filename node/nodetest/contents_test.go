@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/opencontainers/image-spec/specs-go"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"oras.land/oras-go/v2"
 	"oras.land/oras-go/v2/content/memory"
@@ -53,7 +52,7 @@ func TestContents(t *testing.T) {
 	c, store := Start(t, 3), memory.New()
 	amd64, size := makeImage(t, store, "amd64", false)
 	arm64, more := makeImage(t, store, "arm64", true)
-	index, err := json.Marshal(ocispec.Index{Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: ocispec.MediaTypeImageIndex, Manifests: []ocispec.Descriptor{amd64, arm64}})
+	index, err := json.Marshal(ocispec.Index{SchemaVersion: 2, MediaType: ocispec.MediaTypeImageIndex, Manifests: []ocispec.Descriptor{amd64, arm64}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -132,10 +132,8 @@ func TestCrashPoints(t *testing.T) {
 // tryOne tries points of one operation until one is reached. Only -crash-only leaves an operation without points.
 func (s *crashSeries) tryOne(points []crashPoint) {
 	s.t.Helper()
-	for _, p := range points {
-		if s.try(p) {
-			return
-		}
+	if slices.ContainsFunc(points, s.try) {
+		return
 	}
 	if len(points) > 0 {
 		s.t.Fatalf("no node has crashed at any of these points in %d rounds: %v", crashRounds, points)

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -36,9 +37,9 @@ func triesRoles(s *projectSite) {
 	s.addToken("ann", http.Header{"Authorization": {basicAuth("ann", "password of ann")}}, "repository:payments/app:pull,push,delete")
 	_, manifest := s.as("ann", "GET /v2/payments/app/manifests/v1", "")
 	roles := []string{"", "reader", "developer", "maintainer", "owner"}
-	for rank := len(roles) - 1; rank >= 0; rank-- {
+	for rank, role := range slices.Backward(roles) {
 		if rank > 0 {
-			s.want(http.StatusOK, "lea", "POST /projects/payments/members", `{"subject": "user:ann", "role": "`+roles[rank]+`"}`)
+			s.want(http.StatusOK, "lea", "POST /projects/payments/members", `{"subject": "user:ann", "role": "`+role+`"}`)
 		} else {
 			s.want(http.StatusOK, "ann", "DELETE /projects/payments/members?subject=user:ann", "")
 		}
@@ -51,9 +52,9 @@ func triesRoles(s *projectSite) {
 		}
 		s.may(rank >= 1, "ann", "GET /projects/payments/members", "")
 		s.may(rank >= 4, "ann", "DELETE /history?repository=payments/app", "")
-		s.may(rank >= 4, "ann", "PATCH /projects/payments", `{"description": "by `+roles[rank]+`"}`)
+		s.may(rank >= 4, "ann", "PATCH /projects/payments", `{"description": "by `+role+`"}`)
 		s.may(rank >= 4, "ann", "POST /projects/payments/members", `{"subject": "user:ann", "role": "owner"}`)
-		s.may(rank >= 4, "ann", "POST /accounts", `{"kind": "robot", "name": "payments+`+roles[rank]+`x"}`)
+		s.may(rank >= 4, "ann", "POST /accounts", `{"kind": "robot", "name": "payments+`+role+`x"}`)
 		s.may(false, "ann", "DELETE /projects/payments", "")
 	}
 	s.want(http.StatusConflict, "lea", "DELETE /projects/payments/members?subject=user:lea", "", "last_owner")

@@ -165,7 +165,7 @@ func testLossIsToldInImages(t *testing.T) {
 		}
 	}
 	<-time.After(time.Minute) // More attempts must bring no more events.
-	changes, err := events.ListChanges.Call(t.Context(), send, events.ListChangesInput{WithActions: events.WithActions{Action: []string{"image_broken"}}})
+	changes, err := events.ListChanges.Call(t.Context(), send, events.ListChangesInput{Action: []string{"image_broken"}})
 	if err != nil || len(changes.Items) != 1 || fmt.Sprint(*changes.Items[0].Loss) != "{"+Digest(layer)+" [seven] [caches shard files]}" {
 		t.Errorf("the events are %+v (%v)", changes.Items, err)
 	}

@@ -63,7 +63,7 @@ func (m *Member) awaitLayer(limit time.Duration, layer []byte) {
 func (m *Member) wantNoBrokenImage() {
 	t := m.cluster.t
 	t.Helper()
-	query := events.ListChangesInput{WithActions: events.WithActions{Action: []string{"image_broken"}}}
+	query := events.ListChangesInput{Action: []string{"image_broken"}}
 	changes, err := events.ListChanges.Call(t.Context(), remote.Sender(m.Config.Home()), query)
 	if err != nil || len(changes.Items) > 0 {
 		t.Errorf("broken images were announced: %+v (%v)", changes, err)

@@ -48,7 +48,7 @@ func openOfficeWith(t *testing.T, others access.ExternalIdentities) *office {
 		t.Fatal(err)
 	}
 	a := &Operations{
-		Access:   access.Access{Trail: trail.Trail{Log: zerolog.New(zerolog.SyncWriter(o.written))}, Store: o.store, External: others},
+		Log: zerolog.New(zerolog.SyncWriter(o.written)), Store: o.store, External: others,
 		Registry: http.NotFoundHandler(),
 	}
 	server := &http.Server{Handler: a.Handler(), ConnContext: socket.WithCaller, ReadHeaderTimeout: time.Minute}

@@ -15,7 +15,6 @@ import (
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/membertest"
-	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/peers"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -23,7 +22,7 @@ import (
 // What the socket answers, the API answers as well, by the same path below its prefix.
 func TestAPIAnswersAsTheSocket(t *testing.T) {
 	store, _ := membertest.OpenStore(t)
-	o := &Operations{Access: access.Access{Store: store}, Registry: http.NotFoundHandler()}
+	o := &Operations{Store: store, Registry: http.NotFoundHandler()}
 	a := api.New(api.Config{Policy: store.LocalPolicy})
 	o.Register(a)
 	socket := o.Handler()
@@ -82,7 +81,7 @@ func TestAPIAnswersAsTheSocket(t *testing.T) {
 // Nobody but an operator gets an answer by any of the routes.
 func TestOperationsAreForOperators(t *testing.T) {
 	store, _ := membertest.OpenStore(t)
-	o := &Operations{Access: access.Access{Store: store}}
+	o := &Operations{Store: store}
 	a := api.New(api.Config{Policy: store.LocalPolicy})
 	o.Register(a)
 	ann := login.Identity{Subject: policy.Subject{Kind: policy.User, Name: "ann", Groups: []string{"developers"}}, Method: login.MethodPassword, Presented: true}

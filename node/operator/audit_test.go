@@ -17,7 +17,6 @@ import (
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/membertest"
-	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	"github.com/atollregistry/atoll/node/operator/trail"
 	"github.com/atollregistry/atoll/node/peers"
@@ -38,7 +37,7 @@ func TestOperatorIsAudited(t *testing.T) {
 	}
 	defer audit.Close()
 	a := &Operations{
-		Access:  access.Access{Trail: trail.Trail{Audit: audit, Log: zerolog.Nop()}, Store: m.Store},
+		Audit: audit, Log: zerolog.Nop(), Store: m.Store,
 		Machine: m.Log.Machine, Registry: http.NotFoundHandler(),
 		Peers: peers.New(m.Folder.Identity.ID, nil, m.Store.LocalNodes, zerolog.Nop()),
 	}

@@ -136,7 +136,7 @@ func FetchAccount(ctx context.Context, where, kind, name string) (access.Account
 	if !metadata.IsAccountName(name) {
 		return access.Account{}, access.NoAccount(kind, name)
 	}
-	in := access.OfAccount{Named: access.Named{Name: name}, Kind: kind}
+	in := access.OfAccount{Name: name, Kind: kind}
 	account, err := ask(ctx, where, socket.WorkTimeout, access.GetAccount, in)
 	return *account, err
 }
@@ -151,7 +151,7 @@ func ChangeAccount(ctx context.Context, where, name string, change access.Accoun
 	if !metadata.IsAccountName(name) {
 		return nil, access.NoAccount(change.Kind, name)
 	}
-	return ask(ctx, where, socket.WorkTimeout, access.ChangeAccount, access.ChangeAccountInput{Named: access.Named{Name: name}, Body: change})
+	return ask(ctx, where, socket.WorkTimeout, access.ChangeAccount, access.ChangeAccountInput{Name: name, Body: change})
 }
 
 // RemoveAccount removes an account. Its sessions end at once.
@@ -159,7 +159,7 @@ func RemoveAccount(ctx context.Context, where, kind, name string) (*access.Accou
 	if !metadata.IsAccountName(name) {
 		return nil, access.NoAccount(kind, name)
 	}
-	return ask(ctx, where, socket.WorkTimeout, access.RemoveAccount, access.OfAccount{Named: access.Named{Name: name}, Kind: kind})
+	return ask(ctx, where, socket.WorkTimeout, access.RemoveAccount, access.OfAccount{Name: name, Kind: kind})
 }
 
 // FetchPolicy returns the policy.

@@ -58,8 +58,10 @@ func ReadEvents(ctx context.Context, where string, query *EventQuery, tell func(
 }
 
 func openEvents(ctx context.Context, where string, query *EventQuery) (io.ReadCloser, error) {
-	in := events.ReadEventsInput{After: query.After, Repository: query.Repository, Follow: query.Follow}
-	in.Action = query.Actions
+	in := events.ReadEventsInput{
+		After: query.After, Repository: query.Repository, Follow: query.Follow,
+		Action: query.Actions,
+	}
 	path := events.ReadEvents.Request(in).Target()
 	if remote.IsServer(where) {
 		return remote.Open(ctx, where, path)

@@ -32,7 +32,7 @@ func TestProblemsOfOtherNodes(t *testing.T) {
 // What a node tells with every heartbeat is short, and can be sent.
 func TestToldProblemsAreBounded(t *testing.T) {
 	followed := map[string]Follower{}
-	for _, setting := range strings.Split("abcdefgh", "") {
+	for setting := range strings.SplitSeq("abcdefgh", "") {
 		followed[setting] = spoilt(strings.Repeat("\xffü", maxToldBytes))
 	}
 	told := OwnProblems(nil, nil, followed, nil, nil)

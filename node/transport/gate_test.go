@@ -43,7 +43,7 @@ func TestGate(t *testing.T) {
 		{"a member", member, all}, {"one that is about to join", stranger, "identify join heartbeat renew shards"}, {"one with a certificate from a file", fromFile, all},
 		{"one that is leaving", leaving, "identify join heartbeat propose"}, {"one that was removed", removed, "identify join heartbeat"},
 	} {
-		for _, method := range strings.Fields(all) {
+		for method := range strings.FieldsSeq(all) {
 			err := g.MayCall(test.node, methods[method])
 			if allowed := strings.Contains(test.want, method); (err == nil) != allowed || err != nil && status.Code(err) != codes.PermissionDenied && test.node != stranger {
 				t.Errorf("%s calls %s: %v", test.name, method, err)

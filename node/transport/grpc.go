@@ -117,7 +117,7 @@ func (admittedCredentials) ServerHandshake(conn net.Conn) (net.Conn, credentials
 		return nil, nil, errors.New("connection did not come through the cluster port")
 	}
 	return conn, callerInfo{
-		CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}, node: admitted.node,
+		SecurityLevel: credentials.PrivacyAndIntegrity, node: admitted.node,
 	}, nil
 }
 

@@ -11,7 +11,6 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
-	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/permissions"
 	"github.com/atollregistry/atoll/gateway/reference"
 )
@@ -41,7 +40,7 @@ for the owners of the project, and for those with the admin permission there.`,
 
 // fetchAccess returns the answer with the holders of all pages.
 func fetchAccess(ctx context.Context, data, repository string) (*permissions.Access, error) {
-	query := permissions.GetAccessInput{Repository: repository, Page: api.Page{Limit: 1000}}
+	query := permissions.GetAccessInput{Repository: repository, Limit: 1000}
 	holders := []permissions.AccessHolder{}
 	for {
 		page, err := cli.Do(ctx, data, permissions.GetAccess, query)

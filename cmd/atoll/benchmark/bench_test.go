@@ -140,7 +140,7 @@ func TestPrintBench(t *testing.T) {
 		return map[bench.Metric]bench.Summary{bench.BytesPerSecond: {Median: median, Ratio: ratio}}
 	}
 	turn := func(seconds float64) bench.Turn {
-		return bench.Turn{Seconds: seconds, Operations: 1000, Bytes: 1e9, Latency: bench.Latency{P50: 0.001, P99: 0.0123, Max: 0.5}}
+		return bench.Turn{Seconds: seconds, Operations: 1000, Bytes: 1e9, P50: 0.001, P99: 0.0123, Max: 0.5}
 	}
 	bad := turn(4)
 	bad.Failed, bad.Errors = 3, []bench.Fault{{Kind: "status 503", Count: 3, First: "GET x answers 503:\nno leader"}}

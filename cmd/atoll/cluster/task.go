@@ -134,5 +134,5 @@ func endTask(ctx context.Context, data, id string) error {
 
 // fetchFaults returns what a task has found and kept, but for the first ones. Its node bounds them.
 func fetchFaults(ctx context.Context, data, id string, after int) (faults []node.VerifyFault, err error) {
-	return cli.All(ctx, data, operator.ListTaskFaultsOp, operator.ListTaskFaultsInput{ID: id, Page: api.Page{After: strconv.Itoa(after)}})
+	return cli.All(ctx, data, operator.ListTaskFaultsOp, operator.ListTaskFaultsInput{ID: id, After: strconv.Itoa(after)})
 }

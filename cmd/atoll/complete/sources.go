@@ -102,7 +102,7 @@ var (
 
 func repositories(ctx context.Context, q question) (names []string, err error) {
 	host, typed := cli.CutHost(q.data, q.typed)
-	in := contents.ListRepositoriesInput{Search: typed, Page: api.Page{Limit: maxNames}}
+	in := contents.ListRepositoriesInput{Search: typed, Limit: maxNames}
 	list, err := cli.Do(ctx, q.data, contents.ListRepositories, in)
 	if err != nil {
 		return nil, err
@@ -137,7 +137,7 @@ func registries(context.Context, question) ([]string, error) { return remote.Ser
 
 // projectNames returns a page of names, from where those begin that can match.
 func projectNames(ctx context.Context, q question) (names []string, err error) {
-	query := projects.ListProjectsInput{Page: api.Page{Limit: maxNames}}
+	query := projects.ListProjectsInput{Limit: maxNames}
 	if last := len(q.typed) - 1; last >= 0 && q.typed[last] > ' ' {
 		query.After = q.typed[:last] + string(rune(q.typed[last]-1)) + "~" // The tilde follows all characters of names.
 	}

@@ -118,8 +118,7 @@ func TestSettingsMatchConfig(t *testing.T) {
 	}
 	var walk func(prefix string, typ reflect.Type)
 	walk = func(prefix string, typ reflect.Type) {
-		for i := range typ.NumField() {
-			field := typ.Field(i)
+		for field := range typ.Fields() {
 			key := prefix + field.Tag.Get("koanf")
 			if !field.IsExported() {
 				continue

@@ -74,7 +74,7 @@ func digestsFrom(ctx context.Context, data, repository, prefix string) (digests 
 			digests = append(digests, image.Digest)
 		}
 	}
-	request := contents.ListImagesInput{Repository: repository, Page: api.Page{After: prefix, Limit: 2}}
+	request := contents.ListImagesInput{Repository: repository, After: prefix, Limit: 2}
 	deleted, err := cli.Do(ctx, data, contents.ListDeletedImages, request)
 	if api.StatusOf(err) == http.StatusConflict { // Level 1 has no history.
 		return digests, nil

@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
-	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/packages"
 )
 
@@ -74,7 +73,7 @@ func findPackage(cmd *cobra.Command, wanted string, limit int) (*packages.Matche
 		if limit > 0 {
 			size = min(size, limit-len(all.Items))
 		}
-		in := packages.FindPackageInput{Package: wanted, Partial: acceptsPartial(cmd, limit), Page: api.Page{Limit: size, After: all.Next}}
+		in := packages.FindPackageInput{Package: wanted, Partial: acceptsPartial(cmd, limit), Limit: size, After: all.Next}
 		page, err := cli.RunLong(cmd, packages.FindPackage, in)
 		if err != nil {
 			return nil, err

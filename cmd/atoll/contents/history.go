@@ -57,7 +57,7 @@ func newTagHistoryCommand() *cobra.Command {
 
 // checkKnownTag fails for a tag that neither exists nor has a history.
 func checkKnownTag(cmd *cobra.Command, ref reference.Reference) error {
-	in := contents.GetTagHistoryInput{Repository: ref.Repository, Tag: ref.Tag, Page: api.Page{Limit: 1}}
+	in := contents.GetTagHistoryInput{Repository: ref.Repository, Tag: ref.Tag, Limit: 1}
 	last, err := cli.Run(cmd, contents.GetTagHistory, in)
 	if err != nil || len(last.Items) > 0 {
 		return err

@@ -72,7 +72,7 @@ func awaitPackages(cmd *cobra.Command, image packages.OfPlatform, wait time.Dura
 }
 
 func writeSBOM(cmd *cobra.Command, listing *packages.Listing, format string) error {
-	in := packages.GetSBOMInput{OfPlatform: packages.OfPlatform{Repository: listing.Repository, Reference: listing.Digest}, Format: format}
+	in := packages.GetSBOMInput{Repository: listing.Repository, Reference: listing.Digest, Format: format}
 	document, err := cli.Run(cmd, packages.GetSBOM, in)
 	if err != nil {
 		return fmt.Errorf("write the SBOM of %s@%s: %w", listing.Repository, listing.Digest, err)

@@ -63,14 +63,15 @@ func (t *translation) note(key, text string) { t.notes = append(t.notes, key+": 
 // command adds a command of atoll, quoted for a shell.
 func (t *translation) command(words ...string) {
 	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.,:/=@"
-	line := "atoll"
+	var line strings.Builder
+	line.WriteString("atoll")
 	for _, word := range words {
 		if strings.Trim(word, plain) != "" {
 			word = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 		}
-		line += " " + word
+		line.WriteString(" " + word)
 	}
-	t.commands = append(t.commands, line)
+	t.commands = append(t.commands, line.String())
 }
 
 func (t *translation) print() (string, error) {

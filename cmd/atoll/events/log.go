@@ -11,7 +11,6 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/argument"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
-	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/events"
 	"github.com/atollregistry/atoll/gateway/reference"
 )
@@ -48,7 +47,7 @@ policy. Every node has the same log, for retention.trail (90 days).`,
 
 // warnIfIdle says so if the log has nothing by an account. An empty table alone would look like proof that nothing has happened.
 func warnIfIdle(cmd *cobra.Command, account string) {
-	first, err := cli.Run(cmd, events.ListLog, events.ListLogInput{Account: account, Page: api.Page{Limit: 1}})
+	first, err := cli.Run(cmd, events.ListLog, events.ListLogInput{Account: account, Limit: 1})
 	if err == nil && len(first.Items) == 0 && first.Next == "" {
 		const advice = ": check the name, and write a removed robot as robot:NAME; pulls are only in the audit log"
 		cli.PrintWarnings(cmd.ErrOrStderr(), []string{"the log has no change by " + account + " that you may see" + advice})

@@ -44,7 +44,7 @@ func newChangeCommand() *cobra.Command {
 		Example: "  atoll webhook change deploy --secret-file new.secret",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return save(cmd, webhooks.ChangeWebhook, webhooks.ChangeWebhookInput{Named: webhooks.Named{Name: args[0]}, Body: f.WebhookSettings})
+			return save(cmd, webhooks.ChangeWebhook, webhooks.ChangeWebhookInput{Name: args[0], Body: f.WebhookSettings})
 		},
 	})
 	cmd.Flags().StringVar(&f.URL, "url", "", "send to this `URL`; headers have to be given again")

@@ -47,7 +47,7 @@ func newChangeCommand() *cobra.Command {
 		Example: "  atoll mirror change west --password-file new.secret --delete=false",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return save(cmd, mirrors.ChangeMirror, mirrors.ChangeMirrorInput{Named: mirrors.Named{Name: args[0]}, Body: f.MirrorSettings})
+			return save(cmd, mirrors.ChangeMirror, mirrors.ChangeMirrorInput{Name: args[0], Body: f.MirrorSettings})
 		},
 	})
 	cmd.Flags().BoolVar(&f.NoCA, "no-ca", false, "forget the CA that was given with --ca")

@@ -32,8 +32,10 @@ type libraryImage struct {
 func newLibraryImage(t *testing.T) libraryImage {
 	t.Helper()
 	image := libraryImage{config: scriptConfig}
-	manifest := ocispec.Manifest{MediaType: ocispec.MediaTypeImageManifest, Config: describe(ocispec.MediaTypeImageConfig, image.config)}
-	manifest.SchemaVersion = 2
+	manifest := ocispec.Manifest{
+		MediaType: ocispec.MediaTypeImageManifest, Config: describe(ocispec.MediaTypeImageConfig, image.config),
+		SchemaVersion: 2,
+	}
 	for _, size := range clientLayers() {
 		layer := randomBytes(size)
 		image.layers = append(image.layers, layer)
@@ -86,8 +88,9 @@ func (i libraryImage) signature(t *testing.T) (manifest, layer []byte) {
 	signature := ocispec.Manifest{
 		MediaType: ocispec.MediaTypeImageManifest, ArtifactType: signatureType, Subject: &subject,
 		Config: ocispec.DescriptorEmptyJSON, Layers: []ocispec.Descriptor{describe("text/plain", layer)},
+
+		SchemaVersion: 2,
 	}
-	signature.SchemaVersion = 2
 	manifest, err := json.Marshal(signature)
 	if err != nil {
 		t.Fatal(err)

@@ -116,7 +116,7 @@ func makeHAProxyImage(t *testing.T, name string) {
 	}
 	const binary = "/usr/sbin/haproxy"
 	files := []string{binary}
-	for _, field := range strings.Fields(command(t, "ldd", binary)) {
+	for field := range strings.FieldsSeq(command(t, "ldd", binary)) {
 		if strings.HasPrefix(field, "/") {
 			files = append(files, field)
 		}

@@ -100,14 +100,14 @@ func writeLayout(t *testing.T, w *weights) (dir string, layer digest.Digest) {
 		return write(mediaType, digest.FromString(encode(value)), strings.NewReader(encode(value)))
 	}
 	layer = digest.Digest(w.digest)
-	config := oci.Image{Platform: oci.Platform{OS: "linux", Architecture: "amd64"}, RootFS: oci.RootFS{Type: "layers", DiffIDs: []digest.Digest{layer}}}
+	config := oci.Image{OS: "linux", Architecture: "amd64", RootFS: oci.RootFS{Type: "layers", DiffIDs: []digest.Digest{layer}}}
 	manifest := oci.Manifest{
 		MediaType: oci.MediaTypeImageManifest, Config: writeJSON(oci.MediaTypeImageConfig, config),
 		Layers: []oci.Descriptor{write(oci.MediaTypeImageLayer, layer, w.part(0, w.size))},
+
+		SchemaVersion: 2,
 	}
-	manifest.SchemaVersion = 2
-	index := oci.Index{Manifests: []oci.Descriptor{writeJSON(oci.MediaTypeImageManifest, manifest)}}
-	index.SchemaVersion = 2
+	index := oci.Index{Manifests: []oci.Descriptor{writeJSON(oci.MediaTypeImageManifest, manifest)}, SchemaVersion: 2}
 	must(t, os.WriteFile(filepath.Join(dir, oci.ImageIndexFile), []byte(encode(index)), 0o600))
 	must(t, os.WriteFile(filepath.Join(dir, oci.ImageLayoutFile), []byte(encode(oci.ImageLayout{Version: oci.ImageLayoutVersion})), 0o600))
 	return dir, layer

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/opencontainers/image-spec/specs-go"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/atollregistry/atoll/node"
@@ -43,7 +42,7 @@ const releasedRepository = "team/app"
 func imageOf(note string, sizes ...int) libraryImage {
 	image := libraryImage{config: fmt.Appendf(nil, `{"architecture":"amd64","os":"linux","author":%q}`, digestOf(randomBytes(8)))}
 	manifest := ocispec.Manifest{
-		Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: ocispec.MediaTypeImageManifest,
+		SchemaVersion: 2, MediaType: ocispec.MediaTypeImageManifest,
 		Config: describe(ocispec.MediaTypeImageConfig, image.config), Annotations: map[string]string{"org.example.note": note},
 	}
 	for _, size := range sizes {
@@ -173,7 +172,7 @@ func (c *releasedCluster) fill() *releasedContent {
 	v1 := content.images["v1"]
 	content.signature, _ = v1.signature(c.t)
 	content.index = encoded(ocispec.Index{
-		Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: ocispec.MediaTypeImageIndex, Manifests: []ocispec.Descriptor{v1.descriptor(), content.images["latest"].descriptor()},
+		SchemaVersion: 2, MediaType: ocispec.MediaTypeImageIndex, Manifests: []ocispec.Descriptor{v1.descriptor(), content.images["latest"].descriptor()},
 	})
 	content.push(c.t, client)
 	return content

@@ -3,6 +3,7 @@ package systemtest
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
@@ -24,7 +25,7 @@ func (c *releasedCluster) replace(n *releasedNode, program string, flags ...stri
 func (c *releasedCluster) replaceAll(program string, load *clientLoad) (longest wait) {
 	c.t.Helper()
 	load.lap()
-	for left := len(c.nodes) - 1; left >= 0; left-- {
+	for left := range slices.Backward(c.nodes) {
 		next, repeated := c.nextOther(program), load.repeated.Load()
 		c.replace(next, program)
 		load.pause(c.sameState)

@@ -47,7 +47,7 @@ func newChangeCommand() *cobra.Command {
 			if err := cmp.Or(cli.NotBoth(cmd, "no-login", "user"), cli.NotBoth(cmd, "no-ca", "ca")); err != nil {
 				return err
 			}
-			return save(cmd, upstreams.ChangeUpstream, upstreams.ChangeUpstreamInput{Named: upstreams.Named{Name: args[0]}, Body: f.UpstreamSettings})
+			return save(cmd, upstreams.ChangeUpstream, upstreams.ChangeUpstreamInput{Name: args[0], Body: f.UpstreamSettings})
 		},
 	})
 	cmd.Flags().StringVar(&f.URL, "url", "", "fetch from this `URL`; a password has to be given again")

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/opencontainers/image-spec/specs-go"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
@@ -22,7 +21,7 @@ const chartArchiveType = "application/vnd.cncf.helm.chart.content.v1.tar+gzip"
 // showArtifact pushes a config and layers, whose types and contents come in turn, and returns what the API tells of them.
 func (r *registry) showArtifact(configType, config string, layers ...string) Image {
 	r.Helper()
-	manifest := ocispec.Manifest{Versioned: specs.Versioned{SchemaVersion: 2}, Config: r.pushBlob("app", configType, []byte(config), 0)}
+	manifest := ocispec.Manifest{SchemaVersion: 2, Config: r.pushBlob("app", configType, []byte(config), 0)}
 	for i := 0; i < len(layers); i += 2 {
 		manifest.Layers = append(manifest.Layers, r.pushBlob("app", layers[i], []byte(layers[i+1]), 0))
 	}
@@ -173,7 +172,7 @@ func TestAnSBOMIsReadOnce(t *testing.T) {
 	file := r.pushBlob("app", "text/spdx+json", []byte(document), 0).Digest.String()
 	show := func() *Artifact { return r.get[Image]("/image", "repository", "app", "reference", "v1").Artifact }
 	r.putManifest("app", ocispec.Manifest{
-		Versioned: specs.Versioned{SchemaVersion: 2}, Config: r.pushBlob("app", ociConfigType, []byte(`{}`), 0),
+		SchemaVersion: 2, Config: r.pushBlob("app", ociConfigType, []byte(`{}`), 0),
 		Layers: []ocispec.Descriptor{r.pushBlob("app", "text/spdx+json", []byte(document), 0)},
 	}, ocispec.MediaTypeImageManifest, "v1")
 
@@ -199,7 +198,7 @@ func TestAnSBOMIsReadOnce(t *testing.T) {
 func TestStanding(t *testing.T) {
 	r := open(t, nil)
 	part := r.pushImage("app", []byte(`{"n":1}`), nil)
-	index := r.putManifest("app", ocispec.Index{Versioned: specs.Versioned{SchemaVersion: 2}, Manifests: []ocispec.Descriptor{part}}, ocispec.MediaTypeImageIndex, "latest", "release-1")
+	index := r.putManifest("app", ocispec.Index{SchemaVersion: 2, Manifests: []ocispec.Descriptor{part}}, ocispec.MediaTypeImageIndex, "latest", "release-1")
 	signature := olderTag(string(index.Digest), signatureSuffix)
 	r.pushImage("app", []byte(`{"n":2}`), nil, signature)
 	r.pushImage("app", []byte(`{"n":3}`), nil, "main")

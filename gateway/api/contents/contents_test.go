@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/opencontainers/image-spec/specs-go"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/atollregistry/atoll/gateway/api"
@@ -136,7 +135,7 @@ func TestTags(t *testing.T) {
 	config := []byte(`{"os":"linux","architecture":"arm64","variant":"v8"}`)
 	image := r.pushImage("app", config, []int64{1000, 20_000}, "b", "release-1")
 	r.pushImage("app", []byte(`{"os":"linux","architecture":"amd64"}`), nil, "a")
-	index := ocispec.Index{Versioned: specs.Versioned{SchemaVersion: 2}, Manifests: []ocispec.Descriptor{image, image}}
+	index := ocispec.Index{SchemaVersion: 2, Manifests: []ocispec.Descriptor{image, image}}
 	index.Manifests[0].Platform = &ocispec.Platform{OS: "linux", Architecture: "arm64"}
 	index.Manifests[1].Platform = &ocispec.Platform{OS: "unknown", Architecture: "unknown"}
 	listed := r.putManifest("app", index, ocispec.MediaTypeImageIndex, "c")

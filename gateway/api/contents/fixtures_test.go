@@ -14,7 +14,6 @@ import (
 	"testing"
 
 	"github.com/opencontainers/go-digest"
-	"github.com/opencontainers/image-spec/specs-go"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/atollregistry/atoll/consensus"
@@ -156,7 +155,7 @@ func (r *registry) putManifest(repository string, content any, mediaType string,
 // pushImage stores an image with a config, as its bytes, and layers of these sizes.
 func (r *registry) pushImage(repository string, config []byte, layers []int64, tags ...string) ocispec.Descriptor {
 	r.Helper()
-	manifest := ocispec.Manifest{Versioned: specs.Versioned{SchemaVersion: 2}, Config: r.pushBlob(repository, ocispec.MediaTypeImageConfig, config, 0)}
+	manifest := ocispec.Manifest{SchemaVersion: 2, Config: r.pushBlob(repository, ocispec.MediaTypeImageConfig, config, 0)}
 	for _, size := range layers {
 		manifest.Layers = append(manifest.Layers, r.pushBlob(repository, ocispec.MediaTypeImageLayerGzip, fmt.Appendf(nil, "layer of %d", size), size))
 	}

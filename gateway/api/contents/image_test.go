@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/opencontainers/go-digest"
-	"github.com/opencontainers/image-spec/specs-go"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/atollregistry/atoll/gateway/api"
@@ -19,7 +18,7 @@ import (
 func configOf(t testing.TB, architecture string, labels map[string]string) []byte {
 	t.Helper()
 	return encode(t, ocispec.Image{
-		Author: "ann", Platform: ocispec.Platform{OS: "linux", Architecture: architecture},
+		Author: "ann", OS: "linux", Architecture: architecture,
 		Config: ocispec.ImageConfig{
 			User: "1000", ExposedPorts: map[string]struct{}{"80/tcp": {}, "443/tcp": {}}, Env: []string{"PATH=/bin", "A=b=c"}, Entrypoint: []string{"/app"},
 			Cmd: []string{"serve"}, WorkingDir: "/srv", StopSignal: "SIGINT", Labels: labels, Volumes: map[string]struct{}{"/data": {}},
@@ -36,12 +35,12 @@ func TestImage(t *testing.T) {
 	image.Platform, arm.Platform = &ocispec.Platform{OS: "linux", Architecture: "amd64"}, &ocispec.Platform{OS: "linux", Architecture: "arm64", Variant: "v8"}
 	missing := ocispec.Descriptor{MediaType: ocispec.MediaTypeImageManifest, Digest: digest.FromString("missing"), Size: 7, Platform: &ocispec.Platform{OS: "windows", Architecture: "amd64", OSVersion: "10.0"}}
 	attestation := r.putManifest("app", ocispec.Manifest{
-		Versioned: specs.Versioned{SchemaVersion: 2}, Config: r.pushBlob("app", ocispec.MediaTypeImageConfig, []byte(`{}`), 0),
+		SchemaVersion: 2, Config: r.pushBlob("app", ocispec.MediaTypeImageConfig, []byte(`{}`), 0),
 		Layers: []ocispec.Descriptor{r.pushBlob("app", "application/vnd.in-toto+json", []byte(`{"a":1}`), 0)},
 	}, ocispec.MediaTypeImageManifest)
 	attestation.Annotations = map[string]string{referenceTypeAnnotation: "attestation-manifest", referenceDigestAnnotation: string(image.Digest)}
 	listed := r.putManifest("app", ocispec.Index{
-		Versioned: specs.Versioned{SchemaVersion: 2}, Manifests: []ocispec.Descriptor{image, arm, missing, attestation}, Annotations: map[string]string{"title": "App"},
+		SchemaVersion: 2, Manifests: []ocispec.Descriptor{image, arm, missing, attestation}, Annotations: map[string]string{"title": "App"},
 	}, ocispec.MediaTypeImageIndex, "all")
 
 	one := r.get[Image]("/image", "repository", "app", "reference", "v1")
@@ -138,7 +137,7 @@ func TestHostileConfigs(t *testing.T) {
 // TestManyPlatforms bounds what one answer has of an index whose images are as large as they may be.
 func TestManyPlatforms(t *testing.T) {
 	r := open(t, nil)
-	index := ocispec.Index{Versioned: specs.Versioned{SchemaVersion: 2}}
+	index := ocispec.Index{SchemaVersion: 2}
 	for i := range maxPlatforms + 10 {
 		config := fmt.Appendf(nil, `{"config":{"Labels":{"a":"%s"}},"n":%d}`, strings.Repeat("y", 500<<10*min(1, max(0, 40-i))), i)
 		index.Manifests = append(index.Manifests, r.pushImage("app", config, nil))
@@ -168,9 +167,9 @@ func TestHugeIndex(t *testing.T) {
 	r := open(t, nil)
 	const images, padding = 160, 130_000
 	config := r.pushBlob("team/app", ocispec.MediaTypeImageConfig, configOf(t, "amd64", nil), 0)
-	index := ocispec.Index{Versioned: specs.Versioned{SchemaVersion: 2}}
+	index := ocispec.Index{SchemaVersion: 2}
 	for i := range images {
-		image := ocispec.Manifest{Versioned: specs.Versioned{SchemaVersion: 2}, Config: config}
+		image := ocispec.Manifest{SchemaVersion: 2, Config: config}
 		image.Subject = &config // Annotations of referrers are in their records.
 		image.Annotations = map[string]string{fmt.Sprint(i): strings.Repeat("x", padding)}
 		index.Manifests = append(index.Manifests, r.putManifest("team/app", image, ocispec.MediaTypeImageManifest))
@@ -192,7 +191,7 @@ func TestHugeIndex(t *testing.T) {
 func TestManifestWithTooManyValues(t *testing.T) {
 	r := open(t, nil)
 	config := r.pushBlob("team/app", ocispec.MediaTypeImageConfig, configOf(t, "amd64", nil), 0)
-	image := ocispec.Manifest{Versioned: specs.Versioned{SchemaVersion: 2}, Config: config}
+	image := ocispec.Manifest{SchemaVersion: 2, Config: config}
 	image.Config.URLs = make([]string, maxManifestValues/2)
 	part := r.putManifest("team/app", image, ocispec.MediaTypeImageManifest)
 	index := ocispec.Index{Versioned: image.Versioned, Manifests: []ocispec.Descriptor{part, part}}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/opencontainers/image-spec/specs-go"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/atollregistry/atoll/gateway/api"
@@ -41,14 +40,14 @@ func TestReferrers(t *testing.T) {
 	empty := r.pushBlob("app", ocispec.MediaTypeEmptyJSON, []byte(`{}`), 0)
 	for i := range 5 {
 		r.putManifest("app", ocispec.Manifest{
-			Versioned: specs.Versioned{SchemaVersion: 2}, Config: empty, ArtifactType: "application/spdx+json", Subject: &image,
+			SchemaVersion: 2, Config: empty, ArtifactType: "application/spdx+json", Subject: &image,
 			Annotations: map[string]string{"n": fmt.Sprint(i)}, Layers: []ocispec.Descriptor{r.pushBlob("app", "text/spdx", []byte("0123456789"), 0)},
 		}, ocispec.MediaTypeImageManifest)
 	}
 	signature := r.pushBlob("app", "application/vnd.dev.cosign.simplesigning.v1+json", []byte(`{"critical":{}}`), 0)
 	signature.Annotations = map[string]string{"dev.cosignproject.cosign/signature": "MEUC"}
 	tag := "sha256-" + image.Digest.Encoded() + ".sig"
-	r.putManifest("app", ocispec.Manifest{Versioned: specs.Versioned{SchemaVersion: 2}, Config: empty, Layers: []ocispec.Descriptor{signature}}, ocispec.MediaTypeImageManifest, tag)
+	r.putManifest("app", ocispec.Manifest{SchemaVersion: 2, Config: empty, Layers: []ocispec.Descriptor{signature}}, ocispec.MediaTypeImageManifest, tag)
 
 	for _, named := range []string{"v1", string(image.Digest)} {
 		var kinds []string

@@ -15,7 +15,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/opencontainers/image-spec/specs-go"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/atollregistry/atoll/gateway/api"
@@ -59,7 +58,7 @@ func (r *registry) refer(subject *ocispec.Descriptor, artifactType, fileType, co
 	file := r.pushBlob("app", fileType, []byte(content), 0)
 	file.Annotations = onFile
 	r.putManifest("app", ocispec.Manifest{
-		Versioned: specs.Versioned{SchemaVersion: 2}, Config: r.pushBlob("app", ocispec.MediaTypeEmptyJSON, []byte(`{}`), 0), ArtifactType: artifactType,
+		SchemaVersion: 2, Config: r.pushBlob("app", ocispec.MediaTypeEmptyJSON, []byte(`{}`), 0), ArtifactType: artifactType,
 		Subject: subject, Layers: []ocispec.Descriptor{file}, Annotations: annotations,
 	}, ocispec.MediaTypeImageManifest)
 }
@@ -132,7 +131,7 @@ func TestChart(t *testing.T) {
 	r := open(t, nil)
 	config := r.pushBlob("app", chartType, []byte(`{"name":"shop","version":"1.2.3","appVersion":"7","description":"<b>","maintainers":[{"name":"ann"}],"dependencies":[{"name":"db","version":"1"}],"annotations":{"a":"b"}}`), 0)
 	r.putManifest("app", ocispec.Manifest{
-		Versioned: specs.Versioned{SchemaVersion: 2}, Config: config, Layers: []ocispec.Descriptor{r.pushBlob("app", "application/vnd.cncf.helm.chart.content.v1.tar+gzip", []byte("tar"), 0)},
+		SchemaVersion: 2, Config: config, Layers: []ocispec.Descriptor{r.pushBlob("app", "application/vnd.cncf.helm.chart.content.v1.tar+gzip", []byte("tar"), 0)},
 	}, ocispec.MediaTypeImageManifest, "1.2.3")
 	image := r.get[Image]("/image", "repository", "app", "reference", "1.2.3")
 	want := &Chart{Name: "shop", Version: "1.2.3", AppVersion: "7", Description: "<b>", Maintainers: []Maintainer{{Name: "ann"}}, Dependencies: []Dependency{{"db", "1"}}}

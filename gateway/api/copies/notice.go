@@ -76,7 +76,7 @@ func (r *routes) concerns(ctx context.Context, ruling *proto.Ruling, repository 
 func carried(ban *proto.Ruling, repository string) layout.CarriedBan {
 	c := layout.CarriedBan{
 		ID: ban.GetId(), Digest: ban.GetDigest(), Repositories: []string{repository}, Everywhere: ban.GetRepositories() == "**",
-		Reason: ban.GetReason(), Until: api.Time(ban.GetUntilUnixMs()), BanReach: layout.BanReach{Parts: ban.GetParts()},
+		Reason: ban.GetReason(), Until: api.Time(ban.GetUntilUnixMs()), Parts: ban.GetParts(),
 	}
 	for _, own := range ban.GetDerived() {
 		c.Layers = append(c.Layers, own.GetLayers())

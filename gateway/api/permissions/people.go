@@ -44,7 +44,7 @@ func (p People) each(visit func(person)) error {
 		return err
 	}
 	for _, name := range p.Htpasswd.Names() {
-		once(person{Subject: policy.Subject{Kind: policy.User, Name: name}, source: "password file"})
+		once(person{Kind: policy.User, Name: name, source: "password file"})
 	}
 	return p.Store.VisitLocalLastLogins(func(last *proto.LoginRecord) {
 		who := policy.Subject{Kind: policy.User, Name: last.GetName(), Groups: last.GetGroups()}

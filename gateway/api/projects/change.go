@@ -209,7 +209,7 @@ func (r *routes) describeEdited(ctx context.Context, e edit, record *proto.Proje
 	rules = rules.WithProjects(policy.Projects{}.With(policy.CompileProject(record)))
 	caller := r.standingIn(ctx, rules, e.name)
 	if !caller.knows {
-		return &Project{ProjectSummary: ProjectSummary{Name: e.name}}, nil
+		return &Project{Name: e.name}, nil
 	}
 	return r.describe(ctx, rules, record, caller)
 }

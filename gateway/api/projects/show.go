@@ -90,7 +90,7 @@ type ListProjectsInput struct {
 }
 
 func (r *routes) list(ctx context.Context, in *ListProjectsInput) (ProjectList, error) {
-	page := ProjectList{List: api.List[ProjectSummary]{Items: []ProjectSummary{}}}
+	page := ProjectList{Items: []ProjectSummary{}}
 	if err := r.Store.CatchUpForNames(ctx); err != nil {
 		return page, err
 	}

@@ -63,7 +63,7 @@ type scene struct {
 }
 
 func newScene(t *testing.T, finalLevel uint32) *scene {
-	s := &scene{t: t, hub: hub{names: map[string]string{}}}
+	s := &scene{t: t, names: map[string]string{}}
 	store, _ := membertest.OpenStore(t)
 	s.must(store.PutNode(t.Context(), &proto.Node{Id: "n1", Name: "n1"}, ""))
 	for level := metadata.OldestLevel + 1; level <= finalLevel; level++ {

@@ -11,7 +11,6 @@ import (
 	"sync"
 
 	"github.com/opencontainers/go-digest"
-	"github.com/opencontainers/image-spec/specs-go"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/atollregistry/atoll/gateway/transfer"
@@ -142,7 +141,7 @@ func (w *Writer) index(names []name) v1.Index {
 			}
 		}
 	}
-	index := v1.Index{Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: v1.MediaTypeImageIndex, Manifests: []v1.Descriptor{}}
+	index := v1.Index{SchemaVersion: 2, MediaType: v1.MediaTypeImageIndex, Manifests: []v1.Descriptor{}}
 	for _, n := range names {
 		entry := w.manifests[w.names[n]].descriptor
 		entry.Annotations = map[string]string{repositoryAnnotation: n.repository}

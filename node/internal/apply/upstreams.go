@@ -14,11 +14,13 @@ import (
 
 // upstreamOf returns an upstream as a file has it, with its password. A configfile.Secret is never written, so this serves for dumps, too.
 func upstreamOf(record *proto.Upstream) configfile.Upstream {
-	u := configfile.Upstream{URL: record.GetUrl(), Login: loginOf(record), Repositories: record.GetRepositories(), TTL: ageOf(record != nil, record.GetTtlMs())}
-	u.KeepRunning = record.GetKeepRunning()
-	u.NoWatch = record.GetNoWatch()
-	u.Limit = upstreams.FormatLimit(record.GetBytesPerSecond())
-	u.Age = configfile.Age(upstreams.AgeOf(record.GetMinAge()))
+	u := configfile.Upstream{
+		URL: record.GetUrl(), Login: loginOf(record), Repositories: record.GetRepositories(), TTL: ageOf(record != nil, record.GetTtlMs()),
+		KeepRunning: record.GetKeepRunning(),
+		NoWatch:     record.GetNoWatch(),
+		Limit:       upstreams.FormatLimit(record.GetBytesPerSecond()),
+		Age:         configfile.Age(upstreams.AgeOf(record.GetMinAge())),
+	}
 	if record.GetDefault() || record.GetName() == upstream.Hub {
 		u.Default = new(record.GetDefault())
 	}

@@ -140,10 +140,10 @@ func addUnread(result *Result, contents *packages.Contents) {
 }
 
 func newResult(contents *packages.Contents) *Result {
-	return &Result{Report: vulnerabilities.Report{
+	return &Result{
 		Repository: contents.Repository, Digest: contents.Digest,
 		Findings: []vulnerabilities.Finding{}, Suppressed: []vulnerabilities.Finding{}, NotCovered: []vulnerabilities.Gap{},
-	}}
+	}
 }
 
 // without returns the answer for an image that can't be compared, since a feed or one of its tables can't be had.

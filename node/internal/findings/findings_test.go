@@ -142,7 +142,7 @@ func TestAnIgnoredStatementSaysWhy(t *testing.T) {
 		}
 		result := newResult(&packages.Contents{Digest: imageDigest})
 		result.Findings = []vulnerabilities.Finding{{ID: "CVE-1", Package: "a", Version: "1"}}
-		result.suppress(map[string][]said{"CVE-1": {{&statements[0], trust.Attestation{Signature: trust.Signature{Subject: imageDigest}}}}})
+		result.suppress(map[string][]said{"CVE-1": {{&statements[0], trust.Attestation{Subject: imageDigest}}}})
 		if result.explainMissed(); len(result.Notes) != 1 || !strings.Contains(result.Notes[0], want) {
 			t.Errorf("%s: got %q", fields, result.Notes)
 		}

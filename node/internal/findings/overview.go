@@ -26,7 +26,7 @@ func (f *Finder) Overviews(ctx context.Context, repository string, manifests []*
 	if err != nil {
 		return nil
 	}
-	l := lister{look: look{Finder: f, by: by, statements: true}, repository: repository, compareUntil: time.Now().Add(listCompareTime)}
+	l := lister{Finder: f, by: by, statements: true, repository: repository, compareUntil: time.Now().Add(listCompareTime)}
 	overviews := map[string]*vulnerabilities.Overview{}
 	for _, manifest := range manifests {
 		if overviews[manifest.GetDigest()] == nil {

@@ -34,7 +34,7 @@ func (f *Finder) search(ctx context.Context, query inventory.Query, id string, a
 	if by == nil {
 		return &vulnerabilities.Search{Items: []vulnerabilities.Affected{}, Coverage: vulnerabilities.Coverage{Reason: reason}}, err
 	}
-	s := &searcher{look: look{Finder: f, by: by}, id: id, items: []vulnerabilities.Affected{}}
+	s := &searcher{Finder: f, by: by, id: id, items: []vulnerabilities.Affected{}}
 	page, err := f.Inventory.Search(ctx, query, asked, s.lookInto)
 	if err != nil {
 		return nil, err

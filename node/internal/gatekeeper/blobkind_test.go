@@ -64,8 +64,7 @@ func TestEvidenceIsKnownByItsBlobs(t *testing.T) {
 		"a script that ends in a table": {"{" + feed + "}", []string{"#!/bin/sh\n" + table}, false},
 	} {
 		run(t, name, requireSignature, func(f *fixture) {
-			manifest := v1.Manifest{Config: f.Blob(app, "application/octet-stream", test.config)}
-			manifest.SchemaVersion = 2
+			manifest := v1.Manifest{Config: f.Blob(app, "application/octet-stream", test.config), SchemaVersion: 2}
 			for _, layer := range test.layers {
 				manifest.Layers = append(manifest.Layers, f.Blob(app, v1.MediaTypeImageLayer, layer))
 			}
@@ -108,8 +107,10 @@ func TestACompiledFeedIsEvidence(t *testing.T) {
 
 func TestAProgramWithTheTypeOfAnSBOM(t *testing.T) {
 	run(t, "is no evidence", requireSignature, func(f *fixture) {
-		manifest := v1.Manifest{Config: f.Blob(app, v1.MediaTypeEmptyJSON, "{}"), Layers: []v1.Descriptor{f.Blob(app, "application/spdx+json", "\x7fELF")}}
-		manifest.SchemaVersion = 2
+		manifest := v1.Manifest{
+			Config: f.Blob(app, v1.MediaTypeEmptyJSON, "{}"), Layers: []v1.Descriptor{f.Blob(app, "application/spdx+json", "\x7fELF")},
+			SchemaVersion: 2,
+		}
 		content, err := json.Marshal(manifest)
 		f.Must(err)
 		f.expectEvidence(content, false)

@@ -107,14 +107,14 @@ func (f *fixture) setKey(key string) {
 // signed returns the facts of a manifest that has a signature of subject, which is itself or its index.
 func (f *fixture) signed(subject v1.Descriptor) facts {
 	signature := trust.Signature{Signer: "release", Revision: f.Store.LocalSigner("release").GetRevision(), Subject: subject.Digest.String()}
-	return facts{Result: trust.Result{Signatures: []trust.Signature{signature}}}
+	return facts{Signatures: []trust.Signature{signature}}
 }
 
 func (f *fixture) sign(image v1.Descriptor) { f.set(image, f.signed(image)) }
 
 func (f *fixture) attest(image v1.Descriptor, predicateType string) {
 	attestation := trust.Attestation{Signature: f.signed(image).Signatures[0], PredicateType: predicateType}
-	f.set(image, facts{Result: trust.Result{Attestations: []trust.Attestation{attestation}}})
+	f.set(image, facts{Attestations: []trust.Attestation{attestation}})
 }
 
 // attach pushes a referrer of the image, with a layer that claims to be a signature.

@@ -13,7 +13,6 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/metadata/gate"
-	"github.com/atollregistry/atoll/node/internal/trust"
 )
 
 func TestFirstPull(t *testing.T) {
@@ -106,7 +105,7 @@ func TestWithoutQuorum(t *testing.T) {
 }
 
 func TestWaitingForAVerdict(t *testing.T) {
-	incomplete := facts{Result: trust.Result{Incomplete: true}}
+	incomplete := facts{Incomplete: true}
 	run(t, "pulls share one verdict, which goes on without them", requireClean, func(f *fixture) {
 		f.set(f.image, facts{delay: time.Minute})
 		began := time.Now()

@@ -173,7 +173,7 @@ func (s *step) setRole(a *account, project, role string) {
 }
 
 func (s *step) changeVisibility() {
-	in := projects.ChangeProjectInput{Name: s.dice.oneOf(projectNames...), Trial: projects.Trial{DryRun: s.chance(20)}}
+	in := projects.ChangeProjectInput{Name: s.dice.oneOf(projectNames...), DryRun: s.chance(20)}
 	visibility := s.dice.oneOf("private", "private", "internal", "public")
 	in.Body.Visibility = &visibility
 	c := s.member(in.Name, "owner")
@@ -222,7 +222,7 @@ func (s *step) replaceSecret() {
 	}
 	c := s.operator(s.primary)
 	password := access.Secret(s.name("a long enough password "))
-	in := access.ChangeAccountInput{Named: access.Named{Name: a.name}, Body: access.AccountChange{Kind: a.kind}}
+	in := access.ChangeAccountInput{Name: a.name, Body: access.AccountChange{Kind: a.kind}}
 	_, err := s.changeSecrets(a, c, a.logins, func() (access.Secret, error) {
 		switch {
 		case a.kind == access.KindRobot:

@@ -89,10 +89,10 @@ var settingKinds = []kind{
 		return api.WithBody(configfile.ApplyRequest{Files: []configfile.ConfigSource{{Name: "site.yaml", Text: text}}, DryRun: s.chance(30), Unattended: s.chance(50)})
 	}),
 	chore(2, projects.AddProject, func(s *step) projects.AddProjectInput {
-		return projects.AddProjectInput{Trial: projects.Trial{DryRun: s.chance(30)}, Body: projects.NewProject{Name: scratchProject}}
+		return projects.AddProjectInput{DryRun: s.chance(30), Body: projects.NewProject{Name: scratchProject}}
 	}),
 	chore(2, projects.RemoveProject, func(s *step) projects.RemoveProjectInput {
-		return projects.RemoveProjectInput{Name: scratchProject, Trial: projects.Trial{DryRun: s.chance(30)}}
+		return projects.RemoveProjectInput{Name: scratchProject, DryRun: s.chance(30)}
 	}),
 	chore(1, space.PreviewPolicyTags, always(space.PreviewPolicyTagsInput{
 		Body: space.DraftPolicy{Text: `{rules: [], retention: [{repositories: ["**"], keep: {newest: 1}}]}`, Pattern: "**"},
@@ -104,7 +104,7 @@ var settingKinds = []kind{
 	}),
 	chore(1, gates.AddException, always(api.WithBody(gates.NewRuling{Repositories: "red/**", Reason: "it lifts no ban", TTLSeconds: 120}))),
 	chore(2, signers.AddSigner, func(*step) api.Body[signers.NewSigner] {
-		return api.WithBody(signers.NewSigner{Name: "release", SignerSettings: signers.SignerSettings{Key: signtest.NewKey().PEM}})
+		return api.WithBody(signers.NewSigner{Name: "release", Key: signtest.NewKey().PEM})
 	}),
 	chore(1, signers.ChangeSigner, func(s *step) signers.ChangeSignerInput {
 		return signers.ChangeSignerInput{Name: "release", Body: signers.SignerSettings{Key: signtest.NewKey().PEM, DryRun: s.chance(30)}}

@@ -30,7 +30,7 @@ var edgeKinds = []kind{
 		return edges.WarmInput{Group: edgeGroup, Body: edges.NewWarmImage{Repository: s.dice.oneOf(repositories...), Reference: "latest"}}
 	}),
 	chore(2, edges.StopWarming, func(s *step) edges.ImageQuery {
-		return edges.ImageQuery{NamedGroup: edges.NamedGroup{Group: edgeGroup}, Repository: s.dice.oneOf(repositories...), Reference: "latest"}
+		return edges.ImageQuery{Group: edgeGroup, Repository: s.dice.oneOf(repositories...), Reference: "latest"}
 	}),
 	chore(2, edges.SetWarmRule, always(edges.SetWarmRuleInput{Group: edgeGroup, Body: edges.WarmRule{Repositories: "red/**", Tags: "*", Newest: 2}})),
 	chore(1, edges.RemoveWarmRule, always(edges.RemoveWarmRuleInput{Group: edgeGroup, Repositories: "red/**", Tags: "*"})),

@@ -11,7 +11,6 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
-	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/node/operator"
 )
@@ -111,7 +110,7 @@ func (v view) isReportedBroken(c registryClient, i *image) bool {
 	if err != nil || status.Health == operator.HealthLosing || strings.Contains(strings.Join(status.Problems, "\n"), c.repository) {
 		return true
 	}
-	tags, _ := v.world.call(bySocket(c.at), contents.ListTags, contents.ListTagsInput{Repository: c.repository, Page: api.Page{Limit: 1000}})
+	tags, _ := v.world.call(bySocket(c.at), contents.ListTags, contents.ListTagsInput{Repository: c.repository, Limit: 1000})
 	return !slices.ContainsFunc(tags.Items, func(tag contents.Tag) bool { return tag.Digest == i.digest && !tag.Broken })
 }
 

@@ -102,7 +102,7 @@ func (s *step) copyImage() {
 		return
 	}
 	c := s.member(to, "developer")
-	in := copies.CopyImageInput{OfImage: copies.OfImage{Repository: from.scope, Reference: from.name}, To: to, Tag: tag}
+	in := copies.CopyImageInput{Repository: from.scope, Reference: from.name, To: to, Tag: tag}
 	v := s.viewOf(c.at.site)
 	family := s.begin(key{ofFamily, to, from.name}, partial)
 	err := s.tagAs(c, to, tag, s.images[from.name], s.request(c, copies.CopyImage, in))
@@ -184,7 +184,7 @@ func (s *step) deleteStored(stored key, fate string) {
 
 // deleteForGood believes an answer that spares a part for a push or for a tag of its own, which the ledger does not follow.
 func (s *step) deleteForGood(c caller, family *write) error {
-	in := contents.DeleteAndReportInput{Repository: family.scope, Reference: family.name, ForGood: contents.ForGood{Forever: true}}
+	in := contents.DeleteAndReportInput{Repository: family.scope, Reference: family.name, Forever: true}
 	report, err := s.world.call(c, contents.DeleteAndReport, in)
 	for _, spared := range report.Spared {
 		s.tell("%s", spared.Sentence())
@@ -232,7 +232,7 @@ func (s *step) changeRepository(repository, fate string, send func(caller) func(
 
 func (s *step) deleteRepository() {
 	fate := s.dice.oneOf(inHistory, inHistory, gone)
-	in := contents.DeleteRepositoryInput{Repository: s.dice.oneOf("blue/tool", "blue/tool", "blue/app"), ForGood: contents.ForGood{Forever: fate == gone}}
+	in := contents.DeleteRepositoryInput{Repository: s.dice.oneOf("blue/tool", "blue/tool", "blue/app"), Forever: fate == gone}
 	send := func(c caller) func() error { return s.request(c, contents.DeleteRepository, in) }
 	s.changeRepository(in.Repository, fate, send, func(v view, cause *write, k key) {
 		switch {

@@ -56,8 +56,9 @@ var upstreamKinds = []kind{
 
 var mirrorKinds = []kind{
 	chore(5, mirrors.AddMirror, func(s *step) api.Body[mirrors.NewMirror] {
-		added := mirrors.NewMirror{Name: drawMirror(s).Name}
-		added.MirrorSettings = mirrors.MirrorSettings{CA: s.ca, Prefix: new("mirrored/"), Every: "1m", Delete: new(s.chance(50))}
+		added := mirrors.NewMirror{
+			Name: drawMirror(s).Name, CA: s.ca, Prefix: new("mirrored/"), Every: "1m", Delete: new(s.chance(50)),
+		}
 		if added.Name == "in" {
 			added.From = s.hubURL()
 			added.Repositories = []string{hubRepository}
@@ -80,7 +81,7 @@ var mirrorKinds = []kind{
 var webhookKinds = []kind{
 	chore(4, webhooks.AddWebhook, func(s *step) api.Body[webhooks.NewWebhook] {
 		s.startService()
-		return api.WithBody(webhooks.NewWebhook{Name: theWebhook.Name, WebhookSettings: webhooks.WebhookSettings{URL: serviceURL + "/hook", CA: s.ca}})
+		return api.WithBody(webhooks.NewWebhook{Name: theWebhook.Name, URL: serviceURL + "/hook", CA: s.ca})
 	}),
 	chore(1, webhooks.ChangeWebhook, func(s *step) webhooks.ChangeWebhookInput {
 		return webhooks.ChangeWebhookInput{Named: theWebhook, Body: webhooks.WebhookSettings{Actions: s.dice.oneOf([]string{"push"}, []string{"push", "pull"})}}

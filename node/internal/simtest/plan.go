@@ -133,7 +133,7 @@ func (s *step) name(prefix string) string {
 // unplanned returns a step for the setup, the watch or the closing checks.
 func (w *world) unplanned(name string) *step {
 	w.serial++
-	return &step{world: w, dice: newDice(0, uint64(w.serial)), planned: planned{kind: kind{name: name}}}
+	return &step{world: w, dice: newDice(0, uint64(w.serial)), kind: kind{name: name}}
 }
 
 // run takes the steps of a seed, or only those with some numbers. The pauses of the others stay.

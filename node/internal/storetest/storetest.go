@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/opencontainers/go-digest"
-	"github.com/opencontainers/image-spec/specs-go"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/atollregistry/atoll/gateway/manifests"
@@ -105,7 +104,7 @@ func (r *Registry) Manifest(repository string, manifest v1.Manifest, tags ...str
 // Index pushes an index.
 func (r *Registry) Index(repository string, parts ...v1.Descriptor) v1.Descriptor {
 	r.t.Helper()
-	return r.put(repository, v1.MediaTypeImageIndex, v1.Index{Versioned: specs.Versioned{SchemaVersion: 2}, Manifests: parts}, nil)
+	return r.put(repository, v1.MediaTypeImageIndex, v1.Index{SchemaVersion: 2, Manifests: parts}, nil)
 }
 
 func (r *Registry) put(repository, mediaType string, document any, tags []string) v1.Descriptor {

@@ -20,7 +20,7 @@ func (a *delayAccount) waitOut(s sample) (waited time.Duration) {
 }
 
 func accountWith(clusterRate float64) *delayAccount {
-	return &delayAccount{gauge: gauge{measured: clusterRate}}
+	return &delayAccount{measured: clusterRate}
 }
 
 // inChain returns a sample of an edge that gets so many bytes a second, in a swarm that has seen hostRate.

@@ -55,7 +55,7 @@ type planner struct {
 // plan returns the command that brings the timeline up to date; nil if it is.
 func plan(stored metadata.Timeline, seen sight) *proto.PutTimeline {
 	p := &planner{
-		sight: seen, draft: draft{stored: stored.Entries, held: map[topic]bool{}}, old: stored.Basis,
+		sight: seen, stored: stored.Entries, held: map[topic]bool{}, old: stored.Basis,
 		next: &proto.TimelineBasis{Revision: stored.Basis.Revision, Term: seen.term, Leader: seen.leader, Level: seen.level, Addresses: map[string]string{}},
 	}
 	outage := p.outage()

@@ -230,7 +230,7 @@ func (v *Verifier) Statement(ctx context.Context, repository string, a Attestati
 	if a.Format == FormatBuildKit {
 		return content, nil
 	}
-	parsed, err := parseCosign(&evidence{descriptor: descriptor{MediaType: envelopeType}, from: a.Signature}, content)
+	parsed, err := parseCosign(&evidence{MediaType: envelopeType, from: a.Signature}, content)
 	if err != nil || sha256.Sum256(parsed.payload) != a.statement {
 		return nil, errors.Join(fmt.Errorf("blob %s does not hold the statement that was verified", a.Layer), err)
 	}

@@ -8,14 +8,13 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/operator/trail"
 	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
 func TestEndLogins(t *testing.T) {
 	d := openDesk(t)
-	o := &Access{Trail: trail.Trail{Log: zerolog.Nop()}, Store: d.store, External: ExternalIdentitiesOf(settings.AuthConfig{
+	o := &Access{Log: zerolog.Nop(), Store: d.store, External: ExternalIdentitiesOf(settings.AuthConfig{
 		Issuers: []settings.IssuerConfig{{Prefix: "sso:"}}, LDAP: settings.LDAPConfig{URL: []string{"ldaps://ldap.example.com"}, Prefix: "ldap:"},
 	})}
 	for _, subject := range []string{"user:sso:bob", "user:old:eve"} { // the issuer of one is no longer configured

@@ -16,7 +16,6 @@ import (
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/membertest"
-	"github.com/atollregistry/atoll/node/operator/trail"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -37,7 +36,7 @@ func openDesk(t *testing.T) *desk {
 		t.Fatal(err)
 	}
 	written := &bytes.Buffer{}
-	o := &Access{Trail: trail.Trail{Log: zerolog.New(zerolog.SyncWriter(written))}, Store: store, Now: time.Now}
+	o := &Access{Log: zerolog.New(zerolog.SyncWriter(written)), Store: store, Now: time.Now}
 	a := api.New(api.Config{Policy: store.LocalPolicy})
 	o.Register(a)
 	o.RegisterOwn(a)

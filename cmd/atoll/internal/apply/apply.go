@@ -159,11 +159,12 @@ func (o *options) send(ctx context.Context, request configfile.ApplyRequest) (*c
 
 func printDifference(out, errs io.Writer, result *configfile.ApplyResult) {
 	for _, change := range result.Changes {
-		text := cli.OneLine(change.String()) + "\n"
+		var text strings.Builder
+		text.WriteString(cli.OneLine(change.String()) + "\n")
 		for _, detail := range change.Details {
-			text += "    " + cli.OneLine(detail) + "\n"
+			text.WriteString("    " + cli.OneLine(detail) + "\n")
 		}
-		fmt.Fprint(out, text)
+		fmt.Fprint(out, text.String())
 	}
 	cli.PrintWarnings(errs, result.Warnings)
 }

@@ -90,7 +90,7 @@ func Fill(ctx context.Context, cluster Cluster) (publicKey []byte, err error) {
 		do   func(context.Context) error
 	}{
 		{"add the signer", func(ctx context.Context) error {
-			signer := signers.NewSigner{Name: "release", SignerSettings: signers.SignerSettings{Key: string(publicKey)}}
+			signer := signers.NewSigner{Name: "release", Key: string(publicKey)}
 			return signers.AddSigner.Request(api.WithBody(signer)).Send(ctx, f.operate, nil)
 		}},
 		{"load advisories", f.loadAdvisories},

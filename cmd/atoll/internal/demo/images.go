@@ -137,7 +137,7 @@ func (b build) revision() string {
 // image returns the config and the layers for a platform.
 func (b build) image(architecture string, now time.Time) (config ocispec.Image, layers []blob) {
 	name := path.Base(b.repository)
-	config = ocispec.Image{Created: &now, Platform: ocispec.Platform{OS: "linux", Architecture: architecture}, RootFS: ocispec.RootFS{Type: "layers"}}
+	config = ocispec.Image{Created: &now, OS: "linux", Architecture: architecture, RootFS: ocispec.RootFS{Type: "layers"}}
 	config.Config = ocispec.ImageConfig{Env: []string{"PATH=/usr/local/bin:/usr/bin:/bin", "TZ=UTC"}, Labels: map[string]string{
 		ocispec.AnnotationTitle: name, ocispec.AnnotationDescription: b.description, ocispec.AnnotationVersion: b.tags[0],
 		ocispec.AnnotationSource: b.source(), ocispec.AnnotationRevision: b.revision(),

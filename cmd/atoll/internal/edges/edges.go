@@ -67,7 +67,7 @@ func newListCommand() *cobra.Command {
 		Example: "  atoll edge list --group gpu",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			all := []edges.Edge{}
-			for query := (edges.ListEdgesInput{Group: t.group, Page: api.Page{Limit: 1000}}); ; {
+			for query := (edges.ListEdgesInput{Group: t.group, Limit: 1000}); ; {
 				page, err := cli.Run(cmd, edges.ListEdges, query)
 				if err != nil {
 					return err

@@ -57,7 +57,7 @@ func await(cmd *cobra.Command, t target, image *edges.WarmImage, timeout time.Du
 func follow(cmd *cobra.Command, t target, image *edges.WarmImage, deadline time.Time) (last *edges.WarmProgress, counted bool, err error) {
 	bar := newBar(cmd.ErrOrStderr())
 	defer bar.clear()
-	query := edges.ImageQuery{NamedGroup: edges.NamedGroup{Group: t.group}, Repository: image.Repository, Reference: image.Digest}
+	query := edges.ImageQuery{Group: t.group, Repository: image.Repository, Reference: image.Digest}
 	// When a node dies, its edges are missing from the count until they have reported to another.
 	most, whole := 0, time.Now()
 	for poll := 1; ; poll++ {

@@ -94,7 +94,7 @@ func newStopCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			in := edges.ImageQuery{NamedGroup: edges.NamedGroup{Group: t.group}, Repository: named.Repository, Reference: named.Reference}
+			in := edges.ImageQuery{Group: t.group, Repository: named.Repository, Reference: named.Reference}
 			image, err := ask(cmd, t, edges.StopWarming, in)
 			if err != nil {
 				return err

@@ -115,33 +115,34 @@ can end with it.`,
 }
 
 func printVerdict(w io.Writer, v *gates.GateVerdict) error {
-	text := fmt.Sprintf("%s@%s: %s\n", v.Repository, v.Digest, gates.StateWords(v.State))
+	var text strings.Builder
+	fmt.Fprintf(&text, "%s@%s: %s\n", v.Repository, v.Digest, gates.StateWords(v.State))
 	if v.BannedPlatform != "" {
-		text += "  on its platform " + v.BannedPlatform + "\n"
+		text.WriteString("  on its platform " + v.BannedPlatform + "\n")
 	}
 	if v.Ban != nil {
-		text += "  " + describeRuling("ban", v.Ban) + "\n"
+		text.WriteString("  " + describeRuling("ban", v.Ban) + "\n")
 	}
 	for _, g := range v.Gates {
-		text += fmt.Sprintf("  %s (%s): %s\n    requires: %s\n", g.Name, g.Mode, gates.StateWords(g.State), cli.OneLine(strings.Join(g.Requirements(), "; ")))
+		fmt.Fprintf(&text, "  %s (%s): %s\n    requires: %s\n", g.Name, g.Mode, gates.StateWords(g.State), cli.OneLine(strings.Join(g.Requirements(), "; ")))
 		for _, reason := range slices.Concat(g.Reasons, g.Statements) {
-			text += "    " + cli.OneLine(reason) + "\n"
+			text.WriteString("    " + cli.OneLine(reason) + "\n")
 		}
 		if g.Exception != nil {
-			text += "    " + describeRuling("exception", g.Exception) + "\n"
+			text.WriteString("    " + describeRuling("exception", g.Exception) + "\n")
 		}
 	}
 	for _, digest := range v.Unexamined {
-		text += "  not examined until its first pull: " + digest + "\n"
+		text.WriteString("  not examined until its first pull: " + digest + "\n")
 	}
 	if v.Admitted != nil && v.State == gates.StateAdmitted {
-		text += "  admitted " + date(v.Admitted)
+		text.WriteString("  admitted " + date(v.Admitted))
 		if len(v.Signers) > 0 {
-			text += ", relying on " + strings.Join(v.Signers, ", ")
+			text.WriteString(", relying on " + strings.Join(v.Signers, ", "))
 		}
-		text += "\n"
+		text.WriteString("\n")
 	}
-	_, err := io.WriteString(w, text)
+	_, err := io.WriteString(w, text.String())
 	return err
 }
 
@@ -155,7 +156,7 @@ first pusher, or a holder of the permission bypass-gates.`,
 		PreRunE: imagename.InLastArgument(reference.ToLook),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			all := &gates.GateReport{Images: []gates.RefusedImage{}, Exemptions: []gates.Exemption{}}
-			for query := (gates.ReportGatesInput{Repositories: cmp.Or(args...), Page: api.Page{Limit: 1000}}); ; {
+			for query := (gates.ReportGatesInput{Repositories: cmp.Or(args...), Limit: 1000}); ; {
 				page, err := cli.Run(cmd, gates.ReportGates, query)
 				if err != nil {
 					return err

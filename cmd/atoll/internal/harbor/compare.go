@@ -56,7 +56,7 @@ type comparer struct {
 
 // Compare reads both sites, and changes neither. storage may be nil.
 func (c *Client) Compare(ctx context.Context, cluster Cluster, options Options, storage transfer.Files) (_ *Comparison, err error) {
-	k := &comparer{Comparison: Comparison{Differences: []Difference{}, Notes: []Note{}}, cluster: cluster}
+	k := &comparer{Differences: []Difference{}, Notes: []Note{}, cluster: cluster}
 	if k.actual, err = cluster.configuration(ctx); err != nil {
 		return nil, err
 	}

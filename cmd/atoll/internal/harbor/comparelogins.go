@@ -7,7 +7,6 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/consensus/brief"
-	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/socket"
@@ -15,7 +14,7 @@ import (
 
 // compareLogins checks that those who have equal permissions can also log in, and that they must.
 func (k *comparer) compareLogins(ctx context.Context) error {
-	some, err := cli.Do(ctx, k.cluster.Data, contents.ListRepositories, contents.ListRepositoriesInput{Page: api.Page{Limit: 1}})
+	some, err := cli.Do(ctx, k.cluster.Data, contents.ListRepositories, contents.ListRepositoriesInput{Limit: 1})
 	if err != nil {
 		return err
 	}

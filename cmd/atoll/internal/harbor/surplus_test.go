@@ -14,7 +14,7 @@ import (
 func storedAs(text string) (stored []contents.StoredManifest) {
 	for entry := range strings.SplitSeq(text, ",") {
 		var m contents.StoredManifest
-		for _, word := range strings.Fields(entry) {
+		for word := range strings.FieldsSeq(entry) {
 			switch name, own := strings.CutSuffix(word, "!"); word[0] {
 			case ':':
 				m.Tags = append(m.Tags, contents.StoredTag{Name: name[1:], Imported: !own})

@@ -28,7 +28,7 @@ func newMemberAddCommand() *cobra.Command {
 				return errors.New("say what the member may do, with --role reader, developer, maintainer or owner")
 			}
 			in := projects.PutMemberInput{
-				Name: args[0], OwnerConfirmation: projects.OwnerConfirmation{WithoutOwner: withoutOwner},
+				Name: args[0], WithoutOwner: withoutOwner,
 				Body: projects.Member{Subject: args[1], Role: role},
 			}
 			answer, err := cli.Run(cmd, projects.PutMember, in)
@@ -61,7 +61,7 @@ func newMemberRemoveCommand() *cobra.Command {
 		Example: "  atoll project member remove payments user:sam", Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			in := projects.RemoveMemberInput{
-				Name: args[0], Subject: args[1], OwnerConfirmation: projects.OwnerConfirmation{WithoutOwner: withoutOwner},
+				Name: args[0], Subject: args[1], WithoutOwner: withoutOwner,
 			}
 			answer, err := cli.Run(cmd, projects.RemoveMember, in)
 			if err != nil {

@@ -43,8 +43,8 @@ the whole project:
 			if _, err := policy.ParseProjectRules(args[0], []byte(text)); err != nil {
 				return fmt.Errorf("%s: %w", args[1], err)
 			}
-			change := projects.ProjectChange{ProjectSettings: projects.ProjectSettings{Rules: &text}, StopImages: stopImages}
-			in := projects.ChangeProjectInput{Name: args[0], Trial: projects.Trial{DryRun: dryRun}, Body: change}
+			change := projects.ProjectChange{Rules: &text, StopImages: stopImages}
+			in := projects.ChangeProjectInput{Name: args[0], DryRun: dryRun, Body: change}
 			answer, err := rules.ChangeProject(cmd, in)
 			switch {
 			case err != nil:

@@ -43,12 +43,13 @@ func templateOf(image string) core.PodTemplateSpec {
 func kubectlList() string {
 	kind := func(name string) meta.TypeMeta { return meta.TypeMeta{Kind: name} }
 	named := meta.ObjectMeta{Namespace: "shop", Name: "web"}
-	pod := core.Pod{TypeMeta: kind("Pod"), ObjectMeta: meta.ObjectMeta{
+	pod := core.Pod{
+		TypeMeta:  kind("Pod"),
 		Namespace: "shop", Name: "web-5d-x", Labels: map[string]string{"pod-template-hash": "5d"}, OwnerReferences: []meta.OwnerReference{{Kind: "ReplicaSet", Name: "web-5d"}},
-	}}
+	}
 	pod.Spec = core.PodSpec{
 		Containers: []core.Container{{Name: "web", Image: "r.example/web:1"}, {Name: "typo", Image: "Not Valid"}}, InitContainers: []core.Container{{Name: "init", Image: "init"}},
-		Volumes: []core.Volume{{}, {VolumeSource: core.VolumeSource{Image: &core.ImageVolumeSource{Reference: "model:2"}}}},
+		Volumes: []core.Volume{{}, {Image: &core.ImageVolumeSource{Reference: "model:2"}}},
 	}
 	volume := core.VolumeMountStatus{VolumeStatus: &core.VolumeStatus{Image: &core.ImageVolumeStatus{ImageRef: "model@$B"}}}
 	pod.Status.ContainerStatuses = []core.ContainerStatus{{Name: "web", ImageID: "docker-pullable://r.example/web@$A", VolumeMounts: []core.VolumeMountStatus{volume}}}
@@ -60,7 +61,7 @@ func kubectlList() string {
 		apps.StatefulSet{TypeMeta: kind("StatefulSet"), ObjectMeta: named, Spec: apps.StatefulSetSpec{Template: templateOf("db")}},
 		apps.DaemonSet{TypeMeta: kind("DaemonSet"), ObjectMeta: named, Spec: apps.DaemonSetSpec{Template: templateOf("db")}},
 		batch.CronJob{TypeMeta: kind("CronJob"), ObjectMeta: named, Spec: batch.CronJobSpec{JobTemplate: batch.JobTemplateSpec{Spec: job}}},
-		batch.Job{TypeMeta: kind("Job"), ObjectMeta: meta.ObjectMeta{Namespace: "shop", Name: "web-29000000"}, Spec: job},
+		batch.Job{TypeMeta: kind("Job"), Namespace: "shop", Name: "web-29000000", Spec: job},
 	}})
 }
 
@@ -73,7 +74,7 @@ nightly||0|shop/cronjob/web
 other@$B||0|shop/deployment/web
 r.example/web:1||0|shop/deployment/web
 r.example/web@$A||0|shop/deployment/web`},
-	"one pod": {encoded(core.Pod{TypeMeta: meta.TypeMeta{Kind: "Pod"}, ObjectMeta: meta.ObjectMeta{Name: "a"}, Spec: templateOf("web").Spec}), "web||0|pod/a"},
+	"one pod": {encoded(core.Pod{Kind: "Pod", Name: "a", Spec: templateOf("web").Spec}), "web||0|pod/a"},
 	"docker inspect": {
 		`[{"Name":"/web","Image":"$A","Config":{"Image":"web:1"},"Mounts":[{"Type":"image","Name":"model","Source":"/var"}]},
 		{"Name":"/id","Image":"$B","Config":{"Image":"bbbbbbbbbbbb"}}]`, "|$B|0|id\nmodel||0|web\nweb:1|$A|0|web",
@@ -122,7 +123,7 @@ func TestNoPartPassesForTheWhole(t *testing.T) {
 		}
 	}
 	for _, text := range []string{
-		encoded(core.PodList{ListMeta: meta.ListMeta{Continue: "next"}}), encoded(meta.Status{TypeMeta: meta.TypeMeta{Kind: "Status"}, Status: "Failure"}),
+		encoded(core.PodList{Continue: "next"}), encoded(meta.Status{Kind: "Status", Status: "Failure"}),
 		`{}`, `{"Image":"web:1","Names":"web"}`, `[{"RepoTags":["web:1"],"Config":{}}]`, "[]\nError: No such object\n", "apiVersion: v1\n", "web:1\rweb:2\r\n",
 		"shop/web:1 shop/web:2\n",
 	} {
@@ -136,10 +137,10 @@ func TestKubernetesIsListedWhole(t *testing.T) {
 	var forbidden atomic.Bool
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		page := r.URL.Query().Get("continue")
-		list := apps.DeploymentList{TypeMeta: meta.TypeMeta{Kind: "DeploymentList"}}
+		list := apps.DeploymentList{Kind: "DeploymentList"}
 		if path.Base(r.URL.Path) == "deployments" {
 			list.Continue = map[string]string{"": "2"}[page]
-			list.Items = []apps.Deployment{{ObjectMeta: meta.ObjectMeta{Name: "web"}, Spec: apps.DeploymentSpec{Template: templateOf("web" + page)}}}
+			list.Items = []apps.Deployment{{Name: "web", Spec: apps.DeploymentSpec{Template: templateOf("web" + page)}}}
 		}
 		if r.Header.Get("Authorization") != "Bearer token" || forbidden.Load() && page != "" {
 			w.WriteHeader(http.StatusForbidden)

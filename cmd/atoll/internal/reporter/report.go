@@ -50,7 +50,7 @@ of images and places are sent. No rule deletes these images until they leave the
 				return fmt.Errorf("%w; nothing was reported", errOverfull)
 			}
 			cli.PrintWarnings(cmd.ErrOrStderr(), list.warnings())
-			answer, err := f.send(cmd, running.ReportInput{OfReporter: running.OfReporter{Name: args[0]}, Body: report})
+			answer, err := f.send(cmd, running.ReportInput{Name: args[0], Body: report})
 			if err != nil {
 				return err
 			}

@@ -61,11 +61,11 @@ func askCluster(t *testing.T, lists map[string]any, otherwise int) (*list, error
 func TestKubernetesReportsRollbackTargetsAndPauseImages(t *testing.T) {
 	revision := func(hash string, replicas int32) apps.ReplicaSet {
 		return apps.ReplicaSet{
-			ObjectMeta: meta.ObjectMeta{Namespace: "shop", Name: "web-" + hash, Labels: map[string]string{"pod-template-hash": hash}},
-			Spec:       apps.ReplicaSetSpec{Replicas: &replicas, Template: templateOf("web:" + hash)},
+			Namespace: "shop", Name: "web-" + hash, Labels: map[string]string{"pod-template-hash": hash},
+			Spec: apps.ReplicaSetSpec{Replicas: &replicas, Template: templateOf("web:" + hash)},
 		}
 	}
-	node := core.Node{ObjectMeta: meta.ObjectMeta{Name: "n1"}, Status: core.NodeStatus{Images: []core.ContainerImage{
+	node := core.Node{Name: "n1", Status: core.NodeStatus{Images: []core.ContainerImage{
 		{Names: []string{"pause.example/pause/idle:1", "r.example/menopause:1"}},
 		{Names: []string{expand("registry.k8s.io/pause@$A"), "registry.k8s.io/pause:3.10"}},
 		{Names: []string{"docker.io/rancher/mirrored-pause:3.6"}},

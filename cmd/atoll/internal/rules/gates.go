@@ -90,7 +90,7 @@ func gateEffects(cmd *cobra.Command, _ *ruleSet, _, pattern string) ([]string, e
 	if dryRun, _ := cmd.Flags().GetBool("dry-run"); dryRun { // Each command has the flag.
 		return []string{"only images in use were tried: add the gate with --mode report to judge all"}, nil
 	}
-	report, err := cli.Run(cmd, gates.ReportGates, gates.ReportGatesInput{Repositories: pattern, Page: api.Page{Limit: 1000}})
+	report, err := cli.Run(cmd, gates.ReportGates, gates.ReportGatesInput{Repositories: pattern, Limit: 1000})
 	if err != nil {
 		return nil, err
 	}

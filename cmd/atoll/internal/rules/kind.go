@@ -155,11 +155,12 @@ func (k kind) choose(set *ruleSet, argument, pattern string, number int) (Rule, 
 		return Rule{}, fmt.Errorf("%s has no such %s for %s, so nothing was removed: 'atoll %s list' shows the rules, and those of the policy need --cluster",
 			set, k.noun, pattern, k.group)
 	case len(found) > 1:
-		message := fmt.Sprintf("%s has several rules for %s, so nothing was removed: choose one with --number", set, pattern)
+		var message strings.Builder
+		fmt.Fprintf(&message, "%s has several rules for %s, so nothing was removed: choose one with --number", set, pattern)
 		for _, r := range found {
-			message += fmt.Sprintf("\n  %d  %s", r.Number, cli.OneLine(r.Rule))
+			fmt.Fprintf(&message, "\n  %d  %s", r.Number, cli.OneLine(r.Rule))
 		}
-		return Rule{}, errors.New(message)
+		return Rule{}, errors.New(message.String())
 	case len(found[0].Repositories) > 1 && number == 0 && !isProject:
 		return Rule{}, fmt.Errorf("that rule is for %s, so nothing was removed: remove it for all of them with --number %d",
 			strings.Join(found[0].Repositories, " and "), found[0].Number)

@@ -144,8 +144,8 @@ func (s ruleSet) save(cmd *cobra.Command, text string) (warnings []string, _ err
 		}
 		return change.Warnings, nil
 	}
-	change := projects.ProjectChange{ProjectSettings: projects.ProjectSettings{Rules: &text}, Revision: s.revision, StopImages: stopImages}
-	answer, err := ChangeProject(cmd, projects.ChangeProjectInput{Name: s.project, Trial: projects.Trial{DryRun: dryRun}, Body: change})
+	change := projects.ProjectChange{Rules: &text, Revision: s.revision, StopImages: stopImages}
+	answer, err := ChangeProject(cmd, projects.ChangeProjectInput{Name: s.project, DryRun: dryRun, Body: change})
 	if err != nil {
 		return nil, err
 	}

@@ -61,16 +61,17 @@ func (f *founder) checkOldCA(encoded []byte) {
 // sayHowToRestore takes the place of the fingerprint and the password, which the restore would make wrong.
 func (f *founder) sayHowToRestore() {
 	backups := f.cfg.Backup
-	place := backups.To
+	var place strings.Builder
+	place.WriteString(backups.To)
 	for _, flag := range [][2]string{
 		{"--key-file", backups.KeyFile}, {"--s3-endpoint", backups.S3.Endpoint}, {"--s3-credentials-file", backups.S3.CredentialsFile},
 		{"--s3-ca", backups.S3.CA}, {"--s3-region", backups.S3.Region}, {"--data", f.cfg.Home()},
 	} {
 		if flag[1] != "" {
-			place += " " + flag[0] + " " + flag[1]
+			place.WriteString(" " + flag[0] + " " + flag[1])
 		}
 	}
-	f.say("\nOnce all machines have joined, bring back the old cluster's images and accounts:\n\n  atoll cluster restore --from %s", place)
-	f.say("\nIf that cluster is gone for good, continue its backups. Run this as the node's user:\n\n  atoll backup --take-over --to %s", place)
+	f.say("\nOnce all machines have joined, bring back the old cluster's images and accounts:\n\n  atoll cluster restore --from %s", place.String())
+	f.say("\nIf that cluster is gone for good, continue its backups. Run this as the node's user:\n\n  atoll backup --take-over --to %s", place.String())
 	f.say("\nFor an empty registry instead, change backup.to in %s, restart the node, and run 'atoll init --host %s'.", f.path, f.host)
 }

@@ -16,9 +16,9 @@ import (
 func newConfig(own source, repository Repository, layers ...Blob) Blob {
 	created := own.timeIn(2026)
 	config := ocispec.Image{
-		Created:  &created,
-		Platform: ocispec.Platform{Architecture: "amd64", OS: "linux"},
-		RootFS:   ocispec.RootFS{Type: "layers"},
+		Created:      &created,
+		Architecture: "amd64", OS: "linux",
+		RootFS: ocispec.RootFS{Type: "layers"},
 		Config: ocispec.ImageConfig{
 			User:         "10001",
 			WorkingDir:   "/app",

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/opencontainers/go-digest"
-	"github.com/opencontainers/image-spec/specs-go"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
@@ -33,8 +32,8 @@ type Blob struct {
 
 func newBlob(mediaType string, content []byte) Blob {
 	return Blob{
-		Descriptor: ocispec.Descriptor{MediaType: mediaType, Digest: digest.FromBytes(content), Size: int64(len(content))},
-		Content:    content,
+		MediaType: mediaType, Digest: digest.FromBytes(content), Size: int64(len(content)),
+		Content: content,
 	}
 }
 
@@ -114,7 +113,7 @@ func BaseImages() (images []Image) {
 
 // assemble puts layers on top of the repository's base.
 func assemble(repository Repository, tag string, config Blob, layers ...Blob) Image {
-	manifest := ocispec.Manifest{Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: ocispec.MediaTypeImageManifest, Config: config.Descriptor}
+	manifest := ocispec.Manifest{SchemaVersion: 2, MediaType: ocispec.MediaTypeImageManifest, Config: config.Descriptor}
 	for _, layer := range slices.Concat(repository.Base, layers) {
 		manifest.Layers = append(manifest.Layers, layer.Descriptor)
 	}
