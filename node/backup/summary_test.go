@@ -3,6 +3,7 @@ package backup
 import (
 	"bytes"
 	"encoding/json"
+	"os"
 	"reflect"
 	"testing"
 	"time"
@@ -36,6 +37,19 @@ func TestSummaryWithoutAChecksumOpens(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := decodeSummary(bytes.NewReader(encoded)); err != nil || !reflect.DeepEqual(got, someSummary) {
+		t.Errorf("it reads as %+v, %v", got, err)
+	}
+}
+
+// Go 1.26 has written this file. It escapes the character that replaces an invalid byte, which Go 1.27 writes as it is.
+func TestChecksumDoesNotDependOnTheGoThatReadsIt(t *testing.T) {
+	encoded, err := os.ReadFile("testdata/summary-0.7.0.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := someSummary
+	want.Faults = []string{"<é> \u2028 \ufffd", "gone"}
+	if got, err := decodeSummary(bytes.NewReader(encoded)); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("it reads as %+v, %v", got, err)
 	}
 }
