@@ -94,7 +94,7 @@ func (x *exchange) replyError(err error) error {
 	if row.RetryAfter > 0 {
 		header.Set("Retry-After", strconv.Itoa(row.RetryAfter))
 	}
-	return x.replyJSON(row.Status, "application/json", errcode.Body{Errors: x.entries(row, err)})
+	return x.replyJSON(row.Status, "application/json", &errcode.Body{Errors: x.entries(row, err)})
 }
 
 // representationHeaders describe content that the handler meant to send before it failed.

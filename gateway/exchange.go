@@ -1,9 +1,10 @@
 package gateway
 
 import (
-	"bytes"
 	"crypto/rand"
-	"encoding/json"
+	jsonv1 "encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -135,20 +136,22 @@ func (x *exchange) reply(status int) error {
 	return nil
 }
 
+// replyForm is that of encoding/json, in which an empty list is null and maps are sorted, without escapes for HTML.
+var replyForm = json.JoinOptions(jsonv1.DefaultOptionsV1(), jsontext.EscapeForHTML(false))
+
 // replyJSON writes a response with a JSON body; to HEAD, only the headers.
 func (x *exchange) replyJSON(status int, mediaType string, value any) error {
-	var content bytes.Buffer
-	encoder := json.NewEncoder(&content)
-	encoder.SetEscapeHTML(false)
-	if err := encoder.Encode(value); err != nil {
+	content, err := json.Marshal(value, replyForm)
+	if err != nil {
 		return fmt.Errorf("encode reply: %w", err)
 	}
+	content = append(content, '\n')
 	x.w.Header().Set("Content-Type", mediaType)
-	x.w.Header().Set("Content-Length", strconv.Itoa(content.Len()))
+	x.w.Header().Set("Content-Length", strconv.Itoa(len(content)))
 	x.w.WriteHeader(status)
 	if x.r.Method != http.MethodHead {
 		// A client that has gone shows in x.w.err.
-		_, _ = x.w.Write(content.Bytes())
+		_, _ = x.w.Write(content)
 	}
 	return nil
 }

@@ -38,7 +38,7 @@ func hotParsing(t testing.TB) []alloctest.Function {
 				t.Fatal(err)
 			}
 		}},
-		{Name: "parse a manifest of 10 layers", Allocs: 576, Call: func() {
+		{Name: "parse a manifest of 10 layers", Allocs: 80, Call: func() {
 			if _, err := manifests.Parse(manifest, manifests.OCIManifestType); err != nil {
 				t.Fatal(err)
 			}
@@ -87,7 +87,7 @@ func hotReplies(t testing.TB) []alloctest.Function {
 		}
 	}
 	return []alloctest.Function{
-		{Name: "reply to a ping", Allocs: 18, Call: ask("/v2/", http.StatusOK)},
+		{Name: "reply to a ping", Allocs: 17, Call: ask("/v2/", http.StatusOK)},
 		{Name: "reply that there is no such repository", Allocs: 44, Call: ask("/v2/team/app/manifests/v1", http.StatusNotFound)},
 	}
 }
