@@ -50,7 +50,7 @@ var largeBodies = []struct {
 }{
 	{"too many values", members("{}", 300_000), 413, "more than 20000 values"},
 	{"too many bytes", strings.Repeat(" ", maxBodyBytes+1), 413, "at most 1048576 bytes"},
-	{"many errors", members("{}", 9000), 422, "and 17980 more"},
+	{"many errors", members("{}", 9000), 422, "body.members[9]: expected required property subject to be present: and more"},
 	{"many maps", members(`{"a":{"a":{"a":1}}}`, 4900), 422, "more"},
 	{"deep", strings.Repeat("[", 9000) + strings.Repeat("]", 9000), 422, "expected object"},
 	{"long key", `{"` + strings.Repeat("k", 900_000) + `":1}`, 422, "unexpected property"},

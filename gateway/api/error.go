@@ -83,8 +83,8 @@ func init() {
 				texts = append(texts, brief.Text(detail.Error(), maxDetailBytes, "..."))
 			}
 		}
-		if len(details) > maxDetails {
-			texts = append(texts, fmt.Sprintf("and %d more", len(details)-maxDetails))
+		if len(details) > maxDetails { // huma stops collecting at 100, so their number is not known.
+			texts = append(texts, "and more")
 		}
 		code := "invalid"
 		if status >= http.StatusInternalServerError {
