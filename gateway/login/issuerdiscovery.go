@@ -11,11 +11,16 @@ import (
 	"strings"
 
 	"github.com/coreos/go-oidc/v3/oidc"
+	"github.com/go-jose/go-jose/v4"
 	"golang.org/x/oauth2"
 	"golang.org/x/time/rate"
 
 	"github.com/atollregistry/atoll/gateway/refusal"
 )
+
+// go-jose passes over larger RSA keys as if their type were unknown, and its own bound of 4096 bits is below what issuers
+// may use. The setting holds for the whole program, so also for the keys of workloads' issuers.
+func init() { jose.MaxRSAModulusBits = 16384 }
 
 // provider is what an issuer says of itself in its discovery document.
 type provider struct {
