@@ -34,8 +34,8 @@ func (l *list) readJSON(text io.Reader) error {
 		case err == nil:
 			err = errUnknownJSON
 		}
-		if _, isSyntax := errors.AsType[*jsontext.SyntacticError](err); isSyntax {
-			return fmt.Errorf("the JSON is damaged, so check the command that has written it: %w", err)
+		if syntax, is := errors.AsType[*jsontext.SyntacticError](err); is {
+			return fmt.Errorf("the JSON is damaged after %d bytes, so check the command that has written it: %w", syntax.ByteOffset, syntax.Err)
 		}
 		if err != nil || next != "" { // It is only the first page of a list.
 			return cmp.Or(err, io.ErrUnexpectedEOF)

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"encoding/json/jsontext"
+	"errors"
+	"fmt"
 	"strings"
 )
 
@@ -39,6 +41,9 @@ func (r *reader) readJSON(content []byte) error {
 	err := j.object(document)
 	if name != "" {
 		r.format = strings.TrimSpace(strings.Replace(name, "SPDX-", "SPDX ", 1) + " " + version)
+	}
+	if syntax, is := errors.AsType[*jsontext.SyntacticError](err); is { // Its own text begins with the name of Go's package.
+		return fmt.Errorf("its JSON is damaged after %d bytes: %w", syntax.ByteOffset, syntax.Err)
 	}
 	return err
 }
