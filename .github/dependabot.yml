@@ -18,6 +18,8 @@ updates:
       # raft v1.8.0 needs go-metrics v0.7.0, which lacks a package that raft-boltdb imports.
       - {dependency-name: github.com/hashicorp/raft, versions: [">= 1.8.0"]}
       - {dependency-name: github.com/hashicorp/go-metrics, versions: [">= 0.7.0"]}
+      # v4 reads stored rules otherwise.
+      - {dependency-name: "go.yaml.in/yaml/*", versions: [">= 4"]}
 
   - package-ecosystem: gomod
     directory: /deploy/package

@@ -16,9 +16,9 @@ import (
 	"github.com/atollregistry/atoll/consensus/dial"
 )
 
-// oras-go's own client for logins keeps tokens beyond their life, and refuses every token service on another private host, with no
-// setting for either. So this package answers challenges itself. The password goes only to the registry and to the token service that
-// the registry names, and a token only to the registry.
+// oras-go's own client for logins keeps tokens beyond their life, with no setting for that. So this package answers
+// challenges itself. The password goes only to the registry and to the token service that the registry names, and a
+// token only to the registry.
 
 const maxRedirects = 10
 

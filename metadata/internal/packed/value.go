@@ -46,7 +46,7 @@ var dictionary = s2.MakeDict(commonText, nil)
 func Value(value []byte) []byte {
 	short := Key(value)
 	if len(short) >= minCompressedBytes && len(short) <= maxCompressedBytes {
-		compressed := dictionary.Encode(nil, short)
+		compressed := dictionary.Encode(nil, short) //nolint:staticcheck // S2 is the stored format.
 		if len(compressed) < len(short) && decompressesTo(compressed, short) {
 			return slices.Concat([]byte{formCompressed}, compressed)
 		}

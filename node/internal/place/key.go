@@ -60,7 +60,8 @@ func NewKey(path string) error {
 	if fips140.Enforced() {
 		return ErrUnapproved
 	}
-	identity, err := age.GenerateX25519Identity()
+	// Backups must open without atoll, and the age of today's distributions does not know the hybrid keys.
+	identity, err := age.GenerateX25519Identity() //nolint:staticcheck // See above.
 	if err != nil {
 		return err
 	}

@@ -51,7 +51,11 @@ func (s hashState) pack() []byte {
 	if s.hashed == 0 {
 		return nil
 	}
-	return s2.Encode(nil, s.encode())
+	return compress(s.encode())
+}
+
+func compress(encoded []byte) []byte {
+	return s2.Encode(nil, encoded) //nolint:staticcheck // S2 is part of the protocol between edges.
 }
 
 // unpackState reads what a sender claims to be the state after so many bytes, and reports whether it is well-formed.

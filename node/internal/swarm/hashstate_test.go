@@ -38,12 +38,12 @@ func TestMalformedStatesAreRefused(t *testing.T) {
 	changedAt := func(at int) []byte {
 		encoded := state.encode()
 		encoded[at]++
-		return s2.Encode(nil, encoded)
+		return compress(encoded)
 	}
 	for name, packed := range map[string][]byte{
 		"nothing":        nil,
 		"a cut block":    state.pack()[:20],
-		"a further byte": s2.Encode(nil, append(state.encode(), 0)),
+		"a further byte": compress(append(state.encode(), 0)),
 		"another magic":  changedAt(3),
 		"buffered bytes": changedAt(stateBytes - 9),
 		"another length": changedAt(stateBytes - 1),

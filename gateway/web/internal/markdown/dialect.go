@@ -16,7 +16,7 @@ import (
 const (
 	// maxNesting bounds the lists and quotes that one line opens.
 	maxNesting = 16
-	// maxCells bounds the cells of all tables. Short rows are filled up, so a small text could ask for a billion.
+	// maxCells bounds the cells of all tables with several columns. Short rows are filled up, so a small text could ask for a billion.
 	maxCells = 20_000
 	// maxAddressBytes is the length of the longest address that becomes a link.
 	maxAddressBytes = 2048
