@@ -20,7 +20,7 @@ Before another version is used, compare its source with that of ` + provedVersio
   3. tx.go, Commit: all pages are written before the root; NoSync and NoFreelistSync may change between transactions.
   4. db.go, mmap and grow: the file is mapped anew only beyond InitialMmapSize.
 Then lose power often, and set provedVersion:
-  go test -count=50 -run PowerFailure ./consensus/anchor ./metadata
+  go test -count=50 -run PowerFailure ./consensus/anchor ./metadata/internal/state
   go run ./jepsen --nemesis power-all --time 10m`
 
 func TestBboltIsTheProvedVersion(t *testing.T) {
