@@ -59,7 +59,7 @@ func TestEncryptedBackups(t *testing.T) {
 		filepath.Join(bucket.Folder, s3test.Bucket, "prod"): fmt.Sprintf("s3://%s/prod --s3-endpoint %s --s3-ca %s --s3-credentials-file %s", s3test.Bucket, bucket.Endpoint, bucket.CA, bucket.CredentialsFile),
 	} {
 		keyed := place + " --key-file " + key
-		s.atoll("backup --blobs --to "+keyed, "2 blobs", "2 of them new")
+		s.atoll("backup --to "+keyed, "2 blobs", "2 of them new")
 		s.atoll("backup --blobs --to "+keyed, "0 of them new")
 		before := filesBelow(t, dir)
 		for path, content := range before {
@@ -101,11 +101,14 @@ func TestEncryptedBackups(t *testing.T) {
 	}
 
 	plain, file := t.TempDir(), filepath.Join(t.TempDir(), "state.atoll")
-	s.atoll("backup --to " + plain)
+	s.atoll("backup --blobs=false --to " + plain)
 	s.alone("backup check --from "+plain, "the backup lacks it", "!would succeed")
 	s.refused("backup --blobs --key-file "+key+" --to "+plain, "new, empty place")
-	s.atoll("backup --key-file " + key + " --to " + file)
-	s.refused("backup --to "+file, "the backup is encrypted")
+	s.refused("backup --to "+file, "or add --blobs=false")
+	s.refused("backup --to "+key, "names a file")
+	s.refused("backup --blobs=false --reread --to "+plain, "leave out --blobs=false")
+	s.atoll("backup --blobs=false --key-file " + key + " --to " + file)
+	s.refused("backup --blobs=false --to "+file, "the backup is encrypted")
 	s.refused("import "+file, "the backup is encrypted")
 
 	gone, credentials := httptest.NewServer(nil), filepath.Join(t.TempDir(), "credentials")

@@ -70,7 +70,7 @@ func (r *scaleRun) loadDuringBackup(ctx context.Context) error {
 	file := filepath.Join(r.folder, "backup.atoll")
 	return r.timePhase(ctx, "during a backup", r.options.turns, func(load *steadyLoad) error {
 		defer os.Remove(file)
-		return load.during(ctx, func(ctx context.Context) error { return r.site.command(ctx, "backup", "--to="+file) })
+		return load.during(ctx, func(ctx context.Context) error { return r.site.command(ctx, "backup", "--blobs=false", "--to="+file) })
 	})
 }
 

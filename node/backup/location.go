@@ -51,6 +51,13 @@ func (l Location) IsFolder() bool {
 	return err == nil && info.IsDir()
 }
 
+// IsFile reports whether the location names a file that exists, or has the name of a metadata file.
+func (l Location) IsFile() bool {
+	_, err := os.Stat(l.Path)
+	exists := err == nil
+	return !l.IsFolder() && (exists || strings.HasSuffix(l.Path, stateSuffix))
+}
+
 func (l Location) open() (*place.Place, error) {
 	return place.Open(place.Config{Location: l.Path, KeyFile: l.KeyFile, S3: place.S3Config(l.S3), At: l.At, Network: l.network, Watchdog: l.Watchdog})
 }

@@ -118,7 +118,7 @@ func (o *opened) chooseState(ctx context.Context, at time.Time) error {
 func (o *opened) noteChoice(current BackupSummary, all []Listed) {
 	switch {
 	case !current.WithBlobs:
-		o.notes = append(o.notes, fmt.Sprintf("%s was made without --blobs, so images may be missing: for another backup, %s", o.name, errNameAnother))
+		o.notes = append(o.notes, fmt.Sprintf("%s was made without blobs, so images may be missing: for another backup, %s", o.name, errNameAnother))
 	case len(all) > 0 && all[0].Metadata > o.name && all[0].Incomplete:
 		o.notes = append(o.notes, fmt.Sprintf("this takes %s; %s is newer, but of an incomplete standby", o.name, all[0].Metadata))
 	case len(all) > 0 && all[0].Metadata > o.name:

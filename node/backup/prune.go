@@ -13,25 +13,33 @@ import (
 // sortOut decides which backups stay: the current one, those of operators, and good ones by count and age. So do partial ones
 // until there is a good one, the last of each interval. Those from before a recovery are counted apart, since they may have the
 // only copy of what it lost. An incomplete one takes no other's place, and stays until the next. all is newest first.
+//
+// The first good backup of an interval is the schedule's, and later ones are out of turn. Those are counted apart too, so that
+// a script which asks for many can't shorten the time for which the schedule keeps what was deleted. They stay only while the
+// scheduled one of their interval does.
 func sortOut(all []Listed, cfg settings.BackupConfig, now time.Time) (kept, expired []Listed) {
 	type tally struct {
-		good, partial, incomplete int
+		scheduled, outOfTurn, partial, incomplete int
 		// interval is that of the last partial one.
 		interval time.Time
 	}
 	tallies := map[string]tally{}
-	for _, one := range all {
+	for i, one := range all {
 		t, young, stays := tallies[one.recovery], now.Sub(one.Time) < cfg.KeepFor, true
+		good := t.scheduled + t.outOfTurn
 		switch {
 		case one.Kind == KindManual:
 		case one.Time.After(now): // A clock was wrong. It must not take the place of a later one.
+		case one.Kind == KindGood && isOutOfTurn(one, all[i+1:], cfg):
+			t.outOfTurn++
+			stays = t.outOfTurn <= cfg.Keep && t.scheduled < cfg.Keep || young
 		case one.Kind == KindGood:
-			t.good++
-			stays = t.good <= cfg.Keep || young
+			t.scheduled++
+			stays = t.scheduled <= cfg.Keep || young
 		case one.Incomplete:
-			stays = t.good+t.partial+t.incomplete == 0
+			stays = good+t.partial+t.incomplete == 0
 			t.incomplete++
-		case t.good > 0 || t.interval.Equal(cfg.Next(one.Time)):
+		case good > 0 || t.interval.Equal(cfg.Next(one.Time)):
 			stays = false
 		default:
 			t.partial, t.interval = t.partial+1, cfg.Next(one.Time)
@@ -45,6 +53,12 @@ func sortOut(all []Listed, cfg settings.BackupConfig, now time.Time) (kept, expi
 		}
 	}
 	return kept, expired
+}
+
+// isOutOfTurn reports whether one of the earlier backups is a good one of the same interval.
+func isOutOfTurn(one Listed, earlier []Listed, cfg settings.BackupConfig) bool {
+	previous := slices.IndexFunc(earlier, func(other Listed) bool { return other.Kind == KindGood && other.recovery == one.recovery })
+	return previous >= 0 && cfg.Next(earlier[previous].Time).Equal(cfg.Next(one.Time))
 }
 
 // prune removes expired backups, and then the blobs that neither this backup nor another needs. It removes nothing unless the

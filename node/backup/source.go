@@ -160,7 +160,7 @@ func (s *Source) Blob(ctx context.Context, _, digest string) (io.ReadCloser, int
 func asBlobError(ctx context.Context, err error) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return transfer.Errorf(transfer.ErrMissing, "the backup lacks it: was it made with --blobs?")
+		return transfer.Errorf(transfer.ErrMissing, "the backup lacks it: was it made without blobs?")
 	case errors.Is(err, place.ErrUnreachable): // It has been tried for long enough.
 		return transfer.Errorf(transfer.ErrBroken, "%v", err)
 	case err != nil && isDamage(ctx, err):

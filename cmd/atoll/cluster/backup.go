@@ -20,45 +20,47 @@ func NewBackupCommand() *cobra.Command {
 	var blobs, reread, takeOver bool
 	var access cli.BackupFlags
 	cmd := &cobra.Command{
-		Use:   "backup --to PLACE|FILE",
-		Short: "Back up a running cluster: its metadata and, if wanted, its blobs",
-		Long: `Write the cluster's current metadata to a file: repositories, tags, manifests, accounts
-and the placement of blobs. The file contains password hashes, and the passwords for other
-servers: protect it like a private key.
+		Use:   "backup --to PLACE",
+		Short: "Back up a running cluster",
+		Long: `Copy the cluster's metadata and all blobs to a PLACE: a folder, or s3://BUCKET/PREFIX. Blobs
+from earlier backups are not copied again. Give each cluster its own place. 'atoll cluster
+restore' loads such a backup into an empty cluster of any size. The backup contains password
+hashes, and the passwords for other servers: protect it like a private key.
 
-With --blobs, copy all blobs too, to a PLACE: a folder, or s3://BUCKET/PREFIX. Blobs from
-earlier backups are not copied again. Give each cluster its own place. 'atoll cluster restore'
-loads such a backup into an empty cluster of any size.
+With --blobs=false, write only the metadata, to a PLACE or a file: repositories, tags,
+manifests, accounts and the placement of blobs. That restores no image.
 
 With --key-file, all files are encrypted. The first encrypted backup requires an empty place.
 
 Nodes make such backups by themselves, and remove old ones, with the setting backup.to.
 'atoll backup now' has them make one at once, and works from any machine.`,
-		Example: `  atoll backup --blobs --to /mnt/backup/registry --data /var/lib/atoll    # on a node's machine
-  atoll backup --blobs --to s3://backups/atoll --key-file backup.key --s3-endpoint https://s3.example.net --s3-credentials-file s3.ini`,
+		Example: `  atoll backup --to /mnt/backup/registry --data /var/lib/atoll    # on a node's machine
+  atoll backup --to s3://backups/atoll --key-file backup.key --s3-endpoint https://s3.example.net --s3-credentials-file s3.ini`,
 		ValidArgs: []string{"create"}, // Other programs need this verb.
 		Args:      cobra.MatchAll(cobra.MaximumNArgs(1), cobra.OnlyValidArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			blobs = blobs || takeOver
 			switch {
 			case to == "":
-				return errors.New("--to is missing: name the file or folder for the backup, or run 'atoll backup now' for the scheduled one")
-			case reread && !blobs:
-				return errors.New("--reread needs --blobs")
+				return errors.New("--to is missing: name the folder for the backup, or run 'atoll backup now' for the scheduled one")
+			case !blobs && (reread || takeOver):
+				return errors.New("--reread and --take-over copy blobs: leave out --blobs=false")
 			}
 			location, err := access.Location(to)
 			if err != nil {
 				return fmt.Errorf("--to: %w", err)
 			}
+			if blobs && location.IsFile() {
+				return fmt.Errorf("--to: %s names a file, which can't hold the layers: name a folder, or add --blobs=false for the metadata alone", to)
+			}
 			return backup(cmd, data, location, blobs, reread, takeOver)
 		},
 	}
 	cli.AddNodeFlag(cmd.Flags(), &data, "a backup contains the cluster's secrets, which are never sent over the registry port: run 'atoll backup' on a node's machine, with --data, or 'atoll backup now' from here")
-	cmd.Flags().StringVar(&to, "to", "", "a folder, s3://BUCKET/PREFIX or, without --blobs, a file")
+	cmd.Flags().StringVar(&to, "to", "", "a folder, s3://BUCKET/PREFIX or, with --blobs=false, a file")
 	access.Add(cmd.Flags())
-	cmd.Flags().BoolVar(&blobs, "blobs", false, "copy the blobs, too")
+	cmd.Flags().BoolVar(&blobs, "blobs", true, "copy the layers and other blobs")
 	cmd.Flags().BoolVar(&reread, "reread", false, "check the digests of blobs from earlier backups, and replace corrupt ones")
-	cmd.Flags().BoolVar(&takeOver, "take-over", false, "continue in the place of the lost cluster that this one was restored from; implies --blobs")
+	cmd.Flags().BoolVar(&takeOver, "take-over", false, "continue in the place of the lost cluster that this one was restored from")
 	cmd.AddCommand(newBackupNowCommand(), newBackupListCommand(), newBackupCheckCommand(), newKeygenCommand())
 	return cli.WithJSON(cmd)
 }
@@ -77,9 +79,6 @@ func backup(cmd *cobra.Command, data string, to backups.Location, blobs, reread,
 	})
 	if err != nil {
 		return err
-	}
-	if !blobs && to.IsFolder() {
-		fmt.Fprintln(cmd.ErrOrStderr(), "warning: only the metadata was copied: add --blobs for a backup that restores the images")
 	}
 	return cli.Print(cmd, summary, func(w io.Writer) error { return printBackup(w, summary, blobs) })
 }
@@ -179,7 +178,7 @@ func printCheck(w io.Writer, s *backups.CheckSummary) error {
 		fmt.Fprintf(w, "%s would be missing or incomplete\n", tag)
 	}
 	return errors.Join(faultsOf("restored from this backup", s.FaultCount, s.Faults),
-		errors.New("a restore would leave out the images that need them: make a new backup with --blobs --reread, or check an older one"))
+		errors.New("a restore would leave out the images that need them: make a new backup with --reread, or check an older one"))
 }
 
 // adviseEarlier adds to the faults of a backup in a bucket that its objects may have earlier versions.

@@ -23,7 +23,7 @@ func newBackupNowCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "now", SuggestFor: []string{"run", "start", "trigger"}, Short: "Have the cluster make its scheduled backup now", Args: cobra.NoArgs,
 		Long: `Have the nodes with the setting backup.to make their backup now, and wait for it. It has all
-that was acknowledged before, and counts for backup.keep like any other. The command fails
+that was acknowledged before, and takes the place of no scheduled backup. The command fails
 unless every place that has answered gets a good backup. Ending it does not stop the backup.`,
 		Example: "  atoll backup now",
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -29,7 +29,7 @@ then the blobs, manifests and tags of all repositories. Accounts and projects th
 already has stay as they are, except for an unchanged user admin from 'atoll init'.
 Uploads in progress are not part of a backup.
 
-PLACE is a folder or s3://BUCKET/PREFIX that 'atoll backup --blobs' or a schedule has written;
+PLACE is a folder or s3://BUCKET/PREFIX that 'atoll backup' or a schedule has written;
 its newest complete backup is used. For an older one, name its metadata file there. Continue an
 interrupted restore with --resume and the same backup. A cluster with other data is refused,
 since a restore would bring back deleted images.

@@ -9,7 +9,7 @@ func watchSettings() []Setting {
 		{"backup.key-file", input.File, "file from 'atoll backup keygen' with the key that encrypts scheduled backups (default: no encryption)"},
 		{"backup.every", input.Duration, "time between two backups"},
 		{"backup.at", input.Text, "time of day of a backup, in UTC; the others follow from backup.every"},
-		{"backup.keep", input.Number, "newest good backups to keep, whatever their age"},
+		{"backup.keep", input.Number, "newest good scheduled backups to keep, whatever their age; as many out of turn stay beside them"},
 		{"backup.keep-for", input.Duration, "time for which to keep all backups, whatever their number"},
 		{"backup.reread", input.Duration, "time in which the blobs in the folder are compared with their digests once, a share with each backup; 0 for never"},
 		{"backup.s3.endpoint", input.Text, "URL of the S3 server, like https://s3.example.net"},

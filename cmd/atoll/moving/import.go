@@ -46,7 +46,7 @@ func NewImportCommand() *cobra.Command {
 
   the folder of a docker-registry or of zot, which may be running
   an OCI layout, as a folder or tar file, such as one from 'atoll image export'
-  a folder or s3://BUCKET/PREFIX from 'atoll backup --blobs', or one of its metadata files
+  a folder or s3://BUCKET/PREFIX from 'atoll backup', or one of its metadata files
   a registry, like https://old.example.net
 
 Run it again to continue after a break, or to take what is new. A tag that was pushed here
