@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -64,7 +63,7 @@ func (n noServer) Set(string) error { return input.Advice(n) }
 // AddDataFlag adds the flags that say whom to ask: a node on this machine, or a registry anywhere.
 func AddDataFlag(flags *pflag.FlagSet, data *string) {
 	addFolderFlag(flags, data)
-	flags.Var(serverFlag{data}, serverName, "registry at `URL` to use instead of --data, after 'atoll login'; the last login is used if neither flag is given and there is no ./atoll-data")
+	flags.Var(serverFlag{data}, serverName, "registry at `URL` to use instead of --data, after 'atoll login'; the last login is used without either flag, ./atoll-data and ATOLL_DATA")
 }
 
 // serverFlag takes the address of a registry in the place of a folder.
@@ -119,7 +118,7 @@ func Places(dir string) ([]string, error) {
 	if remote.IsServer(dir) {
 		return []string{dir}, nil
 	}
-	if dir == defaultData && isMissing(dir) {
+	if dir == defaultData && isMissing(dir) && dataOfEnvironment() == "" {
 		if last := remote.Last(); last != "" {
 			return []string{last}, nil
 		}
@@ -131,12 +130,23 @@ func Places(dir string) ([]string, error) {
 }
 
 // orInstalled returns the folder of the environment's or the package's node in the place of a default one that is not there.
+// The environment's counts even if it is missing, so that a mistake in it does not lead to another cluster.
 func orInstalled(dir string) string {
-	installed, _, _ := strings.Cut(cmp.Or(input.Unquote(os.Getenv("ATOLL_DATA")), installedData), ",")
-	if dir == defaultData && isMissing(dir) && !isMissing(installed) {
-		return installed
+	switch {
+	case dir != defaultData || !isMissing(dir):
+		return dir
+	case dataOfEnvironment() != "":
+		return dataOfEnvironment()
+	case !isMissing(installedData):
+		return installedData
 	}
 	return dir
+}
+
+// dataOfEnvironment returns the first folder of ATOLL_DATA, if that is set.
+func dataOfEnvironment() string {
+	first, _, _ := strings.Cut(input.Unquote(os.Getenv("ATOLL_DATA")), ",")
+	return first
 }
 
 func isMissing(dir string) bool {
@@ -179,6 +189,9 @@ func NodeFolders(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) && dir == defaultData && remote.Last() != "" {
 		return nil, errors.New("this command can't use your login: run it on a node's machine, and set --data to the data folder of the node or of 'atoll dev'")
+	}
+	if errors.Is(err, fs.ErrNotExist) && dir == dataOfEnvironment() {
+		return nil, fmt.Errorf("folder %s of ATOLL_DATA does not exist: correct or unset that variable, or name a cluster with --data or --server", dir)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("folder %s does not exist: set --data to the data folder of a node or of 'atoll dev'", dir)

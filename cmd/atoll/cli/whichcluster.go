@@ -4,16 +4,19 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
+	"github.com/atollregistry/atoll/gateway/api/client"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
 // NamesItsRegistry is the annotation of a command whose argument may name another registry than its flags do.
 const NamesItsRegistry = "names its registry"
 
-// tellWhichCluster makes every command say which cluster it uses, if no flag names one and there are several that could be meant.
+// tellWhichCluster makes a command say which cluster it uses, if no flag names one: at once if there are several that could be
+// meant, and otherwise before it changes anything.
 func tellWhichCluster(cmd *cobra.Command) {
 	data, server := cmd.Flag("data"), cmd.Flag(serverName)
 	if data == nil || server == nil || data.Value.String() != defaultData || cmd.Annotations[NamesItsRegistry] != "" {
@@ -30,5 +33,8 @@ func tellWhichCluster(cmd *cobra.Command) {
 	others := slices.DeleteFunc(slices.Clone(clusters), func(cluster string) bool { return cluster == used })
 	if len(others) > 0 && slices.Contains(clusters, used) {
 		fmt.Fprintf(cmd.ErrOrStderr(), "note: using the cluster at %s, and not %s: --server or --data chooses one\n", used, strings.Join(others, " or "))
+		return
 	}
+	tell := func() { fmt.Fprintf(cmd.ErrOrStderr(), "note: using the cluster at %s\n", used) }
+	cmd.SetContext(client.WithChangeNotice(cmd.Context(), sync.OnceFunc(tell)))
 }

@@ -2,6 +2,9 @@ package cli
 
 import (
 	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -16,7 +19,7 @@ import (
 func TestACommandSaysWhichClusterItUses(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-	t.Setenv("ATOLL_DATA", "none")
+	t.Setenv("ATOLL_DATA", "")
 	expect := func(setUp error, want string, flags ...string) {
 		t.Helper()
 		var notes strings.Builder
@@ -35,4 +38,51 @@ func TestACommandSaysWhichClusterItUses(t *testing.T) {
 	expect(trial, "at ./atoll-data, and not https://east.invalid or https://west.invalid:")
 	expect(nil, "", "--data", defaultData)
 	expect(nil, "", "--server", "https://east.invalid")
+}
+
+func TestAChangeNamesTheOnlyCluster(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	t.Setenv("ATOLL_DATA", "")
+	var notes strings.Builder
+	registry := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { notes.WriteString(r.Method + "\n") }))
+	defer registry.Close()
+	if err := remote.Keep(registry.URL, remote.Login{Expires: time.Now().Add(time.Hour)}); err != nil {
+		t.Fatal(err)
+	}
+	change := func(cmd *cobra.Command, _ []string) error {
+		for _, method := range []string{http.MethodGet, http.MethodDelete, http.MethodPost} {
+			if err := remote.Ask(cmd.Context(), registry.URL, method, "/", nil, nil); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	root := NewRoot("", Section{Commands: []*cobra.Command{WithData(&cobra.Command{Use: "change", RunE: change})}})
+	root.SetArgs([]string{"change"})
+	root.SetErr(&notes)
+	want := "GET\nnote: using the cluster at " + registry.URL + "\nDELETE\nPOST\n"
+	if err := root.Execute(); err != nil || notes.String() != want {
+		t.Errorf("got %q, %v, want %q", notes.String(), err, want)
+	}
+}
+
+func TestTheEnvironmentOutranksALogin(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
+	folder := t.TempDir()
+	login := remote.Keep("https://prod.invalid", remote.Login{Expires: time.Now().Add(time.Hour)})
+	if err := errors.Join(login, os.WriteFile(folder+"/"+node.AdminSocket, nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	for variable, want := range map[string]string{
+		"":               "[https://prod.invalid] <nil>",
+		folder:           "[" + folder + "] <nil>",
+		folder + "/typo": "[] folder " + folder + "/typo of ATOLL_DATA does not exist",
+	} {
+		t.Setenv("ATOLL_DATA", variable)
+		if got := fmt.Sprintln(Places(defaultData)); !strings.HasPrefix(got, want) {
+			t.Errorf("with %q: %s, want %s", variable, got, want)
+		}
+	}
 }

@@ -40,6 +40,13 @@ type Failure struct {
 	Text string
 }
 
+type noticeKey struct{}
+
+// WithChangeNotice returns a context in which clients call notice before each request that may change something.
+func WithChangeNotice(ctx context.Context, notice func()) context.Context {
+	return context.WithValue(ctx, noticeKey{}, notice)
+}
+
 // Call sends body as JSON, and decodes the answer into into. Either may be nil.
 func (c Client) Call(ctx context.Context, method, path string, body, into any) error {
 	var content bytes.Buffer
@@ -70,6 +77,9 @@ func (c Client) Open(ctx context.Context, method, path string, body io.Reader) (
 	}
 	if body != nil {
 		request.Header.Set("Content-Type", "application/json")
+	}
+	if notice, wanted := ctx.Value(noticeKey{}).(func()); wanted && method != http.MethodGet {
+		notice()
 	}
 	response, err := c.Transport(request)
 	if err != nil {
