@@ -3,6 +3,7 @@ package rules
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -55,8 +56,10 @@ func newRetentionAddCommand() *cobra.Command {
 		Long: `A tag stays if any flag of any rule keeps it. The others are deleted after retention.notice (one
 day), and can then be restored from history.` + whereRulesGo,
 		Example: "  atoll retention add 'shop/**' --keep-newest 10 --keep-tags 'v*' --dry-run",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			keep.Tags = tagPatterns(keep.GetTags())
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if keep.Tags, err = tagPatterns(keep.GetTags()); err != nil {
+				return fmt.Errorf("--keep-tags: %w", err)
+			}
 			keep.PushedWithinMs = time.Duration(pushed).Milliseconds()
 			keep.PulledWithinMs = time.Duration(pulled).Milliseconds()
 			rule := &proto.RetentionRule{UntaggedAfterMs: time.Duration(untagged).Milliseconds()}
@@ -88,8 +91,11 @@ func NewImmutableCommand() *cobra.Command {
 		Use: "add REPOSITORIES --tags PATTERNS", Short: "Keep tags from being overwritten or deleted", Args: cobra.ExactArgs(1),
 		Long:    "Such a tag can be pushed once. After that nobody can move or delete it, not even retention." + whereRulesGo,
 		Example: "  atoll immutable add 'shop/**' --tags 'v*'",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if tags = tagPatterns(tags); len(tags) == 0 {
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if tags, err = tagPatterns(tags); err != nil {
+				return fmt.Errorf("--tags: %w", err)
+			}
+			if len(tags) == 0 {
 				return errors.New("say which tags are immutable, as with --tags 'v*'")
 			}
 			return immutable.add(cmd, args[0], func(pattern string, _ *proto.Policy) policy.RulesEdit {
@@ -104,17 +110,24 @@ func NewImmutableCommand() *cobra.Command {
 	return group
 }
 
-// tagPatterns splits the values of a flag at commas, except in a regular expression.
-func tagPatterns(values []string) (patterns []string) {
+// countOrClass matches the parts of a regular expression in which a comma has a use.
+var countOrClass = regexp.MustCompile(`\{\d+,\d*\}|\[[^\]]*\]`)
+
+// tagPatterns splits the values of a flag at commas. It refuses a list with a regular expression: no tag has a comma, so the
+// whole would match nothing, and what follows the comma could be meant as an expression or as a plain pattern.
+func tagPatterns(values []string) (patterns []string, _ error) {
 	for _, value := range values {
-		if strings.Contains(value, "regex:") {
-			patterns = append(patterns, value)
-		} else {
+		switch {
+		case !strings.Contains(value, "regex:"):
 			patterns = append(patterns, strings.Split(value, ",")...)
+		case strings.Contains(countOrClass.ReplaceAllString(value, ""), ","):
+			return nil, fmt.Errorf("%q has a regular expression and a comma, which no tag has: repeat the flag for each pattern, or use | in the expression", value)
+		default:
+			patterns = append(patterns, value)
 		}
 	}
 	cli.TrimEntries(patterns)
-	return patterns
+	return patterns, nil
 }
 
 // sample counts and names some tags of a repository; empty for none.
