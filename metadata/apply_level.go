@@ -20,7 +20,7 @@ const (
 	// OldestLevel is the level of the first release, and of a state without a log.
 	OldestLevel uint32 = state.OldestLevel
 	// NewestLevel is the newest level that this program knows.
-	NewestLevel uint32 = 7
+	NewestLevel uint32 = 8
 	// HoldLevel is the level from which the settings say whether an operator holds back the next one.
 	HoldLevel uint32 = 2
 )

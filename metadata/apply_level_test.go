@@ -169,7 +169,7 @@ func TestChangesAreBounded(t *testing.T) {
 }
 
 // releasedLevel is the level of the latest release. The fields of all levels up to it are frozen in testdata/fields-of-level-N.
-const releasedLevel = 6
+const releasedLevel = 7
 
 // frozenFields returns the level that brought each field and enumeration value of the releases, by the lines of collectFields.
 func frozenFields(t *testing.T) map[string]uint32 {

@@ -73,7 +73,7 @@ func TestUpgradeNodeByNode(t *testing.T) {
 // edge of the release works, and a backup of it goes into a new cluster.
 func TestUpgradeAllAtOnce(t *testing.T) {
 	besideOthers(t)
-	for _, r := range []*release{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, lastRelease} {
+	for _, r := range []*release{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, lastRelease} {
 		t.Run(r.version, func(t *testing.T) {
 			t.Parallel()
 			upgradeAllAtOnce(t, r)
