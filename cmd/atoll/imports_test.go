@@ -35,7 +35,7 @@ var importRules = []importRule{
 	{from: `gateway/.+`, to: `gateway$`, reason: "the parts of the gateway don't depend on the handler that joins them"},
 	{from: `node/.+`, to: `node$`, reason: "the parts of a node don't depend on the wiring that joins them"},
 	{
-		from: `metadata/(policy|gate|retention|attachment|artifact)|blobstore/layout`, to: anything, except: `metadata/(policy|attachment|artifact|yamltext|internal)|proto`,
+		from: `metadata/(policy|gate|retention|attachment|artifact|family)|blobstore/layout`, to: anything, except: `metadata/(policy|attachment|family|artifact|yamltext|internal)|proto`,
 		reason: "decisions are pure functions, which need no store",
 	},
 	{from: `gateway/web`, to: `metadata|blobstore|gateway/(upstream|mirror|webhook)`, reason: "the web UI can do only what the API allows"},
