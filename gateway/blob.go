@@ -33,6 +33,7 @@ func (g *gateway) getBlob(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return fmt.Errorf("look up blob %s: %w", x.reference, err)
 	}
+	g.noteDownload(watched, x)
 	return g.sendBlob(ctx, x, blob, stale, nil)
 }
 
@@ -155,8 +156,8 @@ func (x *exchange) wantedRange() string {
 	return wanted
 }
 
-// deleteBlob answers DELETE of a blob. It is gone from this repository at once; its bytes are deleted when no
-// repository has it.
+// deleteBlob answers DELETE of a blob. Unless a manifest needs it, it is gone from this repository at once. Its bytes are deleted
+// when no repository has it.
 func (g *gateway) deleteBlob(ctx context.Context, x *exchange) error {
 	if err := g.metadata.DeleteBlob(ctx, x.repository, x.reference); err != nil {
 		return fmt.Errorf("delete blob %s: %w", x.reference, err)

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -16,6 +17,7 @@ import (
 // entries returns the errors of the response body: one, or one for each blob or manifest that a manifest lacks.
 func (x *exchange) entries(row errcode.Reply, err error) []errcode.Entry {
 	if missing, ok := errors.AsType[*metadata.ReferenceUnknownError](err); ok {
+		row.Message = cmp.Or(missing.Reason, row.Message)
 		var entries []errcode.Entry
 		for _, digest := range missing.Digests {
 			entries = append(entries, errcode.Entry{Code: row.Code, Message: row.Message, Detail: map[string]string{"digest": digest}})

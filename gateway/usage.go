@@ -1,22 +1,25 @@
 package gateway
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/headers"
+	"github.com/atollregistry/atoll/gateway/redirect"
 	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
-// Usage counts pulls, and knows what repositories hold. No method waits for other nodes. *metadata.Store is one.
+// Usage counts pulls, and knows what repositories hold. Only NoteDownload waits for other nodes, and rarely. *metadata.Store is one.
 type Usage interface {
 	CountPull(account, repository, tag, digest string)
 	NoteUse(account, repository, tag, digest string)
+	NoteDownload(ctx context.Context, account, repository, blob string)
 	Uncounted(account string) bool
 	LocalUsage(scope string) (*proto.Usage, error)
 	LocalPolicy() *policy.Compiled
@@ -36,6 +39,13 @@ func (g *gateway) countPull(x *exchange, digest string) {
 	case x.r.Header.Get(headers.Used) != "": // An import that brings the true time only looks.
 	default:
 		g.cfg.Usage.NoteUse(x.who.Subject.String(), x.repository, tag, digest)
+	}
+}
+
+// noteDownload tells of a GET of a blob. One that was redirected here has been told of by the first node.
+func (g *gateway) noteDownload(ctx context.Context, x *exchange) {
+	if g.cfg.Usage != nil && x.r.Method == http.MethodGet && !isInside(x.r) && !redirect.IsSigned(x.query) {
+		g.cfg.Usage.NoteDownload(ctx, x.who.Subject.String(), x.repository, x.reference)
 	}
 }
 

@@ -42,6 +42,12 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.InitCluster.seal_key_id":     SealLevel,
 	"atoll.v1.PutWebhook.new_url":          SealLevel,
 
+	"atoll.v1.Activity.former_tags":     releasesLevel,
+	"atoll.v1.Activity.downloaded":      releasesLevel,
+	"atoll.v1.Activity.retired_unix_ms": releasesLevel,
+	"atoll.v1.RenewManifest.downloaded": releasesLevel,
+	"atoll.v1.ForgetTag.digests":        releasesLevel,
+
 	"atoll.v1.Session.idle_ms":        idleSessionsLevel,
 	"atoll.v1.Session.latest_unix_ms": idleSessionsLevel,
 

@@ -247,6 +247,7 @@ func (c *commandTx) importActivity(repository, reference string, old *proto.Acti
 		for _, puller := range old.GetPullers() {
 			notePuller(a, puller.GetAccount(), min(puller.GetPulledUnixMs(), c.now))
 		}
+		c.importRelease(a, old)
 	})
 }
 

@@ -206,7 +206,21 @@ func (c *commandTx) unlinkBlob(command *proto.UnlinkBlob) error {
 	if err := c.checkUnlinkable(command.GetRepository(), command.GetDigest()); err != nil {
 		return err
 	}
+	if c.level >= releasesLevel {
+		if err := c.checkUnneeded(command.GetRepository(), command.GetDigest()); err != nil {
+			return err
+		}
+	}
 	return c.unlink(command.GetRepository(), command.GetDigest(), &link, c.now)
+}
+
+// checkUnneeded refuses to take a blob from under a manifest. A cache fetches it again.
+func (c *commandTx) checkUnneeded(repository, digest string) error {
+	manifests, _, err := c.Suffixes(bucketBlobReferences, span{Prefix: keyOf(repository, digest, "")}, 1)
+	if err != nil || len(manifests) == 0 || c.policy.Cached(repository) {
+		return err
+	}
+	return refuse(proto.Refusal_REFUSAL_BLOB_IN_USE, "%s@%s", repository, manifests[0])
 }
 
 func (c *commandTx) recordUnlink() error {
@@ -315,10 +329,17 @@ func (s *Store) MountBlob(ctx context.Context, repository, from, digest string) 
 	return err
 }
 
-// DeleteBlob unlinks a blob from the repository, even if a manifest there refers to it, unless the manifest belongs to
-// an image with an immutable tag. Errors: ErrRepositoryUnknown, ErrBlobUnknown, ErrTagImmutable, ErrUnavailable,
-// ErrOutcomeUnknown.
+// DeleteBlob unlinks a blob from the repository, unless a manifest there refers to it. Errors: ErrRepositoryUnknown, ErrBlobUnknown,
+// ErrBlobInUse, ErrTagImmutable, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) DeleteBlob(ctx context.Context, repository, digest string) error {
+	if s.Level() == releasesLevel-1 { // Until the upgrade is final, Apply does not look.
+		err := s.read(ctx, func(v view) error { return s.judge(v).checkUnneeded(repository, digest) })
+		if refused, isRefused := errors.AsType[*refusal](err); isRefused {
+			return refusalError(refused.result)
+		} else if err != nil {
+			return err
+		}
+	}
 	return s.submit(ctx, &proto.UnlinkBlob{Repository: repository, Digest: digest})
 }
 

@@ -160,7 +160,7 @@ func (r redater) redateUsage(key string) error {
 func (r redater) redateActivity(key string) error {
 	repository, reference := splitRepositoryKey(key)
 	return r.editActivity(repository, reference, func(a *proto.Activity) {
-		r.correct(&a.PulledUnixMs, &a.PulledByDigestUnixMs, &a.ConfirmedUnixMs, &a.SourcePushedUnixMs)
+		r.correct(&a.PulledUnixMs, &a.PulledByDigestUnixMs, &a.ConfirmedUnixMs, &a.SourcePushedUnixMs, &a.RetiredUnixMs)
 		for _, puller := range a.GetPullers() {
 			r.correct(&puller.PulledUnixMs)
 		}

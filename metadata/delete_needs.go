@@ -1,87 +1,200 @@
 package metadata
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/atollregistry/atoll/proto"
 )
 
-// This file decides which members of an image a deletion takes, and says why the others stay.
+// This file decides which members of some images a deletion takes, and says why the others stay.
+//
+// Images share members, and one deletion may name several of them. So no member can be judged alone: a platform of two releases goes
+// only if both do. The judgement begins with everything going, and takes back whatever is needed by something that does not go. What
+// was taken back may need others in turn, and what can be reached only through it stays with it. This ends when nothing changes.
+//
+// A deletion for good is judged a second time, for history. There the indexes in history count too, since each must stay restorable.
 
-func (f *family) hasTag(name string) bool {
-	return slices.ContainsFunc(f.digests, func(digest string) bool {
-		return slices.ContainsFunc(f.members[digest].tags, func(tag *proto.Target) bool { return tag.GetTag() == name })
-	})
+// verdict says what goes, and why some of the rest stays.
+type verdict struct {
+	*familyReader
+	// images are the digests that the deletion is about. namedDigests go whatever needs them, and namedTags go too.
+	images                  []string
+	namedDigests, namedTags map[string]bool
+	isImage                 map[string]bool
+	// forever says that the named tags lose their history, and ofHistory that this is the second judgement.
+	forever, ofHistory bool
+
+	goes map[string]bool
+	// signatureTags are the tags that are attached to what goes, and isPart has what its indexes list.
+	signatureTags, isPart map[string]bool
+	reasons               map[string]string
 }
 
-// whyNeeded says what else than the family needs one of its manifests, or returns an empty string. An index counts if one of parents has it.
-func (s *Store) whyNeeded(v view, f *family, digest string, parents ...bucket) (string, error) {
-	if f.isNamed && digest == f.digests[0] {
-		parents = []bucket{bucketManifestParents}
-	}
-	indexes, err := v.digestsIn(f.repository, digest, parents...)
-	if err != nil {
-		return "", err
-	}
-	if at := slices.IndexFunc(indexes, func(index string) bool { return f.members[index] == nil }); at >= 0 {
-		return fmt.Sprintf("the image %s@%s has it too", f.repository, indexes[at]), nil
-	}
-	tags, err := v.digestsIn(f.repository, digest, bucketTagsByManifest)
-	if err != nil {
-		return "", err
-	}
-	for _, tag := range tags {
-		if s.LocalPolicy().Immutable(f.repository, tag) {
-			return "its tag " + tag + " is immutable", nil
-		}
-		if !f.hasTag(tag) {
-			return "it has the tag " + tag, nil
-		}
-	}
-	other := slices.IndexFunc(f.formerTags[digest], func(tag string) bool { return !f.isNamedAfterImage(tag) })
-	if other >= 0 && f.isPart[digest] && slices.Contains(parents, bucketDeletedParents) {
-		return "the history of the tag " + f.formerTags[digest][other] + " has it too", nil
-	}
-	activity, err := v.activity(f.repository, digest)
-	if f.isPart[digest] && s.cfg.Now().Sub(timeOf(activity.GetConfirmedUnixMs())) < confirmedFor {
-		return "a push of the last hour may need it: delete it by its digest if none does", err
-	}
-	return "", err
-}
-
-// unneeded returns the tags and manifests of a family that nothing else needs. A helper stays if all its parts do.
-func (s *Store) unneeded(v view, f *family, parents ...bucket) (targets []*proto.Target, _ error) {
-	stays := map[string]bool{}
-	keep := func(digests ...string) {
-		for ; len(digests) > 0; digests = digests[1:] {
-			if own := f.members[digests[0]]; own != nil && !stays[digests[0]] {
-				stays[digests[0]] = true
-				digests = append(digests, own.manifests()...)
+// settle fills goes and reasons.
+func (j *verdict) settle() error {
+	for isSettled := false; !isSettled; {
+		j.reach()
+		isSettled = true
+		for _, digest := range j.order {
+			if !j.goes[digest] || j.namedDigests[digest] {
+				continue
+			}
+			reason, err := j.whyNeeded(j.members[digest])
+			if err != nil {
+				return err
+			}
+			if reason != "" {
+				j.reasons[digest] = reason
+				isSettled = false
 			}
 		}
 	}
-	for _, digest := range f.digests {
-		why, err := s.whyNeeded(v, f, digest, parents...)
-		if err != nil {
-			return nil, err
+	return nil
+}
+
+// reach finds what is below the images, as far as nothing on the way has a reason to stay.
+func (j *verdict) reach() {
+	j.goes, j.signatureTags, j.isPart = map[string]bool{}, map[string]bool{}, map[string]bool{}
+	_ = walk(j.images, func(digest string) ([]string, error) { // It reads nothing.
+		m := j.members[digest]
+		if m == nil || j.reasons[digest] != "" {
+			return nil, nil
 		}
-		if why != "" {
-			keep(digest)
+		j.goes[digest] = true
+		for _, tag := range m.signatureTags {
+			j.signatureTags[tag.GetTag()] = true
+		}
+		if j.isImage[digest] || j.isPart[digest] {
+			for _, part := range m.parts {
+				j.isPart[part] = true
+			}
+		}
+		return m.below(), nil
+	})
+}
+
+// stays reports whether a manifest stays in a place from which it can need others.
+func (j *verdict) stays(digest string) bool {
+	stored := j.manifests[digest]
+	return !j.goes[digest] && stored != nil && (stored.isLive || j.ofHistory)
+}
+
+// takesTag reports whether a tag goes. That of a platform goes with the last index that it is named after.
+func (j *verdict) takesTag(m *member, tag string) bool {
+	if j.namedTags[tag] || j.signatureTags[tag] || j.namedDigests[m.Digest] {
+		return true
+	}
+	indexes := m.PlatformTags[tag]
+	if j.store.isRescue() || j.store.LocalPolicy().Immutable(j.repository, tag) || slices.ContainsFunc(indexes, j.isLiveAndStays) {
+		return false
+	}
+	return slices.ContainsFunc(indexes, func(index string) bool { return j.goes[index] })
+}
+
+func (j *verdict) isLiveAndStays(digest string) bool {
+	return j.stays(digest) && j.manifests[digest].isLive
+}
+
+// whyNeeded says what needs a member, or returns an empty string.
+func (j *verdict) whyNeeded(m *member) (string, error) {
+	owners := m.Indexes()
+	if j.isImage[m.Digest] { // No index breaks without one that it has merged.
+		owners = m.ListedBy
+	}
+	for _, index := range owners {
+		if _, err := j.stored(index); err != nil {
+			return "", err
+		}
+		if j.stays(index) {
+			return fmt.Sprintf("the image %s@%s has it too", j.repository, index), nil
 		}
 	}
-	for _, helper := range f.helpers {
-		if !slices.ContainsFunc(f.members[helper].parts, func(part string) bool { return !stays[part] }) {
-			keep(helper)
+	if reason := j.whyRelease(m); reason != "" {
+		return reason, nil
+	}
+	if j.isAwaited(m) {
+		return "a push of the last hour may need it: delete it by its digest if none does", nil
+	}
+	return j.whyInUse(m)
+}
+
+// whyRelease says which tag or download keeps a member.
+func (j *verdict) whyRelease(m *member) string {
+	for _, tag := range m.allTags {
+		if j.store.LocalPolicy().Immutable(j.repository, tag) {
+			return "its tag " + tag + " is immutable"
+		}
+		if !j.takesTag(m, tag) {
+			return "it has the tag " + tag
 		}
 	}
-	if stays[f.digests[0]] {
-		return nil, nil
+	for _, tag := range m.OwnTags {
+		if !j.namedTags[tag] || !j.forever {
+			return "it had the tag " + tag + ": delete it by its digest if nobody runs it"
+		}
 	}
-	for _, digest := range f.digests {
-		targets = append(targets, f.members[digest].tags...) // Prune spares the signatures of what stays.
-		if !stays[digest] {
-			targets = append(targets, &proto.Target{Digest: digest})
+	if m.Downloaded && !j.isImage[m.Digest] {
+		return "it was pulled by its digest before an index listed it: delete it by that digest if nobody runs it"
+	}
+	return ""
+}
+
+// isAwaited reports whether a client has lately been told that a part or the index of a job is there, and no index has followed.
+func (j *verdict) isAwaited(m *member) bool {
+	confirmed := timeOf(m.activity.GetConfirmedUnixMs())
+	if !m.isLive || j.store.cfg.Now().Sub(confirmed) >= confirmedFor {
+		return false
+	}
+	hasFollowed := func(index string) bool { return !confirmed.After(j.manifests[index].Pushed) }
+	return j.isPart[m.Digest] || len(m.MergedBy) > 0 && !slices.ContainsFunc(m.MergedBy, hasFollowed)
+}
+
+// whyInUse says what else keeps a member: its subject, a report, or the feed of advisories.
+func (j *verdict) whyInUse(m *member) (string, error) {
+	subject := m.record.GetSubject()
+	_, subjectErr := j.stored(subject)
+	deleted, deletedErr := j.deleted(j.repository, m.Digest)
+	isFeed, feedErr := j.isFeedInUse(j.repository, m.Digest)
+	runs, runsErr := j.isReported(j.repository, m.Digest)
+	switch err := errors.Join(subjectErr, deletedErr, feedErr, runsErr); {
+	case err != nil:
+		return "", err
+	case j.stays(subject) && !deleted.GetSingledOut():
+		return fmt.Sprintf("it is attached to %s@%s", j.repository, subject), nil
+	case isFeed:
+		return "it is the feed of advisories that is in use", nil
+	case runs && len(m.MergedBy) > 0 && !j.isImage[m.Digest]:
+		return "a site reports that it runs", nil
+	}
+	return "", nil
+}
+
+// bordering returns what has a reason to stay, and is an image of the deletion or directly below something that goes.
+func (j *verdict) bordering() []string {
+	isNear := setOf(j.images)
+	for digest := range j.goes {
+		for _, below := range j.members[digest].below() {
+			isNear[below] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(j.order), func(digest string) bool { return !isNear[digest] || j.reasons[digest] == "" })
+}
+
+// tags returns the tags that go, apart from the named ones. A platform that stays for another release still loses the tag of this one.
+func (j *verdict) tags() (targets []*proto.Target, _ error) {
+	for _, digest := range j.order {
+		m := j.members[digest]
+		for _, tag := range m.allTags {
+			if j.namedTags[tag] || !j.takesTag(m, tag) || j.store.LocalPolicy().Immutable(j.repository, tag) {
+				continue
+			}
+			target, err := j.tagTarget(j.repository, tag)
+			if err != nil {
+				return nil, err
+			}
+			targets = append(targets, target)
 		}
 	}
 	return targets, nil

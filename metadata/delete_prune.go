@@ -194,12 +194,9 @@ type RetireOptions struct {
 type Retired struct{ Tags, Images, Spared int }
 
 // Retire deletes the tags and digests, in any order, that retention rules have chosen from an inventory. It spares what runs or was
-// pushed or pulled since, immutable tags, and whatever a tag, an index or a subject still needs. Errors: ErrChanged if the
+// pushed or pulled since, as far as nodes have flushed their pulls, immutable tags, and whatever a tag, an index or a subject still needs. Errors: ErrChanged if the
 // policy or the project has, ErrRetentionPaused, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) Retire(ctx context.Context, inventory *Inventory, references []string, options RetireOptions) (Retired, error) {
-	if err := s.FlushPulls(ctx); err != nil {
-		return Retired{}, err
-	}
 	chosen := setOf(references)
 	var targets []*proto.Target
 	for _, tag := range inventory.Tags {

@@ -49,6 +49,7 @@ func TestRetireSpares(t *testing.T) {
 			k.setPolicy(rule + c.policy)
 			inventory := k.inventory("app")
 			c.between(k)
+			noError(t, k.FlushPulls(t.Context()))
 			retired, err := k.Retire(t.Context(), inventory, all, RetireOptions{Now: true})
 			expectError(t, "retire", err, c.err)
 			expect(t, "pullable, and said to be spared", [2]int{k.pullable("app", all...), retired.Spared}, [2]int{c.left, c.left})

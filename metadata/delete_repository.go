@@ -164,18 +164,17 @@ func (s *Store) deleteRepository(ctx context.Context, repository string, forever
 
 // checkNoImmutable refuses a repository that has an immutable tag, or signatures of an immutable image in another.
 func (s *Store) checkNoImmutable(ctx context.Context, repository string) error {
-	judge := func(v view) *commandTx { return &commandTx{view: v, policy: s.LocalPolicy(), level: s.Level()} }
-	protects, err := s.readCurrent(ctx, func(v view) (bool, error) { return judge(v).mayProtect(repository), nil })
+	protects, err := s.readCurrent(ctx, func(v view) (bool, error) { return s.judge(v).mayProtect(repository), nil })
 	if err != nil || !protects {
 		return err
 	}
 	err = s.eachRecord(ctx, bucketTags, keyOf(repository, ""), decoding(bucketTags, func(v view, name string, tag *proto.Tag) error {
-		return judge(v).checkTagDeletable(repository, name, tag.GetDigest())
+		return s.judge(v).checkTagDeletable(repository, name, tag.GetDigest())
 	}))
 	if err == nil {
 		err = s.eachRecord(ctx, bucketReferrers, keyOf(repository, ""), func(v view, rest string, _ []byte) error {
 			_, referrer := splitRepositoryKey(rest)
-			return judge(v).checkDeletable(repository, referrer)
+			return s.judge(v).checkDeletable(repository, referrer)
 		})
 	}
 	if refused, ok := errors.AsType[*refusal](err); ok {

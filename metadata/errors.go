@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/atollregistry/atoll/consensus"
@@ -18,6 +19,8 @@ var (
 	ErrRepositoryUnknown = errors.New("repository unknown")
 	// ErrBlobUnknown: the blob is not linked in the repository.
 	ErrBlobUnknown = errors.New("blob unknown")
+	// ErrBlobInUse: a manifest of the repository needs the blob.
+	ErrBlobInUse = errors.New("an image needs this blob")
 	// ErrUploadUnknown: the repository has no such upload, or it expired or was cancelled.
 	ErrUploadUnknown = errors.New("upload unknown")
 	// ErrUploadSize: the upload's size is not the one that the caller expected. The error is an *UploadSizeError.
@@ -127,9 +130,14 @@ func (e *UploadSizeError) Is(target error) bool { return target == ErrUploadSize
 type ReferenceUnknownError struct {
 	// Digests of missing content, in the manifest's order.
 	Digests []string
+	// Reason says why an index needs them, and what to do. It is empty where they are always needed.
+	Reason string
 }
 
 func (e *ReferenceUnknownError) Error() string {
+	if e.Reason != "" {
+		return fmt.Sprintf("%v: %s", ErrReferenceUnknown, strings.Join(append(slices.Clone(e.Digests), e.Reason), ": "))
+	}
 	return fmt.Sprintf("%v: %s", ErrReferenceUnknown, strings.Join(e.Digests, ", "))
 }
 
@@ -191,6 +199,8 @@ func refusalSentinel(refusal proto.Refusal) error {
 		return ErrRepositoryUnknown
 	case proto.Refusal_REFUSAL_BLOB_UNKNOWN:
 		return ErrBlobUnknown
+	case proto.Refusal_REFUSAL_BLOB_IN_USE:
+		return ErrBlobInUse
 	case proto.Refusal_REFUSAL_UPLOAD_UNKNOWN:
 		return ErrUploadUnknown
 	case proto.Refusal_REFUSAL_UPLOAD_FINISHED:

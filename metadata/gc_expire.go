@@ -210,11 +210,7 @@ func (s *Store) Run(ctx context.Context) error {
 			s.logDuty("release shards of removed nodes", released, err)
 		case <-expire.C:
 			renew = true
-			command := s.expireNow()
-			if s.Level() >= RunningLevel { // Retention deletes untagged images, after its notice.
-				command.ManifestsBeforeUnixMs = 0
-			}
-			dropped, err := s.collect(ctx, command, expireRounds)
+			dropped, err := s.Expire(ctx)
 			s.logDuty("drop expired records", dropped, err)
 		}
 	}
@@ -251,6 +247,9 @@ func (s *Store) ExpireAll(ctx context.Context) (dropped int, err error) {
 
 // collect drops expired records with at most so many commands, and logs them.
 func (s *Store) collect(ctx context.Context, command *proto.Expire, rounds int) (dropped int, err error) {
+	if s.Level() >= RunningLevel { // Retention deletes untagged images, since it knows which are wanted.
+		command.ManifestsBeforeUnixMs = 0
+	}
 	s.machine.collected.take() // Other nodes log what they asked for.
 	dropped, err = s.expireBefore(ctx, command, rounds)
 	if dropped > 0 {

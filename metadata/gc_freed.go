@@ -82,8 +82,8 @@ func (v view) linkFate(repository, digest string, command *proto.Expire) (fate, 
 	return goesLater, nil
 }
 
-// anyStays reports whether any manifest that names a blob is kept when untagged ones are collected: because it has a tag, or because
-// its subject or an image index that lists it is kept.
+// anyStays reports whether any manifest that names a blob is kept when untagged ones are collected: because it has a tag or was used, or
+// because its subject or an image index that lists it is kept.
 func (v view) anyStays(repository, blob string) (kept bool, _ error) {
 	manifests, namingErr := v.digestsIn(repository, blob, bucketBlobReferences)
 	err := walk(manifests, func(digest string) ([]string, error) {
@@ -92,6 +92,10 @@ func (v view) anyStays(repository, blob string) (kept bool, _ error) {
 			return nil, err
 		}
 		if kept, err = v.HasPrefix(bucketTagsByManifest, keyOf(repository, digest, "")); err != nil || kept {
+			return nil, cmp.Or(err, errStop)
+		}
+		isGarbage, err := v.isCollected(repository, manifest)
+		if kept = !isGarbage; err != nil || kept {
 			return nil, cmp.Or(err, errStop)
 		}
 		owners, err := v.digestsIn(repository, digest, bucketManifestParents)

@@ -104,7 +104,7 @@ func (v view) garbageUpload(id string) (name string, bytes uint64, err error) {
 	return record.GetRepository() + "@" + id, record.GetSize(), err
 }
 
-// garbageManifest returns no name for a manifest that its subject keeps, or that is left to retention rules.
+// garbageManifest returns no name for a manifest that somebody may want, that its subject keeps, or that is left to retention rules.
 // Blobs of a collected manifest have a grace of their own, so their bytes are not included.
 func (s *Store) garbageManifest(v view, key string) (name string, bytes uint64, err error) {
 	repository, digest := splitRepositoryKey(key)
@@ -116,7 +116,22 @@ func (s *Store) garbageManifest(v view, key string) (name string, bytes uint64, 
 	if err != nil || kept || s.LocalPolicy().UntaggedAfter(repository) > 0 {
 		return "", 0, err
 	}
+	if isGarbage, err := v.isCollected(repository, &manifest); err != nil || !isGarbage {
+		return "", 0, err
+	}
 	return repository + "@" + digest, manifest.GetSize(), nil
+}
+
+// isCollected reports whether collect.untagged takes a manifest once nothing keeps it. Below RunningLevel it takes all.
+func (v view) isCollected(repository string, manifest *proto.Manifest) (bool, error) {
+	if level, err := v.Level(); err != nil || level < RunningLevel {
+		return err == nil, err
+	}
+	activity, err := v.activity(repository, manifest.GetDigest())
+	if err != nil {
+		return false, err
+	}
+	return v.isUnwanted(repository, manifest, activity)
 }
 
 func (v view) garbageLink(key string) (name string, bytes uint64, err error) {

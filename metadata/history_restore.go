@@ -78,7 +78,11 @@ func (r restorer) image(digest string) (there bool, err error) {
 		return false, err
 	}
 	for _, part := range manifest.GetManifests() {
-		if _, err := r.image(part.GetDigest()); err != nil {
+		isWithdrawn, err := r.isWithdrawn(manifest, part.GetDigest())
+		if err == nil && !isWithdrawn {
+			_, err = r.image(part.GetDigest())
+		}
+		if err != nil {
 			return false, err
 		}
 	}
@@ -99,6 +103,16 @@ func (r restorer) image(digest string) (there bool, err error) {
 		return true, err
 	}
 	return true, r.tag(deleted.GetAttachedBy(), digest, r.now, nil)
+}
+
+// isWithdrawn reports whether an entry in a list of referrers is a signature that somebody has deleted by itself.
+func (r restorer) isWithdrawn(index *proto.Manifest, part string) (bool, error) {
+	if r.level < releasesLevel {
+		return false, nil
+	}
+	deleted, deletedErr := r.deleted(r.repository, part)
+	isNeeded, err := r.needsPart(r.repository, index, part)
+	return deleted.GetSingledOut() && !isNeeded, errors.Join(deletedErr, err)
 }
 
 // undelete moves a manifest from history into the repository.
@@ -270,21 +284,35 @@ func (s *Store) restoreCommand(ctx context.Context, wanted TagRestore) (*proto.R
 // lostMembers returns the tags and manifests of an image that have gone with it, with another image or with the repository, or that
 // retention has taken. What somebody has deleted by itself stays away.
 func (s *Store) lostMembers(v view, repository, digest string) (lost []*proto.Target, err error) {
-	f, err := s.familyOf(v, repository, digest)
+	reader, err := s.newFamilyReader(v, repository)
 	if err != nil {
 		return nil, err
 	}
-	tags := f.formerSignatureTags
-	for _, member := range f.digests {
-		deleted, deletedErr := v.deleted(repository, member)
-		err = errors.Join(err, deletedErr)
-		if deleted != nil && !deleted.GetSingledOut() {
-			lost = append(lost, &proto.Target{Digest: member})
-		}
-		if f.isPart[member] {
-			tags = append(tags, f.formerTags[member]...)
-		}
+	if err := reader.gather([]string{digest}); err != nil {
+		return nil, err
 	}
+	isMember := map[string]bool{}
+	var tags []string
+	err = walk([]string{digest}, func(name string) ([]string, error) {
+		m := reader.members[name]
+		deleted, err := v.deleted(repository, name)
+		if err != nil || m == nil || deleted.GetSingledOut() {
+			return nil, err
+		}
+		isMember[name] = true
+		if deleted != nil {
+			lost = append(lost, &proto.Target{Digest: name})
+		}
+		tags = append(tags, m.formerSignatureTags...)
+		for tag, indexes := range m.PlatformTags {
+			if slices.ContainsFunc(indexes, func(index string) bool { return isMember[index] }) {
+				tags = append(tags, tag)
+			}
+		}
+		// An index that it has merged may have been a release, and have gone by itself.
+		jobs := slices.DeleteFunc(slices.Clone(m.jobs), func(job string) bool { return reader.members[job].IsRelease })
+		return slices.Concat(m.manifests(), jobs), nil
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -299,7 +327,7 @@ func (s *Store) lostMembers(v view, repository, digest string) (lost []*proto.Ta
 		if last[0].GetCause() == proto.ChangeCause_CHANGE_CAUSE_UNSPECIFIED && !slices.Contains(last[0].GetDetails(), detailWithImage) {
 			continue
 		}
-		if f.members[last[0].GetOldDigest()] != nil {
+		if isMember[last[0].GetOldDigest()] {
 			lost = append(lost, &proto.Target{Tag: tag, Digest: last[0].GetOldDigest(), Earlier: last[0].GetOldTag()})
 		}
 	}

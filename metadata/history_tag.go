@@ -135,5 +135,13 @@ func (c *commandTx) forgetTag(command *proto.ForgetTag) error {
 	if !isName(command.GetRepository()) || !isName(command.GetTag()) {
 		return invalid("repository %q, tag %q", command.GetRepository(), command.GetTag())
 	}
+	for _, digest := range command.GetDigests() {
+		if !isName(digest) || !isDigest(digest) {
+			return invalid("digest %q", digest)
+		}
+		if err := c.editActivity(command.GetRepository(), digest, func(a *proto.Activity) { dropFormerTag(a, command.GetTag()) }); err != nil {
+			return err
+		}
+	}
 	return c.recordChange(&proto.Change{Action: proto.ChangeAction_CHANGE_ACTION_HISTORY_DROPPED, Repository: command.GetRepository(), Tag: command.GetTag()})
 }

@@ -4,43 +4,23 @@ import (
 	"errors"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/atollregistry/atoll/metadata/attachment"
+	"github.com/atollregistry/atoll/metadata/family"
 	"github.com/atollregistry/atoll/proto"
 )
 
-// This file says what belongs to an image. DESIGN.md has the rules.
+// This file reads images with all that belongs to them, from a repository and its history. Packages family and attachment have the rules.
 
 // familyLevel is the level from which members go to history with their image, and history keeps what a live index lists.
 const familyLevel = 7
 
-// family is an image with its members, as far as the repository or its history has them.
-type family struct {
-	repository string
-	// digests has the image first, and then its members.
-	digests []string
-	// isNamed says that a deletion names the image itself, so that no index in history keeps it.
-	isNamed bool
-	// members has for each of those what directly belongs to it.
-	members map[string]*members
-	// isPart has what the image lists, directly or not. What its attachments list is no part.
-	isPart map[string]bool
-	// helpers are the untagged indexes that list only parts of the image, as the jobs of a matrix build leave them.
-	helpers []string
-	// formerTags are those of the whole repository, if the image has parts. An index that has had one is a release, and no helper.
-	formerTags          map[string][]string
-	formerSignatureTags []string
-	// names are the present and former tags of an image that has parts.
-	names []string
-}
-
 // members are what directly belongs to one manifest.
 type members struct {
 	parts, attached []string
-	// tags are those of its signatures and, if it is a part, its own.
-	tags []*proto.Target
+	// signatureTags are the tags that are attached to it.
+	signatureTags []*proto.Target
 }
 
 // membersOf returns nil for a manifest that neither the repository nor its history has. Apply uses it, so its answers may change only
@@ -64,7 +44,7 @@ func (v view) membersOf(repository, digest string) (*members, error) {
 			return nil, err
 		}
 		if subject != "" {
-			found.tags = append(found.tags, tag)
+			found.signatureTags = append(found.signatureTags, tag)
 			found.attached = append(found.attached, tag.GetDigest())
 		}
 	}
@@ -90,140 +70,186 @@ func (v view) tagTarget(repository, name string) (*proto.Target, error) {
 	return &proto.Target{Tag: name, Digest: tag.GetDigest(), PushedUnixMs: tag.GetUpdatedUnixMs()}, err
 }
 
-// familyOf returns an image with its parts and attachments, the tags of its parts, and its helpers. It has no digests if the image is gone.
-func (s *Store) familyOf(v view, repository, digest string) (*family, error) {
-	f := &family{repository: repository, members: map[string]*members{}, isPart: map[string]bool{}}
-	err := v.eachPart(repository, digest, func(part string, _ *proto.Manifest, _ bool) error {
-		if part != digest {
-			f.isPart[part] = true
+// storedManifest is a manifest of the repository or of its history.
+type storedManifest struct {
+	family.Manifest
+	record   *proto.Manifest
+	activity *proto.Activity
+	isLive   bool
+	// allTags has those that attach it to another image too.
+	allTags []string
+}
+
+// member is a manifest of some images, with its place in them.
+type member struct {
+	*storedManifest
+	family.Membership
+	members
+	// jobs are the indexes that it has merged.
+	jobs []string
+	// formerSignatureTags were attached to it, and have moved or gone.
+	formerSignatureTags []string
+}
+
+// below returns the manifests that belong to it.
+func (m *member) below() []string { return slices.Concat(m.parts, m.attached, m.jobs) }
+
+// familyReader reads images in one transaction, and each record once. It is a family.Repository.
+type familyReader struct {
+	view
+	store      *Store
+	repository string
+	trailTags  map[string][]family.FormerTag
+	// signedBy has the manifests that each signature's tag on the trail has pointed at.
+	signedBy  map[string][]string
+	manifests map[string]*storedManifest
+	indexes   map[string][]string
+	// members has all that gather has found, and order their digests.
+	members map[string]*member
+	order   []string
+}
+
+func (s *Store) newFamilyReader(v view, repository string) (*familyReader, error) {
+	trailTags, err := s.trailTags(v, repository)
+	r := &familyReader{
+		view: v, store: s, repository: repository, trailTags: trailTags, signedBy: map[string][]string{},
+		manifests: map[string]*storedManifest{}, indexes: map[string][]string{}, members: map[string]*member{},
+	}
+	for digest, tags := range trailTags {
+		for _, tag := range tags {
+			if attachment.NamedAfter(tag.Name) != "" {
+				r.signedBy[tag.Name] = append(r.signedBy[tag.Name], digest)
+			}
 		}
-		return nil
-	})
-	if err == nil {
-		err = f.add(v, digest)
 	}
-	if err != nil || s.origin.unchanged != nil { // A rescue repeats each removal by itself, and must not take what this site has added.
-		return f, err
-	}
-	for _, member := range slices.Clone(f.digests[:min(len(f.digests), 1+maxParts)]) {
-		if err := s.addFormerSignatures(v, f, member); err != nil {
-			return nil, err
-		}
-	}
-	if len(f.isPart) == 0 {
-		return f, nil
-	}
-	if f.formerTags, err = s.formerTags(v, repository); err != nil {
+	return r, err
+}
+
+// Manifest implements family.Repository.
+func (r *familyReader) Manifest(digest string) (*family.Manifest, error) {
+	stored, err := r.stored(digest)
+	if stored == nil {
 		return nil, err
 	}
-	if f.names, err = v.digestsIn(repository, digest, bucketTagsByManifest); err != nil {
+	return &stored.Manifest, nil
+}
+
+// Indexes implements family.Repository.
+func (r *familyReader) Indexes(digest string) (indexes []string, err error) {
+	indexes, isKnown := r.indexes[digest]
+	if !isKnown {
+		indexes, err = r.digestsIn(r.repository, digest, bucketManifestParents, bucketDeletedParents)
+		r.indexes[digest] = indexes
+	}
+	return indexes, err
+}
+
+// stored returns nil for a manifest that is gone.
+func (r *familyReader) stored(digest string) (*storedManifest, error) {
+	if stored, isKnown := r.manifests[digest]; isKnown {
+		return stored, nil
+	}
+	record, isLive, err := r.anyManifest(r.repository, digest)
+	if err != nil || record == nil {
 		return nil, err
 	}
-	f.names = append(f.names, f.formerTags[digest]...)
-	for _, part := range slices.Clone(f.digests) {
-		if !f.isPart[part] {
-			continue
-		}
-		if err := f.addTagsOf(v, part); err != nil {
+	activity, activityErr := r.activity(r.repository, digest)
+	tags, tagsErr := r.digestsIn(r.repository, digest, bucketTagsByManifest)
+	platforms, platformsErr := r.statedPlatforms(r.repository, record)
+	err = errors.Join(activityErr, tagsErr, platformsErr)
+	isAttached := func(tag string) bool {
+		subject, subjectErr := r.tagSubject(r.repository, tag, digest)
+		err = errors.Join(err, subjectErr)
+		return subject != ""
+	}
+	stored := &storedManifest{record: record, activity: activity, isLive: isLive, allTags: tags}
+	stored.Manifest = family.Manifest{
+		Digest: digest, Pushed: time.UnixMilli(record.GetCreatedUnixMs()), Parts: DirectParts(record), Platforms: platforms,
+		Tags:       slices.DeleteFunc(slices.Clone(tags), isAttached),
+		FormerTags: slices.DeleteFunc(formerTagsOf(activity, r.trailTags[digest]), func(tag family.FormerTag) bool { return isAttached(tag.Name) }),
+		Downloaded: activity.GetDownloaded(),
+	}
+	if err != nil {
+		return nil, err
+	}
+	r.manifests[digest] = stored
+	return stored, nil
+}
+
+// member returns a manifest with its place, and nil if it is gone.
+func (r *familyReader) member(digest string) (*member, error) {
+	if known := r.members[digest]; known != nil {
+		return known, nil
+	}
+	stored, err := r.stored(digest)
+	if err != nil || stored == nil {
+		return nil, err
+	}
+	membership, err := family.MembershipOf(r, &stored.Manifest)
+	if err != nil {
+		return nil, err
+	}
+	r.members[digest] = &member{storedManifest: stored, Membership: membership}
+	return r.members[digest], nil
+}
+
+// gather reads some images with all that is below them, also what is a release of its own. It is called once.
+func (r *familyReader) gather(images []string) error {
+	return walk(images, func(digest string) ([]string, error) {
+		m, err := r.member(digest)
+		if err != nil || m == nil {
 			return nil, err
 		}
-		indexes, err := v.digestsIn(repository, part, bucketManifestParents, bucketDeletedParents)
+		direct, err := r.membersOf(r.repository, digest)
 		if err != nil {
 			return nil, err
 		}
-		for _, index := range indexes {
-			if f.members[index] != nil || len(f.formerTags[index]) > 0 {
-				continue
+		m.members = *direct
+		r.order = append(r.order, digest)
+		if r.store.isRescue() {
+			return m.below(), nil
+		}
+		err = errors.Join(r.addJobs(m), r.addFormerSignatures(m))
+		return m.below(), err
+	})
+}
+
+// isRescue reports whether the store repeats another site's removals. It does so one by one, and must not take what this site has added.
+func (s *Store) isRescue() bool { return s.origin.unchanged != nil }
+
+// addJobs looks among the other indexes that list a part of an index.
+func (r *familyReader) addJobs(index *member) error {
+	for _, part := range index.parts {
+		others, err := r.Indexes(part)
+		if err != nil {
+			return err
+		}
+		for _, digest := range others {
+			other, err := r.member(digest)
+			if err != nil {
+				return err
 			}
-			if err := f.addIfHelper(v, index, s.cfg.Now()); err != nil {
-				return nil, err
+			if other != nil && slices.Contains(other.MergedBy, index.Digest) && !slices.Contains(index.jobs, digest) {
+				index.jobs = append(index.jobs, digest)
 			}
 		}
 	}
-	return f, nil
-}
-
-// add adds a manifest with all that is below it.
-func (f *family) add(v view, top string) error {
-	return walk([]string{top}, func(digest string) ([]string, error) {
-		if f.members[digest] != nil {
-			return nil, nil
-		}
-		found, err := v.membersOf(f.repository, digest)
-		if err != nil || found == nil {
-			return nil, err
-		}
-		f.digests = append(f.digests, digest)
-		f.members[digest] = found
-		return found.manifests(), nil
-	})
+	return nil
 }
 
 // addFormerSignatures adds what the signature tags of a manifest have pointed at before they moved or went.
-func (s *Store) addFormerSignatures(v view, f *family, digest string) error {
-	for _, tag := range attachment.Tags(digest) {
-		changes, err := s.tagChanges(v, f.repository, tag, lastPlace, maxParts)
-		for i := 0; i < len(changes) && err == nil; i++ {
-			signature := changes[i].GetOldDigest()
-			var subject string
-			if subject, err = v.tagSubject(f.repository, tag, signature); err == nil && subject != "" {
-				f.members[digest].attached = append(f.members[digest].attached, signature)
-				f.formerSignatureTags = append(f.formerSignatureTags, tag)
-				err = f.add(v, signature)
+func (r *familyReader) addFormerSignatures(m *member) error {
+	for _, tag := range attachment.Tags(m.Digest) {
+		for _, signature := range slices.Sorted(slices.Values(r.signedBy[tag])) {
+			subject, err := r.tagSubject(r.repository, tag, signature)
+			if err != nil {
+				return err
+			}
+			if subject != "" {
+				m.attached = append(m.attached, signature)
+				m.formerSignatureTags = append(m.formerSignatureTags, tag)
 			}
 		}
-		if err != nil {
-			return err
-		}
 	}
 	return nil
-}
-
-// isNamedAfterImage reports whether a tag is one of the image's with a prefix or a suffix, as 1-amd64 is of 1. Any other tag of a
-// platform, like stable, is a release of its own.
-func (f *family) isNamedAfterImage(tag string) bool {
-	tag = strings.ReplaceAll(tag, "_", "-")
-	return slices.ContainsFunc(f.names, func(name string) bool {
-		name = strings.ReplaceAll(name, "_", "-")
-		return strings.HasPrefix(tag, name+"-") || strings.HasSuffix(tag, "-"+name)
-	})
-}
-
-// addTagsOf leaves out the tags of a nested index, which is a release of its own.
-func (f *family) addTagsOf(v view, part string) error {
-	names, err := v.digestsIn(f.repository, part, bucketTagsByManifest)
-	if err != nil || len(f.members[part].parts) > 0 {
-		return err
-	}
-	for _, name := range names {
-		tag, err := v.tagTarget(f.repository, name)
-		if err != nil {
-			return err
-		}
-		if f.isNamedAfterImage(name) {
-			f.members[part].tags = append(f.members[part].tags, tag)
-		}
-	}
-	return nil
-}
-
-// addIfHelper leaves out an index that runs, and one that was pushed after the image and within the last hour: it may be of the next build.
-func (f *family) addIfHelper(v view, digest string, now time.Time) error {
-	index, _, err := v.anyManifest(f.repository, digest)
-	if err != nil || slices.ContainsFunc(DirectParts(index), func(part string) bool { return !f.isPart[part] }) {
-		return err
-	}
-	image, _, imageErr := v.anyManifest(f.repository, f.digests[0])
-	activity, activityErr := v.activity(f.repository, digest)
-	runs, runsErr := v.isReported(f.repository, digest)
-	pushed := max(index.GetCreatedUnixMs(), activity.GetConfirmedUnixMs())
-	isNew := pushed > max(image.GetCreatedUnixMs(), now.Add(-confirmedFor).UnixMilli())
-	if err := errors.Join(imageErr, activityErr, runsErr); err != nil || isNew || runs {
-		return err
-	}
-	if tagged, err := v.HasPrefix(bucketTagsByManifest, keyOf(f.repository, digest, "")); err != nil || tagged {
-		return err
-	}
-	f.helpers = append(f.helpers, digest)
-	return f.add(v, digest)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/atollregistry/atoll/metadata/artifact"
 	"github.com/atollregistry/atoll/metadata/attachment"
+	"github.com/atollregistry/atoll/metadata/family"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -54,6 +55,14 @@ type ImageFacts struct {
 	SubjectExists bool
 	// Running says that a report holds it.
 	Running bool
+	// Platforms, FormerTags and Downloaded are as in family.Manifest, but tags that attach it are among them. Only an Inventory has the first.
+	Platforms  family.Platforms
+	FormerTags []family.FormerTag
+	Downloaded bool
+	// Retired is when a tag last left it, if a rule took that tag; else zero.
+	Retired time.Time
+	// Unwanted says that collect.untagged may take it.
+	Unwanted bool
 }
 
 // Inventory is the content of a repository. Each record is as it was at some moment while it was read.
@@ -123,14 +132,27 @@ func (s *Store) inventory(ctx context.Context, repository string, restFactor int
 	if err != nil {
 		return nil, err
 	}
-	return in, s.eachRecordPaced(ctx, restFactor, bucketManifests, keyOf(repository, ""), decoding(bucketManifests, func(v view, digest string, manifest *proto.Manifest) error {
+	hasIndexes := false
+	err = s.eachRecordPaced(ctx, restFactor, bucketManifests, keyOf(repository, ""), decoding(bucketManifests, func(v view, digest string, manifest *proto.Manifest) error {
 		if slices.Contains(feeds, digest) {
 			return nil
 		}
 		facts, err := v.imageFacts(repository, manifest, counting)
+		if err == nil {
+			facts.Platforms, err = v.statedPlatforms(repository, manifest)
+		}
+		hasIndexes = hasIndexes || len(facts.Children) > 0
 		in.Images = append(in.Images, facts)
 		return err
 	}))
+	if err != nil || !hasIndexes { // Only in an index do former tags matter by their names.
+		return in, err
+	}
+	trailTags, err := s.readLocal(func(v view) (map[string][]family.FormerTag, error) { return s.trailTags(v, repository) })
+	for i, image := range in.Images {
+		in.Images[i].FormerTags = slices.Concat(trailTags[image.Digest], image.FormerTags)
+	}
+	return in, err
 }
 
 // begin notes the state from which the inventory is read.
@@ -169,7 +191,11 @@ func (v view) imageFacts(repository string, m *proto.Manifest, countingSince int
 		Digest: m.GetDigest(), MediaType: m.GetMediaType(), ArtifactType: m.GetArtifactType(), Subject: m.GetSubject(), Children: DirectParts(m),
 		Bytes: m.GetSize(), Pushed: time.UnixMilli(m.GetCreatedUnixMs()), Untagged: timeOf(trulyUntagged(since, activity)),
 		Pulled: pulledOf(activity, m.GetCreatedUnixMs(), countingSince), SourcePushed: timeOf(activity.GetSourcePushedUnixMs()),
-		Kind: artifact.KindOf(m),
+		Kind: artifact.KindOf(m), FormerTags: formerTagsOf(activity, nil), Downloaded: activity.GetDownloaded(),
+		Retired: timeOf(activity.GetRetiredUnixMs()),
+	}
+	if err == nil {
+		facts.Unwanted, err = v.isUnwanted(repository, m, activity)
 	}
 	for _, blob := range m.GetBlobs() {
 		facts.Bytes += blob.GetSize()

@@ -130,6 +130,9 @@ func (c *commandTx) renewManifest(command *proto.RenewManifest) error {
 	if !found {
 		return refuse(proto.Refusal_REFUSAL_MANIFEST_UNKNOWN, "%s in repository %q", command.GetDigest(), command.GetRepository())
 	}
+	if command.GetDownloaded() {
+		return c.editActivity(command.GetRepository(), command.GetDigest(), func(a *proto.Activity) { a.Downloaded = true })
+	}
 	return errors.Join(c.touchManifest(command.GetRepository(), command.GetDigest()), c.confirmManifest(command.GetRepository(), command.GetDigest()))
 }
 
@@ -250,32 +253,38 @@ func (c *commandTx) storeManifest(command *proto.PutManifest, asBlob, known bool
 	return c.addReference(manifest.GetDigest())
 }
 
-func (c *commandTx) deleteManifest(command *proto.DeleteManifest) error {
+// checkManifestDeletion returns the manifest that a command may delete. It writes nothing.
+func (c *commandTx) checkManifestDeletion(command *proto.DeleteManifest) (*proto.Manifest, error) {
 	repository, digest := command.GetRepository(), command.GetDigest()
 	if err := c.checkArrived(repository, digest, ""); err != nil {
-		return err
+		return nil, err
 	}
 	if err := c.requireRepository(repository); err != nil {
-		return err
+		return nil, err
 	}
 	if err := c.checkManifestPrecondition(command.GetPrecondition(), repository, digest); err != nil {
-		return err
+		return nil, err
 	}
-	var manifest proto.Manifest
-	found, err := c.Record(bucketManifests, keyOf(repository, digest), &manifest)
+	manifest, err := c.findRecord[*proto.Manifest](bucketManifests, keyOf(repository, digest))
+	if err != nil {
+		return nil, err
+	}
+	if manifest == nil {
+		return nil, refuse(proto.Refusal_REFUSAL_MANIFEST_UNKNOWN, "%s in repository %q", digest, repository)
+	}
+	if err := c.spareFeed(repository, digest); err != nil {
+		return nil, err
+	}
+	return manifest, c.checkDeletable(repository, digest)
+}
+
+func (c *commandTx) deleteManifest(command *proto.DeleteManifest) error {
+	repository, digest := command.GetRepository(), command.GetDigest()
+	manifest, err := c.checkManifestDeletion(command)
 	if err != nil {
 		return err
 	}
-	if !found {
-		return refuse(proto.Refusal_REFUSAL_MANIFEST_UNKNOWN, "%s in repository %q", digest, repository)
-	}
-	if err := c.spareFeed(repository, digest); err != nil {
-		return err
-	}
-	if err := c.checkDeletable(repository, digest); err != nil {
-		return err
-	}
-	deleted := &proto.DeletedManifest{Manifest: &manifest, SinceUnixMs: c.now, SingledOut: true}
+	deleted := &proto.DeletedManifest{Manifest: manifest, SinceUnixMs: c.now, SingledOut: true}
 	if err := c.dropManifest(repository, deleted, proto.ChangeAction_CHANGE_ACTION_MANIFEST_DELETED); err != nil {
 		return err
 	}
@@ -333,13 +342,13 @@ func (c *commandTx) dropManifestBytes(repository string, manifest *proto.Manifes
 }
 
 // PutManifest stores a manifest and points tags at it. Its config and layers must be linked in the repository; so must
-// the manifests that it lists, if put requires that or one of them was deleted lately. Errors: ErrPrecondition, ErrTagImmutable, ErrReferenceUnknown,
+// the manifests that it lists, if put requires that or as checkParts says. Errors: ErrPrecondition, ErrTagImmutable, ErrReferenceUnknown,
 // ErrQuota, ErrHolderUnknown, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutManifest(ctx context.Context, put *proto.PutManifest) error {
 	if err := s.noteExtended(ctx, put); err != nil {
 		return err
 	}
-	if err := s.requireParts(ctx, put); err != nil {
+	if err := s.checkParts(ctx, put); err != nil {
 		return err
 	}
 	_, err := s.proposeWithinQuota(ctx, &proto.Command{Body: &proto.Command_PutManifest{PutManifest: put}})

@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"cmp"
 	"context"
 )
 
@@ -88,22 +87,4 @@ func (s *Store) FindTag(ctx context.Context, prefix string, may func(repository 
 		}
 	}
 	return matches, err
-}
-
-// IndexOf returns an image index that lists a manifest of the repository or of its history, and one of that index's tags. Each is empty if
-// there is none. Error: ErrUnavailable.
-func (s *Store) IndexOf(ctx context.Context, repository, digest string) (index, tag string, err error) {
-	err = s.read(ctx, func(v view) error {
-		if manifest, _, err := v.anyManifest(repository, digest); err != nil || manifest == nil {
-			return err
-		}
-		indexes, _, err := v.Suffixes(bucketManifestParents, span{Prefix: keyOf(repository, digest, "")}, 1)
-		if err != nil || len(indexes) == 0 {
-			return err
-		}
-		tags, _, err := v.Suffixes(bucketTagsByManifest, span{Prefix: keyOf(repository, indexes[0], "")}, 1)
-		index, tag = indexes[0], cmp.Or(tags...)
-		return err
-	})
-	return index, tag, err
 }

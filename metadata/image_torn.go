@@ -5,10 +5,13 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/atollregistry/atoll/metadata/artifact"
+	"github.com/atollregistry/atoll/metadata/attachment"
 	"github.com/atollregistry/atoll/proto"
 )
 
-// An index is torn if a part was deleted after the index had arrived. One that never came is only "not here".
+// An index is torn if a part was deleted after the index had arrived. One that never came is only "not here". A torn index is
+// broken only if somebody relies on it: it has a tag, or runs. A list of signatures and the index of a build's job are no such images.
 
 var (
 	// bucketListedDeleted has repository 0 digest for the manifests in history that a live index lists.
@@ -62,10 +65,39 @@ func (c *commandTx) announceTorn(repository, part string) error {
 	}
 	indexes, _, err := c.Suffixes(bucketManifestParents, span{Prefix: keyOf(repository, part, "")}, maxAnnounced)
 	for _, index := range indexes {
+		if c.level >= releasesLevel {
+			isReliedOn, reliedErr := c.isReliedOn(repository, index)
+			if err = errors.Join(err, reliedErr); !isReliedOn {
+				continue
+			}
+		}
 		tags, tagsErr := c.tagsOf(repository, index, maxBrokenTags)
 		err = errors.Join(err, tagsErr, c.announceBroken(BrokenImage{repository, index, tags}, part, nil))
 	}
 	return err
+}
+
+// isReliedOn reports whether an index, or one above it, runs or has a tag that names an image. Apply uses it from releasesLevel on.
+func (v view) isReliedOn(repository, index string) (bool, error) {
+	above, err := v.indexesAbove(repository, index, maxRelatives, bucketManifestParents)
+	if err != nil {
+		return false, err
+	}
+	for _, digest := range append(above, index) {
+		if runs, err := v.isReported(repository, digest); err != nil || runs {
+			return runs, err
+		}
+		tags, _, err := v.Suffixes(bucketTagsByManifest, span{Prefix: keyOf(repository, digest, "")}, maxBrokenTags)
+		if err != nil {
+			return false, err
+		}
+		for _, tag := range tags {
+			if subject, err := v.tagSubject(repository, tag, digest); err != nil || subject == "" {
+				return err == nil, err
+			}
+		}
+	}
+	return false, nil
 }
 
 // lostParts returns the parts that an index lacks, and those of them that were deleted under it or while it was pushed. The trail also
@@ -97,25 +129,82 @@ func (s *Store) lostParts(v view, repository string, index *proto.Manifest, arri
 	return absent, lost, err
 }
 
-// LostParts returns the parts that a stored index has lost, from this node's state. Errors: ErrCorrupt, ErrClosed.
+// LostParts returns the parts without which a stored index is broken, from this node's state. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) LostParts(repository string, index *proto.Manifest) ([]string, error) {
 	return s.readLocal(func(v view) ([]string, error) {
 		_, lost, err := s.lostParts(v, repository, index, index.GetCreatedUnixMs())
-		return lost, err
+		if err != nil || len(lost) == 0 {
+			return nil, err
+		}
+		if isReliedOn, err := v.isReliedOn(repository, index.GetDigest()); err != nil || !isReliedOn {
+			return nil, err
+		}
+		return lost, nil
 	})
 }
 
-// requireParts has the push of a new index refused if a deletion has taken one of its parts, or takes one before the push is applied.
-func (s *Store) requireParts(ctx context.Context, put *proto.PutManifest) error {
-	if len(put.GetManifest().GetManifests()) == 0 || s.origin.backup || IsFromBackup(ctx) {
+// checkParts refuses a new index if a deletion has just taken one of its parts, and any index that would take a working tag without
+// having a platform. If all parts are there, it has Apply require them, so that no deletion before that makes the answer untrue.
+func (s *Store) checkParts(ctx context.Context, put *proto.PutManifest) error {
+	repository, index := put.GetRepository(), put.GetManifest()
+	if !attachment.IsIndex(index) || s.origin.backup || IsFromBackup(ctx) {
 		return nil
 	}
 	return s.read(ctx, func(v view) error {
-		known, knownErr := v.Has(bucketManifestAges, keyOf(put.GetRepository(), put.GetManifest().GetDigest()))
-		absent, lost, err := s.lostParts(v, put.GetRepository(), put.GetManifest(), s.cfg.Now().UnixMilli())
-		put.RequireManifests = put.GetRequireManifests() || len(absent) == 0 || len(lost) > 0 && !known
-		return errors.Join(knownErr, err)
+		known, knownErr := v.Has(bucketManifestAges, keyOf(repository, index.GetDigest()))
+		absent, lost, err := s.lostParts(v, repository, index, s.cfg.Now().UnixMilli())
+		if err := errors.Join(knownErr, err); err != nil {
+			return err
+		}
+		if len(lost) > 0 && !known {
+			return &ReferenceUnknownError{Digests: lost, Reason: "this manifest was deleted less than an hour ago, so the index may lack it " +
+				"by mistake: push it again, or wait until that hour is over to store the index without it"}
+		}
+		put.RequireManifests = put.GetRequireManifests() || len(absent) == 0 && len(index.GetManifests()) > 0
+		if s.LocalPolicy().Cached(repository) { // It fetches platforms when clients ask for them.
+			return nil
+		}
+		return v.checkTagsKeepWorking(put, absent)
 	})
+}
+
+// checkTagsKeepWorking refuses to move a tag that can be pulled to an index that can't.
+func (v view) checkTagsKeepWorking(put *proto.PutManifest, absent []string) error {
+	repository := put.GetRepository()
+	for _, tag := range put.GetTags() {
+		current, err := v.digestOf(repository, tag)
+		if err != nil {
+			return err
+		}
+		if current == "" || attachment.NamedAfter(tag) != "" {
+			continue
+		}
+		works, worksErr := v.hasPlatform(repository, []string{current})
+		wouldWork, err := v.hasPlatform(repository, DirectParts(put.GetManifest()))
+		if err := errors.Join(worksErr, err); err != nil {
+			return err
+		}
+		if works && !wouldWork {
+			return &ReferenceUnknownError{Digests: absent, Reason: "this repository has none of the index's platforms, so the tag " + tag +
+				" keeps its present image: push the platforms here first"}
+		}
+	}
+	return nil
+}
+
+// hasPlatform reports whether the repository has one of some manifests, or of their parts, that is more than an index or an attestation.
+func (v view) hasPlatform(repository string, digests []string) (found bool, _ error) {
+	err := walk(digests, func(digest string) ([]string, error) {
+		manifest, err := v.findRecord[*proto.Manifest](bucketManifests, keyOf(repository, digest))
+		if err != nil || manifest == nil {
+			return nil, err
+		}
+		if found = !attachment.IsIndex(manifest) && artifact.KindOf(manifest) != artifact.Attestation; found {
+			return nil, errStop
+		}
+		return DirectParts(manifest), nil
+	})
+	return found, err
 }
 
 // TornImage is an index that lacks a part which history has.
@@ -124,7 +213,7 @@ type TornImage struct {
 	Part string
 }
 
-// LocalTornImages returns the first torn indexes, about as many as limit. Errors: ErrCorrupt, ErrClosed.
+// LocalTornImages returns the first indexes that are torn and broken, about as many as limit. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) LocalTornImages(limit int) ([]TornImage, error) {
 	if s.Level() < familyLevel {
 		return nil, nil
@@ -140,12 +229,20 @@ func (s *Store) LocalTornImages(limit int) ([]TornImage, error) {
 				index, _, indexErr := v.anyManifest(repository, string(digest))
 				tags, tagsErr := v.tagsOf(repository, string(digest), maxBrokenTags)
 				lost, err := s.hasLost(v, repository, index, part)
-				if lost {
+				isReliedOn, reliedErr := v.isReliedOn(repository, string(digest))
+				if lost && isReliedOn {
 					torn = append(torn, TornImage{BrokenImage{repository, string(digest), tags}, part})
 				}
-				return errors.Join(indexErr, tagsErr, err)
+				return errors.Join(indexErr, tagsErr, reliedErr, err)
 			})
 		})
 	})
 	return torn, err
+}
+
+// needsPart reports whether an index is incomplete without a part. It is not if that is a signature of another image, and the index just
+// a list of those. Apply uses it from releasesLevel on.
+func (v view) needsPart(repository string, index *proto.Manifest, digest string) (bool, error) {
+	part, _, err := v.anyManifest(repository, digest)
+	return part.GetSubject() == "" || slices.Contains(DirectParts(index), part.GetSubject()), err
 }

@@ -31,11 +31,13 @@ type keeper struct {
 	t       testing.TB
 	local   *localLog
 	extents atomic.Int64
+	// indexes has the digests of those that list has pushed, by their names.
+	indexes map[string]string
 }
 
 func openKeeper(t testing.TB, level uint32) *keeper {
 	t.Helper()
-	k := &keeper{t: t, sessionClock: sessionClock{time.Unix(1_800_000_000, 0)}}
+	k := &keeper{t: t, sessionClock: sessionClock{time.Unix(1_800_000_000, 0)}, indexes: map[string]string{}}
 	k.Store, k.local = openStore(t, StoreConfig{Now: k.now, HistoryAge: DefaultHistoryAge, TrailAge: DefaultTrailAge, LocalReadAfter: time.Minute})
 	joinNodes(t, k.Store, "n1", "n2")
 	raiseTo(t, k.Store, level)

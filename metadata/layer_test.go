@@ -26,7 +26,7 @@ func TestLayerStates(t *testing.T) {
 			t.Fatalf("got %+v, %v; want %+v", got, err, counts)
 		}
 	}
-	must(s.InitCluster(ctx, "cluster"))
+	raiseTo(t, s, InventoryLevel) // There a client can delete a layer under its manifest.
 	joinNodes(t, s, "n1", "n2", "n3")
 	push := func(content, config, layerType string) string {
 		manifest := manifestOf("of " + content)

@@ -211,7 +211,10 @@ func (s *Store) isBroken(v view, repository string, top *proto.Manifest, lacksDi
 			}
 		}
 		for _, part := range DirectParts(manifest) {
-			if broken, err = s.hasLost(v, repository, manifest, part); err != nil || broken {
+			if broken, err = s.hasLost(v, repository, manifest, part); broken && err == nil {
+				broken, err = v.needsPart(repository, manifest, part)
+			}
+			if err != nil || broken {
 				return nil, cmp.Or(err, errStop)
 			}
 		}

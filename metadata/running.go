@@ -14,15 +14,13 @@ import (
 // This file says whether an image runs. Nothing is marked: the answer follows from the reports, the tags and the indexes as they are now.
 
 const (
-	// requestedFor is how long after its last request an image counts as in use.
-	requestedFor = 30 * 24 * time.Hour
 	// maxRelatives bounds the indexes above a manifest that count with it, and the platforms beside it. Beyond that, the index keeps it.
 	maxRelatives = 64
 )
 
-// InUse reports whether an image is reported as running, or was requested lately. Rules of retention have their own times for the latter.
+// InUse reports whether an image is reported as running, or was requested lately. A retention rule may state another time for the latter.
 func InUse(running bool, pulled, now time.Time) bool {
-	return running || now.Sub(pulled) <= requestedFor
+	return running || now.Sub(pulled) <= policy.InUseFor
 }
 
 // isReported reports whether a list has a reference of a repository or, without one, anything of it.

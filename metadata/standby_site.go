@@ -18,7 +18,7 @@ const (
 	// RescueLevel is the level from which a site keeps what only it has, knows the other sites, and pauses after a forced promotion.
 	RescueLevel = 5
 	// followedLevel is the newest level that has changed what standbys get. TestStandbyProtocolIsFrozen fails when it must rise.
-	followedLevel = 7
+	followedLevel = 8
 	// siteName is that of the only record in siteTable.
 	siteName = "own"
 	// maxOnlyHere bounds the changes that a Site lists.

@@ -36,7 +36,7 @@ func (c *commandTx) putTag(repository, tag string, pushed *proto.Tag) error {
 		if err := c.Remove(bucketTagsByManifest, keyOf(repository, old.GetDigest(), tag)); err != nil {
 			return err
 		}
-		if err := c.recheckManifest(repository, old.GetDigest()); err != nil {
+		if err := errors.Join(c.recheckManifest(repository, old.GetDigest()), c.noteFormerTag(repository, tag, old.GetDigest())); err != nil {
 			return err
 		}
 	}
@@ -61,22 +61,28 @@ func (c *commandTx) putTag(repository, tag string, pushed *proto.Tag) error {
 	})
 }
 
-func (c *commandTx) deleteTag(command *proto.DeleteTag) error {
-	if err := cmp.Or(c.checkArrived(command.GetRepository(), command.GetTag(), ""), c.requireRepository(command.GetRepository())); err != nil {
-		return err
+// checkTagDeletion returns the tag that a command may delete. It writes nothing.
+func (c *commandTx) checkTagDeletion(command *proto.DeleteTag) (*proto.Tag, error) {
+	repository, name := command.GetRepository(), command.GetTag()
+	if err := cmp.Or(c.checkArrived(repository, name, ""), c.requireRepository(repository)); err != nil {
+		return nil, err
 	}
-	if err := c.checkTagPreconditions(command.GetPrecondition(), command.GetRepository(), []string{command.GetTag()}); err != nil {
-		return err
+	if err := c.checkTagPreconditions(command.GetPrecondition(), repository, []string{name}); err != nil {
+		return nil, err
 	}
-	var tag proto.Tag
-	found, err := c.Record(bucketTags, keyOf(command.GetRepository(), command.GetTag()), &tag)
+	tag, err := c.findRecord[*proto.Tag](bucketTags, keyOf(repository, name))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if !found {
-		return refuse(proto.Refusal_REFUSAL_TAG_UNKNOWN, "tag %q in repository %q", command.GetTag(), command.GetRepository())
+	if tag == nil {
+		return nil, refuse(proto.Refusal_REFUSAL_TAG_UNKNOWN, "tag %q in repository %q", name, repository)
 	}
-	if err := c.checkTagDeletable(command.GetRepository(), command.GetTag(), tag.GetDigest()); err != nil {
+	return tag, c.checkTagDeletable(repository, name, tag.GetDigest())
+}
+
+func (c *commandTx) deleteTag(command *proto.DeleteTag) error {
+	tag, err := c.checkTagDeletion(command)
+	if err != nil {
 		return err
 	}
 	if c.command.GetForever() {
@@ -105,7 +111,7 @@ func (c *commandTx) dropTag(repository, tag, digest string) error {
 	if err := errors.Join(c.forgetTagTime(repository, tag), c.forgetActivity(repository, tag), c.countTag(repository, tag, -1)); err != nil {
 		return err
 	}
-	if err := c.Remove(bucketTags, keyOf(repository, tag)); err != nil {
+	if err := errors.Join(c.Remove(bucketTags, keyOf(repository, tag)), c.noteFormerTag(repository, tag, digest)); err != nil {
 		return err
 	}
 	return c.recordChange(deleted)

@@ -77,7 +77,7 @@ func flushAllPulls(ctx context.Context, c *core) error {
 	var asked sync.WaitGroup
 	defer asked.Wait()
 	for _, member := range c.store.LocalNodes() {
-		if member.GetId() == c.self.Id || member.GetState() == atoll.NodeState_NODE_STATE_REMOVED {
+		if member.GetId() == c.self.Id || member.GetState() == atoll.NodeState_NODE_STATE_REMOVED || member.GetLiveness() == atoll.Liveness_LIVENESS_DOWN {
 			continue
 		}
 		asked.Go(func() {

@@ -14,6 +14,7 @@ func openRetention(c *core) (*space.Keeper, capability) {
 	keeper := space.New(c.store, c.component("space"))
 	keeper.ReadFrom(c.blobs)
 	keeper.Unaccounted = c.blobs.Unaccounted
+	keeper.FlushPulls = func(ctx context.Context) error { return flushAllPulls(ctx, c) }
 	keepRoom := func(ctx context.Context) { keeper.Evict(ctx, c.eviction) }
 	return keeper, capability{
 		gateway:  func(cfg *gateway.Config) { cfg.Remedy = c.store.LocalRemedy },

@@ -90,6 +90,8 @@ const (
 	Refusal_REFUSAL_AWAITED Refusal = 430
 	// An operator has stopped all changes of images.
 	Refusal_REFUSAL_FROZEN Refusal = 440
+	// A manifest of the repository needs the blob.
+	Refusal_REFUSAL_BLOB_IN_USE Refusal = 450
 )
 
 // Enum value maps for Refusal.
@@ -132,6 +134,7 @@ var (
 		380: "REFUSAL_PROJECT_LIMIT",
 		430: "REFUSAL_AWAITED",
 		440: "REFUSAL_FROZEN",
+		450: "REFUSAL_BLOB_IN_USE",
 	}
 	Refusal_value = map[string]int32{
 		"REFUSAL_UNSPECIFIED":        0,
@@ -171,6 +174,7 @@ var (
 		"REFUSAL_PROJECT_LIMIT":      380,
 		"REFUSAL_AWAITED":            430,
 		"REFUSAL_FROZEN":             440,
+		"REFUSAL_BLOB_IN_USE":        450,
 	}
 )
 
@@ -3706,9 +3710,11 @@ func (x *DeleteTag) GetPrecondition() *Precondition {
 
 // RenewManifest restarts the age of an untagged manifest.
 type RenewManifest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Repository    string                 `protobuf:"bytes,1,opt,name=repository,proto3" json:"repository,omitempty"`
-	Digest        string                 `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Repository string                 `protobuf:"bytes,1,opt,name=repository,proto3" json:"repository,omitempty"`
+	Digest     string                 `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
+	// Sets Activity.downloaded, and confirms nothing. From level 8 on.
+	Downloaded    bool `protobuf:"varint,3,opt,name=downloaded,proto3" json:"downloaded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3755,6 +3761,13 @@ func (x *RenewManifest) GetDigest() string {
 		return x.Digest
 	}
 	return ""
+}
+
+func (x *RenewManifest) GetDownloaded() bool {
+	if x != nil {
+		return x.Downloaded
+	}
+	return false
 }
 
 // RestoreTag points a tag at a manifest that the repository or its history has. From level 2 on.
@@ -4186,9 +4199,11 @@ func (x *DropHistory) GetReason() string {
 
 // ForgetTag ends a tag's history. From level 2 on.
 type ForgetTag struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Repository    string                 `protobuf:"bytes,1,opt,name=repository,proto3" json:"repository,omitempty"`
-	Tag           string                 `protobuf:"bytes,2,opt,name=tag,proto3" json:"tag,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Repository string                 `protobuf:"bytes,1,opt,name=repository,proto3" json:"repository,omitempty"`
+	Tag        string                 `protobuf:"bytes,2,opt,name=tag,proto3" json:"tag,omitempty"`
+	// The manifests that forget it too. From level 8 on.
+	Digests       []string `protobuf:"bytes,3,rep,name=digests,proto3" json:"digests,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4235,6 +4250,13 @@ func (x *ForgetTag) GetTag() string {
 		return x.Tag
 	}
 	return ""
+}
+
+func (x *ForgetTag) GetDigests() []string {
+	if x != nil {
+		return x.Digests
+	}
+	return nil
 }
 
 // CollectNow drops links and blobs that nothing refers to, without a grace, as far as one command may. From level 2 on.
@@ -7408,12 +7430,15 @@ const file_command_proto_rawDesc = "" +
 	"repository\x18\x01 \x01(\tR\n" +
 	"repository\x12\x10\n" +
 	"\x03tag\x18\x02 \x01(\tR\x03tag\x12:\n" +
-	"\fprecondition\x18\x03 \x01(\v2\x16.atoll.v1.PreconditionR\fprecondition\"G\n" +
+	"\fprecondition\x18\x03 \x01(\v2\x16.atoll.v1.PreconditionR\fprecondition\"g\n" +
 	"\rRenewManifest\x12\x1e\n" +
 	"\n" +
 	"repository\x18\x01 \x01(\tR\n" +
 	"repository\x12\x16\n" +
-	"\x06digest\x18\x02 \x01(\tR\x06digest\"\xdd\x01\n" +
+	"\x06digest\x18\x02 \x01(\tR\x06digest\x12\x1e\n" +
+	"\n" +
+	"downloaded\x18\x03 \x01(\bR\n" +
+	"downloaded\"\xdd\x01\n" +
 	"\n" +
 	"RestoreTag\x12\x1e\n" +
 	"\n" +
@@ -7451,12 +7476,13 @@ const file_command_proto_rawDesc = "" +
 	"\vDropHistory\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\"\n" +
 	"\rdown_to_bytes\x18\x02 \x01(\x04R\vdownToBytes\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"=\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"W\n" +
 	"\tForgetTag\x12\x1e\n" +
 	"\n" +
 	"repository\x18\x01 \x01(\tR\n" +
 	"repository\x12\x10\n" +
-	"\x03tag\x18\x02 \x01(\tR\x03tag\"O\n" +
+	"\x03tag\x18\x02 \x01(\tR\x03tag\x12\x18\n" +
+	"\adigests\x18\x03 \x03(\tR\adigests\"O\n" +
 	"\n" +
 	"CollectNow\x12+\n" +
 	"\x12spare_from_unix_ms\x18\x01 \x01(\x03R\x0fspareFromUnixMs\x12\x14\n" +
@@ -7689,7 +7715,7 @@ const file_command_proto_rawDesc = "" +
 	"\x05trail\x18\x03 \x03(\v2\x10.atoll.v1.ChangeR\x05trail\x125\n" +
 	"\bprogress\x18\x04 \x01(\v2\x19.atoll.v1.StandbyProgressR\bprogress\"&\n" +
 	"\fRenewSession\x12\x16\n" +
-	"\x06sha256\x18\x01 \x01(\fR\x06sha256*\xbc\a\n" +
+	"\x06sha256\x18\x01 \x01(\fR\x06sha256*\xd6\a\n" +
 	"\aRefusal\x12\x17\n" +
 	"\x13REFUSAL_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aREFUSAL_REPOSITORY_UNKNOWN\x10\x01\x12\x18\n" +
@@ -7728,7 +7754,8 @@ const file_command_proto_rawDesc = "" +
 	"\x0fREFUSAL_STANDBY\x10\xc0\x02\x12\x1a\n" +
 	"\x15REFUSAL_PROJECT_LIMIT\x10\xfc\x02\x12\x14\n" +
 	"\x0fREFUSAL_AWAITED\x10\xae\x03\x12\x13\n" +
-	"\x0eREFUSAL_FROZEN\x10\xb8\x03*\xaa\r\n" +
+	"\x0eREFUSAL_FROZEN\x10\xb8\x03\x12\x18\n" +
+	"\x13REFUSAL_BLOB_IN_USE\x10\xc2\x03*\xaa\r\n" +
 	"\fChangeAction\x12\x1d\n" +
 	"\x19CHANGE_ACTION_UNSPECIFIED\x10\x00\x12$\n" +
 	" CHANGE_ACTION_REPOSITORY_CREATED\x10\x01\x12!\n" +

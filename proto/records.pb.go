@@ -1774,7 +1774,13 @@ type Activity struct {
 	// SourceUse.pushed_unix_ms of a manifest that arrived with one. From level 3 on.
 	SourcePushedUnixMs int64 `protobuf:"varint,9,opt,name=source_pushed_unix_ms,json=sourcePushedUnixMs,proto3" json:"source_pushed_unix_ms,omitempty"`
 	// The last accounts that have asked for a manifest, the latest at the end. From level 6 on.
-	Pullers       []*Puller `protobuf:"bytes,10,rep,name=pullers,proto3" json:"pullers,omitempty"`
+	Pullers []*Puller `protobuf:"bytes,10,rep,name=pullers,proto3" json:"pullers,omitempty"`
+	// The first tags that have left a manifest. From level 8 on, as are the next two.
+	FormerTags []*FormerTag `protobuf:"bytes,11,rep,name=former_tags,json=formerTags,proto3" json:"former_tags,omitempty"`
+	// A client has fetched the manifest's layers while no tag or index named it.
+	Downloaded bool `protobuf:"varint,12,opt,name=downloaded,proto3" json:"downloaded,omitempty"`
+	// When a tag last left the manifest, if a retention rule took that tag; otherwise 0.
+	RetiredUnixMs int64 `protobuf:"varint,13,opt,name=retired_unix_ms,json=retiredUnixMs,proto3" json:"retired_unix_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1879,6 +1885,81 @@ func (x *Activity) GetPullers() []*Puller {
 	return nil
 }
 
+func (x *Activity) GetFormerTags() []*FormerTag {
+	if x != nil {
+		return x.FormerTags
+	}
+	return nil
+}
+
+func (x *Activity) GetDownloaded() bool {
+	if x != nil {
+		return x.Downloaded
+	}
+	return false
+}
+
+func (x *Activity) GetRetiredUnixMs() int64 {
+	if x != nil {
+		return x.RetiredUnixMs
+	}
+	return 0
+}
+
+// FormerTag is a tag that has moved on, or was deleted.
+type FormerTag struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// A rule or the deletion of an index has taken it.
+	Taken         bool `protobuf:"varint,2,opt,name=taken,proto3" json:"taken,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FormerTag) Reset() {
+	*x = FormerTag{}
+	mi := &file_records_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FormerTag) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FormerTag) ProtoMessage() {}
+
+func (x *FormerTag) ProtoReflect() protoreflect.Message {
+	mi := &file_records_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FormerTag.ProtoReflect.Descriptor instead.
+func (*FormerTag) Descriptor() ([]byte, []int) {
+	return file_records_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *FormerTag) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *FormerTag) GetTaken() bool {
+	if x != nil {
+		return x.Taken
+	}
+	return false
+}
+
 // Puller is an account with its last request for a manifest.
 type Puller struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1890,7 +1971,7 @@ type Puller struct {
 
 func (x *Puller) Reset() {
 	*x = Puller{}
-	mi := &file_records_proto_msgTypes[20]
+	mi := &file_records_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1902,7 +1983,7 @@ func (x *Puller) String() string {
 func (*Puller) ProtoMessage() {}
 
 func (x *Puller) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[20]
+	mi := &file_records_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1915,7 +1996,7 @@ func (x *Puller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Puller.ProtoReflect.Descriptor instead.
 func (*Puller) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{20}
+	return file_records_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Puller) GetAccount() string {
@@ -1955,7 +2036,7 @@ type Usage struct {
 
 func (x *Usage) Reset() {
 	*x = Usage{}
-	mi := &file_records_proto_msgTypes[21]
+	mi := &file_records_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1967,7 +2048,7 @@ func (x *Usage) String() string {
 func (*Usage) ProtoMessage() {}
 
 func (x *Usage) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[21]
+	mi := &file_records_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1980,7 +2061,7 @@ func (x *Usage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Usage.ProtoReflect.Descriptor instead.
 func (*Usage) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{21}
+	return file_records_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Usage) GetImages() uint64 {
@@ -2061,7 +2142,7 @@ type ClientRequest struct {
 
 func (x *ClientRequest) Reset() {
 	*x = ClientRequest{}
-	mi := &file_records_proto_msgTypes[22]
+	mi := &file_records_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2073,7 +2154,7 @@ func (x *ClientRequest) String() string {
 func (*ClientRequest) ProtoMessage() {}
 
 func (x *ClientRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[22]
+	mi := &file_records_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2086,7 +2167,7 @@ func (x *ClientRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientRequest.ProtoReflect.Descriptor instead.
 func (*ClientRequest) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{22}
+	return file_records_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ClientRequest) GetId() string {
@@ -2192,7 +2273,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_records_proto_msgTypes[23]
+	mi := &file_records_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2204,7 +2285,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[23]
+	mi := &file_records_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2217,7 +2298,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{23}
+	return file_records_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Settings) GetRepairBytesPerSecond() uint64 {
@@ -2469,7 +2550,7 @@ type ProjectLimit struct {
 
 func (x *ProjectLimit) Reset() {
 	*x = ProjectLimit{}
-	mi := &file_records_proto_msgTypes[24]
+	mi := &file_records_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2481,7 +2562,7 @@ func (x *ProjectLimit) String() string {
 func (*ProjectLimit) ProtoMessage() {}
 
 func (x *ProjectLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[24]
+	mi := &file_records_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2494,7 +2575,7 @@ func (x *ProjectLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProjectLimit.ProtoReflect.Descriptor instead.
 func (*ProjectLimit) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{24}
+	return file_records_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ProjectLimit) GetEach() uint64 {
@@ -2530,7 +2611,7 @@ type Restore struct {
 
 func (x *Restore) Reset() {
 	*x = Restore{}
-	mi := &file_records_proto_msgTypes[25]
+	mi := &file_records_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2542,7 +2623,7 @@ func (x *Restore) String() string {
 func (*Restore) ProtoMessage() {}
 
 func (x *Restore) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[25]
+	mi := &file_records_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2555,7 +2636,7 @@ func (x *Restore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restore.ProtoReflect.Descriptor instead.
 func (*Restore) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{25}
+	return file_records_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Restore) GetClusterId() string {
@@ -2631,7 +2712,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_records_proto_msgTypes[26]
+	mi := &file_records_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2643,7 +2724,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[26]
+	mi := &file_records_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2656,7 +2737,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{26}
+	return file_records_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Node) GetId() string {
@@ -2783,7 +2864,7 @@ type Recovery struct {
 
 func (x *Recovery) Reset() {
 	*x = Recovery{}
-	mi := &file_records_proto_msgTypes[27]
+	mi := &file_records_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2795,7 +2876,7 @@ func (x *Recovery) String() string {
 func (*Recovery) ProtoMessage() {}
 
 func (x *Recovery) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[27]
+	mi := &file_records_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2808,7 +2889,7 @@ func (x *Recovery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recovery.ProtoReflect.Descriptor instead.
 func (*Recovery) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{27}
+	return file_records_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Recovery) GetFormerClusterId() string {
@@ -2856,7 +2937,7 @@ type Recoveries struct {
 
 func (x *Recoveries) Reset() {
 	*x = Recoveries{}
-	mi := &file_records_proto_msgTypes[28]
+	mi := &file_records_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2868,7 +2949,7 @@ func (x *Recoveries) String() string {
 func (*Recoveries) ProtoMessage() {}
 
 func (x *Recoveries) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[28]
+	mi := &file_records_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2881,7 +2962,7 @@ func (x *Recoveries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recoveries.ProtoReflect.Descriptor instead.
 func (*Recoveries) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{28}
+	return file_records_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Recoveries) GetRecoveries() []*Recovery {
@@ -2907,7 +2988,7 @@ type SigningKey struct {
 
 func (x *SigningKey) Reset() {
 	*x = SigningKey{}
-	mi := &file_records_proto_msgTypes[29]
+	mi := &file_records_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2919,7 +3000,7 @@ func (x *SigningKey) String() string {
 func (*SigningKey) ProtoMessage() {}
 
 func (x *SigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[29]
+	mi := &file_records_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2932,7 +3013,7 @@ func (x *SigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SigningKey.ProtoReflect.Descriptor instead.
 func (*SigningKey) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{29}
+	return file_records_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SigningKey) GetId() uint32 {
@@ -2999,7 +3080,7 @@ type Account struct {
 
 func (x *Account) Reset() {
 	*x = Account{}
-	mi := &file_records_proto_msgTypes[30]
+	mi := &file_records_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3011,7 +3092,7 @@ func (x *Account) String() string {
 func (*Account) ProtoMessage() {}
 
 func (x *Account) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[30]
+	mi := &file_records_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3024,7 +3105,7 @@ func (x *Account) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Account.ProtoReflect.Descriptor instead.
 func (*Account) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{30}
+	return file_records_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Account) GetName() string {
@@ -3143,7 +3224,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_records_proto_msgTypes[31]
+	mi := &file_records_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3155,7 +3236,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[31]
+	mi := &file_records_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3168,7 +3249,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{31}
+	return file_records_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Invitation) GetSha256() []byte {
@@ -3196,7 +3277,7 @@ type AccountUse struct {
 
 func (x *AccountUse) Reset() {
 	*x = AccountUse{}
-	mi := &file_records_proto_msgTypes[32]
+	mi := &file_records_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3208,7 +3289,7 @@ func (x *AccountUse) String() string {
 func (*AccountUse) ProtoMessage() {}
 
 func (x *AccountUse) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[32]
+	mi := &file_records_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3221,7 +3302,7 @@ func (x *AccountUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountUse.ProtoReflect.Descriptor instead.
 func (*AccountUse) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{32}
+	return file_records_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AccountUse) GetName() string {
@@ -3265,7 +3346,7 @@ type AccountSecret struct {
 
 func (x *AccountSecret) Reset() {
 	*x = AccountSecret{}
-	mi := &file_records_proto_msgTypes[33]
+	mi := &file_records_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3277,7 +3358,7 @@ func (x *AccountSecret) String() string {
 func (*AccountSecret) ProtoMessage() {}
 
 func (x *AccountSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[33]
+	mi := &file_records_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3290,7 +3371,7 @@ func (x *AccountSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountSecret.ProtoReflect.Descriptor instead.
 func (*AccountSecret) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{33}
+	return file_records_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AccountSecret) GetId() string {
@@ -3385,7 +3466,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_records_proto_msgTypes[34]
+	mi := &file_records_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3397,7 +3478,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[34]
+	mi := &file_records_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3410,7 +3491,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{34}
+	return file_records_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Session) GetSha256() []byte {
@@ -3519,7 +3600,7 @@ type LoginRecord struct {
 
 func (x *LoginRecord) Reset() {
 	*x = LoginRecord{}
-	mi := &file_records_proto_msgTypes[35]
+	mi := &file_records_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3531,7 +3612,7 @@ func (x *LoginRecord) String() string {
 func (*LoginRecord) ProtoMessage() {}
 
 func (x *LoginRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[35]
+	mi := &file_records_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3544,7 +3625,7 @@ func (x *LoginRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoginRecord.ProtoReflect.Descriptor instead.
 func (*LoginRecord) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{35}
+	return file_records_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *LoginRecord) GetSubject() string {
@@ -3619,7 +3700,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_records_proto_msgTypes[36]
+	mi := &file_records_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3631,7 +3712,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[36]
+	mi := &file_records_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3644,7 +3725,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{36}
+	return file_records_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Policy) GetRevision() uint64 {
@@ -3727,7 +3808,7 @@ type PolicyRule struct {
 
 func (x *PolicyRule) Reset() {
 	*x = PolicyRule{}
-	mi := &file_records_proto_msgTypes[37]
+	mi := &file_records_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3739,7 +3820,7 @@ func (x *PolicyRule) String() string {
 func (*PolicyRule) ProtoMessage() {}
 
 func (x *PolicyRule) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[37]
+	mi := &file_records_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3752,7 +3833,7 @@ func (x *PolicyRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRule.ProtoReflect.Descriptor instead.
 func (*PolicyRule) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{37}
+	return file_records_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *PolicyRule) GetRepositories() []string {
@@ -3800,7 +3881,7 @@ type Gate struct {
 
 func (x *Gate) Reset() {
 	*x = Gate{}
-	mi := &file_records_proto_msgTypes[38]
+	mi := &file_records_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3812,7 +3893,7 @@ func (x *Gate) String() string {
 func (*Gate) ProtoMessage() {}
 
 func (x *Gate) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[38]
+	mi := &file_records_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3825,7 +3906,7 @@ func (x *Gate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gate.ProtoReflect.Descriptor instead.
 func (*Gate) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{38}
+	return file_records_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Gate) GetRepositories() []string {
@@ -3882,7 +3963,7 @@ type VulnerabilityLimit struct {
 
 func (x *VulnerabilityLimit) Reset() {
 	*x = VulnerabilityLimit{}
-	mi := &file_records_proto_msgTypes[39]
+	mi := &file_records_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3894,7 +3975,7 @@ func (x *VulnerabilityLimit) String() string {
 func (*VulnerabilityLimit) ProtoMessage() {}
 
 func (x *VulnerabilityLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[39]
+	mi := &file_records_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3907,7 +3988,7 @@ func (x *VulnerabilityLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VulnerabilityLimit.ProtoReflect.Descriptor instead.
 func (*VulnerabilityLimit) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{39}
+	return file_records_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *VulnerabilityLimit) GetSeverity() string {
@@ -3956,7 +4037,7 @@ type ImmutableTags struct {
 
 func (x *ImmutableTags) Reset() {
 	*x = ImmutableTags{}
-	mi := &file_records_proto_msgTypes[40]
+	mi := &file_records_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3968,7 +4049,7 @@ func (x *ImmutableTags) String() string {
 func (*ImmutableTags) ProtoMessage() {}
 
 func (x *ImmutableTags) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[40]
+	mi := &file_records_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3981,7 +4062,7 @@ func (x *ImmutableTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImmutableTags.ProtoReflect.Descriptor instead.
 func (*ImmutableTags) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{40}
+	return file_records_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ImmutableTags) GetRepositories() []string {
@@ -4016,7 +4097,7 @@ type RetentionRule struct {
 
 func (x *RetentionRule) Reset() {
 	*x = RetentionRule{}
-	mi := &file_records_proto_msgTypes[41]
+	mi := &file_records_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4028,7 +4109,7 @@ func (x *RetentionRule) String() string {
 func (*RetentionRule) ProtoMessage() {}
 
 func (x *RetentionRule) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[41]
+	mi := &file_records_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4041,7 +4122,7 @@ func (x *RetentionRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionRule.ProtoReflect.Descriptor instead.
 func (*RetentionRule) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{41}
+	return file_records_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RetentionRule) GetRepositories() []string {
@@ -4098,7 +4179,7 @@ type KeepTags struct {
 
 func (x *KeepTags) Reset() {
 	*x = KeepTags{}
-	mi := &file_records_proto_msgTypes[42]
+	mi := &file_records_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4110,7 +4191,7 @@ func (x *KeepTags) String() string {
 func (*KeepTags) ProtoMessage() {}
 
 func (x *KeepTags) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[42]
+	mi := &file_records_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4123,7 +4204,7 @@ func (x *KeepTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepTags.ProtoReflect.Descriptor instead.
 func (*KeepTags) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{42}
+	return file_records_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *KeepTags) GetNewest() uint32 {
@@ -4186,7 +4267,7 @@ type NewestOf struct {
 
 func (x *NewestOf) Reset() {
 	*x = NewestOf{}
-	mi := &file_records_proto_msgTypes[43]
+	mi := &file_records_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4198,7 +4279,7 @@ func (x *NewestOf) String() string {
 func (*NewestOf) ProtoMessage() {}
 
 func (x *NewestOf) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[43]
+	mi := &file_records_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4211,7 +4292,7 @@ func (x *NewestOf) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewestOf.ProtoReflect.Descriptor instead.
 func (*NewestOf) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{43}
+	return file_records_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *NewestOf) GetTags() []string {
@@ -4241,7 +4322,7 @@ type Quota struct {
 
 func (x *Quota) Reset() {
 	*x = Quota{}
-	mi := &file_records_proto_msgTypes[44]
+	mi := &file_records_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4253,7 +4334,7 @@ func (x *Quota) String() string {
 func (*Quota) ProtoMessage() {}
 
 func (x *Quota) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[44]
+	mi := &file_records_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4266,7 +4347,7 @@ func (x *Quota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quota.ProtoReflect.Descriptor instead.
 func (*Quota) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{44}
+	return file_records_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Quota) GetRepositories() []string {
@@ -4312,7 +4393,7 @@ type TokenKey struct {
 
 func (x *TokenKey) Reset() {
 	*x = TokenKey{}
-	mi := &file_records_proto_msgTypes[45]
+	mi := &file_records_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4324,7 +4405,7 @@ func (x *TokenKey) String() string {
 func (*TokenKey) ProtoMessage() {}
 
 func (x *TokenKey) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[45]
+	mi := &file_records_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4337,7 +4418,7 @@ func (x *TokenKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenKey.ProtoReflect.Descriptor instead.
 func (*TokenKey) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{45}
+	return file_records_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *TokenKey) GetId() uint32 {
@@ -4381,7 +4462,7 @@ type ClusterAuthority struct {
 
 func (x *ClusterAuthority) Reset() {
 	*x = ClusterAuthority{}
-	mi := &file_records_proto_msgTypes[46]
+	mi := &file_records_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4393,7 +4474,7 @@ func (x *ClusterAuthority) String() string {
 func (*ClusterAuthority) ProtoMessage() {}
 
 func (x *ClusterAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[46]
+	mi := &file_records_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4406,7 +4487,7 @@ func (x *ClusterAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterAuthority.ProtoReflect.Descriptor instead.
 func (*ClusterAuthority) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{46}
+	return file_records_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ClusterAuthority) GetRevision() uint64 {
@@ -4437,7 +4518,7 @@ type AuthorityCertificate struct {
 
 func (x *AuthorityCertificate) Reset() {
 	*x = AuthorityCertificate{}
-	mi := &file_records_proto_msgTypes[47]
+	mi := &file_records_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4449,7 +4530,7 @@ func (x *AuthorityCertificate) String() string {
 func (*AuthorityCertificate) ProtoMessage() {}
 
 func (x *AuthorityCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[47]
+	mi := &file_records_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4462,7 +4543,7 @@ func (x *AuthorityCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityCertificate.ProtoReflect.Descriptor instead.
 func (*AuthorityCertificate) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{47}
+	return file_records_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *AuthorityCertificate) GetDer() []byte {
@@ -4517,7 +4598,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_records_proto_msgTypes[48]
+	mi := &file_records_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4529,7 +4610,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[48]
+	mi := &file_records_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4542,7 +4623,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{48}
+	return file_records_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *JoinToken) GetId() string {
@@ -4621,7 +4702,7 @@ type JoinTokenUse struct {
 
 func (x *JoinTokenUse) Reset() {
 	*x = JoinTokenUse{}
-	mi := &file_records_proto_msgTypes[49]
+	mi := &file_records_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4633,7 +4714,7 @@ func (x *JoinTokenUse) String() string {
 func (*JoinTokenUse) ProtoMessage() {}
 
 func (x *JoinTokenUse) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[49]
+	mi := &file_records_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4646,7 +4727,7 @@ func (x *JoinTokenUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinTokenUse.ProtoReflect.Descriptor instead.
 func (*JoinTokenUse) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{49}
+	return file_records_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *JoinTokenUse) GetNodeId() string {
@@ -4711,7 +4792,7 @@ type RegistryCertificate struct {
 
 func (x *RegistryCertificate) Reset() {
 	*x = RegistryCertificate{}
-	mi := &file_records_proto_msgTypes[50]
+	mi := &file_records_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4723,7 +4804,7 @@ func (x *RegistryCertificate) String() string {
 func (*RegistryCertificate) ProtoMessage() {}
 
 func (x *RegistryCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[50]
+	mi := &file_records_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4736,7 +4817,7 @@ func (x *RegistryCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistryCertificate.ProtoReflect.Descriptor instead.
 func (*RegistryCertificate) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{50}
+	return file_records_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *RegistryCertificate) GetRevision() uint64 {
@@ -4855,7 +4936,7 @@ type ACMEChallenge struct {
 
 func (x *ACMEChallenge) Reset() {
 	*x = ACMEChallenge{}
-	mi := &file_records_proto_msgTypes[51]
+	mi := &file_records_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4867,7 +4948,7 @@ func (x *ACMEChallenge) String() string {
 func (*ACMEChallenge) ProtoMessage() {}
 
 func (x *ACMEChallenge) ProtoReflect() protoreflect.Message {
-	mi := &file_records_proto_msgTypes[51]
+	mi := &file_records_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4880,7 +4961,7 @@ func (x *ACMEChallenge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ACMEChallenge.ProtoReflect.Descriptor instead.
 func (*ACMEChallenge) Descriptor() ([]byte, []int) {
-	return file_records_proto_rawDescGZIP(), []int{51}
+	return file_records_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ACMEChallenge) GetDomain() string {
@@ -5039,7 +5120,7 @@ const file_records_proto_rawDesc = "" +
 	"\x06absent\x18\x04 \x03(\tR\x06absent\x12\x1b\n" +
 	"\bstranded\x18\xc0\x02 \x01(\bR\bstranded\x12\x1f\n" +
 	"\vattached_by\x18\x05 \x01(\tR\n" +
-	"attachedBy\"\xaa\x03\n" +
+	"attachedBy\"\xa8\x04\n" +
 	"\bActivity\x12\x14\n" +
 	"\x05pulls\x18\x01 \x01(\x04R\x05pulls\x12$\n" +
 	"\x0epulled_unix_ms\x18\x02 \x01(\x03R\fpulledUnixMs\x126\n" +
@@ -5051,7 +5132,16 @@ const file_records_proto_rawDesc = "" +
 	"\x0eahead_of_parts\x18\b \x01(\x12R\faheadOfParts\x121\n" +
 	"\x15source_pushed_unix_ms\x18\t \x01(\x03R\x12sourcePushedUnixMs\x12*\n" +
 	"\apullers\x18\n" +
-	" \x03(\v2\x10.atoll.v1.PullerR\apullers\"H\n" +
+	" \x03(\v2\x10.atoll.v1.PullerR\apullers\x124\n" +
+	"\vformer_tags\x18\v \x03(\v2\x13.atoll.v1.FormerTagR\n" +
+	"formerTags\x12\x1e\n" +
+	"\n" +
+	"downloaded\x18\f \x01(\bR\n" +
+	"downloaded\x12&\n" +
+	"\x0fretired_unix_ms\x18\r \x01(\x03R\rretiredUnixMs\"5\n" +
+	"\tFormerTag\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05taken\x18\x02 \x01(\bR\x05taken\"H\n" +
 	"\x06Puller\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12$\n" +
 	"\x0epulled_unix_ms\x18\x02 \x01(\x03R\fpulledUnixMs\"\x85\x02\n" +
@@ -5377,7 +5467,7 @@ func file_records_proto_rawDescGZIP() []byte {
 }
 
 var file_records_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_records_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
+var file_records_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
 var file_records_proto_goTypes = []any{
 	(NodeState)(0),               // 0: atoll.v1.NodeState
 	(Liveness)(0),                // 1: atoll.v1.Liveness
@@ -5403,41 +5493,42 @@ var file_records_proto_goTypes = []any{
 	(*TagRestoration)(nil),       // 21: atoll.v1.TagRestoration
 	(*DeletedManifest)(nil),      // 22: atoll.v1.DeletedManifest
 	(*Activity)(nil),             // 23: atoll.v1.Activity
-	(*Puller)(nil),               // 24: atoll.v1.Puller
-	(*Usage)(nil),                // 25: atoll.v1.Usage
-	(*ClientRequest)(nil),        // 26: atoll.v1.ClientRequest
-	(*Settings)(nil),             // 27: atoll.v1.Settings
-	(*ProjectLimit)(nil),         // 28: atoll.v1.ProjectLimit
-	(*Restore)(nil),              // 29: atoll.v1.Restore
-	(*Node)(nil),                 // 30: atoll.v1.Node
-	(*Recovery)(nil),             // 31: atoll.v1.Recovery
-	(*Recoveries)(nil),           // 32: atoll.v1.Recoveries
-	(*SigningKey)(nil),           // 33: atoll.v1.SigningKey
-	(*Account)(nil),              // 34: atoll.v1.Account
-	(*Invitation)(nil),           // 35: atoll.v1.Invitation
-	(*AccountUse)(nil),           // 36: atoll.v1.AccountUse
-	(*AccountSecret)(nil),        // 37: atoll.v1.AccountSecret
-	(*Session)(nil),              // 38: atoll.v1.Session
-	(*LoginRecord)(nil),          // 39: atoll.v1.LoginRecord
-	(*Policy)(nil),               // 40: atoll.v1.Policy
-	(*PolicyRule)(nil),           // 41: atoll.v1.PolicyRule
-	(*Gate)(nil),                 // 42: atoll.v1.Gate
-	(*VulnerabilityLimit)(nil),   // 43: atoll.v1.VulnerabilityLimit
-	(*ImmutableTags)(nil),        // 44: atoll.v1.ImmutableTags
-	(*RetentionRule)(nil),        // 45: atoll.v1.RetentionRule
-	(*KeepTags)(nil),             // 46: atoll.v1.KeepTags
-	(*NewestOf)(nil),             // 47: atoll.v1.NewestOf
-	(*Quota)(nil),                // 48: atoll.v1.Quota
-	(*TokenKey)(nil),             // 49: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),     // 50: atoll.v1.ClusterAuthority
-	(*AuthorityCertificate)(nil), // 51: atoll.v1.AuthorityCertificate
-	(*JoinToken)(nil),            // 52: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),         // 53: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),  // 54: atoll.v1.RegistryCertificate
-	(*ACMEChallenge)(nil),        // 55: atoll.v1.ACMEChallenge
-	nil,                          // 56: atoll.v1.Manifest.AnnotationsEntry
-	nil,                          // 57: atoll.v1.ProjectLimit.ProjectsEntry
-	(*Sealed)(nil),               // 58: atoll.v1.Sealed
+	(*FormerTag)(nil),            // 24: atoll.v1.FormerTag
+	(*Puller)(nil),               // 25: atoll.v1.Puller
+	(*Usage)(nil),                // 26: atoll.v1.Usage
+	(*ClientRequest)(nil),        // 27: atoll.v1.ClientRequest
+	(*Settings)(nil),             // 28: atoll.v1.Settings
+	(*ProjectLimit)(nil),         // 29: atoll.v1.ProjectLimit
+	(*Restore)(nil),              // 30: atoll.v1.Restore
+	(*Node)(nil),                 // 31: atoll.v1.Node
+	(*Recovery)(nil),             // 32: atoll.v1.Recovery
+	(*Recoveries)(nil),           // 33: atoll.v1.Recoveries
+	(*SigningKey)(nil),           // 34: atoll.v1.SigningKey
+	(*Account)(nil),              // 35: atoll.v1.Account
+	(*Invitation)(nil),           // 36: atoll.v1.Invitation
+	(*AccountUse)(nil),           // 37: atoll.v1.AccountUse
+	(*AccountSecret)(nil),        // 38: atoll.v1.AccountSecret
+	(*Session)(nil),              // 39: atoll.v1.Session
+	(*LoginRecord)(nil),          // 40: atoll.v1.LoginRecord
+	(*Policy)(nil),               // 41: atoll.v1.Policy
+	(*PolicyRule)(nil),           // 42: atoll.v1.PolicyRule
+	(*Gate)(nil),                 // 43: atoll.v1.Gate
+	(*VulnerabilityLimit)(nil),   // 44: atoll.v1.VulnerabilityLimit
+	(*ImmutableTags)(nil),        // 45: atoll.v1.ImmutableTags
+	(*RetentionRule)(nil),        // 46: atoll.v1.RetentionRule
+	(*KeepTags)(nil),             // 47: atoll.v1.KeepTags
+	(*NewestOf)(nil),             // 48: atoll.v1.NewestOf
+	(*Quota)(nil),                // 49: atoll.v1.Quota
+	(*TokenKey)(nil),             // 50: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),     // 51: atoll.v1.ClusterAuthority
+	(*AuthorityCertificate)(nil), // 52: atoll.v1.AuthorityCertificate
+	(*JoinToken)(nil),            // 53: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),         // 54: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),  // 55: atoll.v1.RegistryCertificate
+	(*ACMEChallenge)(nil),        // 56: atoll.v1.ACMEChallenge
+	nil,                          // 57: atoll.v1.Manifest.AnnotationsEntry
+	nil,                          // 58: atoll.v1.ProjectLimit.ProjectsEntry
+	(*Sealed)(nil),               // 59: atoll.v1.Sealed
 }
 var file_records_proto_depIdxs = []int32{
 	4,  // 0: atoll.v1.Extent.layout:type_name -> atoll.v1.Layout
@@ -5449,47 +5540,48 @@ var file_records_proto_depIdxs = []int32{
 	14, // 6: atoll.v1.UploadRecord.hash_states:type_name -> atoll.v1.HashState
 	17, // 7: atoll.v1.Manifest.blobs:type_name -> atoll.v1.Descriptor
 	17, // 8: atoll.v1.Manifest.manifests:type_name -> atoll.v1.Descriptor
-	56, // 9: atoll.v1.Manifest.annotations:type_name -> atoll.v1.Manifest.AnnotationsEntry
+	57, // 9: atoll.v1.Manifest.annotations:type_name -> atoll.v1.Manifest.AnnotationsEntry
 	17, // 10: atoll.v1.Manifest.optional_blobs:type_name -> atoll.v1.Descriptor
 	20, // 11: atoll.v1.Tag.origin:type_name -> atoll.v1.TagOrigin
 	21, // 12: atoll.v1.Tag.restoration:type_name -> atoll.v1.TagRestoration
 	18, // 13: atoll.v1.DeletedManifest.manifest:type_name -> atoll.v1.Manifest
-	24, // 14: atoll.v1.Activity.pullers:type_name -> atoll.v1.Puller
-	29, // 15: atoll.v1.Settings.restore:type_name -> atoll.v1.Restore
-	2,  // 16: atoll.v1.Settings.redundancy:type_name -> atoll.v1.Redundancy
-	58, // 17: atoll.v1.Settings.sealed:type_name -> atoll.v1.Sealed
-	28, // 18: atoll.v1.Settings.max_repositories:type_name -> atoll.v1.ProjectLimit
-	28, // 19: atoll.v1.Settings.max_tags:type_name -> atoll.v1.ProjectLimit
-	28, // 20: atoll.v1.Settings.max_changes:type_name -> atoll.v1.ProjectLimit
-	57, // 21: atoll.v1.ProjectLimit.projects:type_name -> atoll.v1.ProjectLimit.ProjectsEntry
-	0,  // 22: atoll.v1.Node.state:type_name -> atoll.v1.NodeState
-	1,  // 23: atoll.v1.Node.liveness:type_name -> atoll.v1.Liveness
-	31, // 24: atoll.v1.Recoveries.recoveries:type_name -> atoll.v1.Recovery
-	58, // 25: atoll.v1.SigningKey.sealed:type_name -> atoll.v1.Sealed
-	3,  // 26: atoll.v1.Account.kind:type_name -> atoll.v1.AccountKind
-	37, // 27: atoll.v1.Account.secrets:type_name -> atoll.v1.AccountSecret
-	41, // 28: atoll.v1.Account.rules:type_name -> atoll.v1.PolicyRule
-	35, // 29: atoll.v1.Account.invitation:type_name -> atoll.v1.Invitation
-	41, // 30: atoll.v1.Policy.rules:type_name -> atoll.v1.PolicyRule
-	44, // 31: atoll.v1.Policy.immutable:type_name -> atoll.v1.ImmutableTags
-	45, // 32: atoll.v1.Policy.retention:type_name -> atoll.v1.RetentionRule
-	48, // 33: atoll.v1.Policy.quotas:type_name -> atoll.v1.Quota
-	42, // 34: atoll.v1.Policy.gates:type_name -> atoll.v1.Gate
-	43, // 35: atoll.v1.Gate.vulnerabilities:type_name -> atoll.v1.VulnerabilityLimit
-	46, // 36: atoll.v1.RetentionRule.keep:type_name -> atoll.v1.KeepTags
-	47, // 37: atoll.v1.KeepTags.newest_of:type_name -> atoll.v1.NewestOf
-	58, // 38: atoll.v1.TokenKey.sealed:type_name -> atoll.v1.Sealed
-	51, // 39: atoll.v1.ClusterAuthority.certificates:type_name -> atoll.v1.AuthorityCertificate
-	58, // 40: atoll.v1.AuthorityCertificate.sealed:type_name -> atoll.v1.Sealed
-	53, // 41: atoll.v1.JoinToken.used:type_name -> atoll.v1.JoinTokenUse
-	55, // 42: atoll.v1.RegistryCertificate.challenges:type_name -> atoll.v1.ACMEChallenge
-	54, // 43: atoll.v1.RegistryCertificate.awaited_ca:type_name -> atoll.v1.RegistryCertificate
-	58, // 44: atoll.v1.RegistryCertificate.sealed:type_name -> atoll.v1.Sealed
-	45, // [45:45] is the sub-list for method output_type
-	45, // [45:45] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	25, // 14: atoll.v1.Activity.pullers:type_name -> atoll.v1.Puller
+	24, // 15: atoll.v1.Activity.former_tags:type_name -> atoll.v1.FormerTag
+	30, // 16: atoll.v1.Settings.restore:type_name -> atoll.v1.Restore
+	2,  // 17: atoll.v1.Settings.redundancy:type_name -> atoll.v1.Redundancy
+	59, // 18: atoll.v1.Settings.sealed:type_name -> atoll.v1.Sealed
+	29, // 19: atoll.v1.Settings.max_repositories:type_name -> atoll.v1.ProjectLimit
+	29, // 20: atoll.v1.Settings.max_tags:type_name -> atoll.v1.ProjectLimit
+	29, // 21: atoll.v1.Settings.max_changes:type_name -> atoll.v1.ProjectLimit
+	58, // 22: atoll.v1.ProjectLimit.projects:type_name -> atoll.v1.ProjectLimit.ProjectsEntry
+	0,  // 23: atoll.v1.Node.state:type_name -> atoll.v1.NodeState
+	1,  // 24: atoll.v1.Node.liveness:type_name -> atoll.v1.Liveness
+	32, // 25: atoll.v1.Recoveries.recoveries:type_name -> atoll.v1.Recovery
+	59, // 26: atoll.v1.SigningKey.sealed:type_name -> atoll.v1.Sealed
+	3,  // 27: atoll.v1.Account.kind:type_name -> atoll.v1.AccountKind
+	38, // 28: atoll.v1.Account.secrets:type_name -> atoll.v1.AccountSecret
+	42, // 29: atoll.v1.Account.rules:type_name -> atoll.v1.PolicyRule
+	36, // 30: atoll.v1.Account.invitation:type_name -> atoll.v1.Invitation
+	42, // 31: atoll.v1.Policy.rules:type_name -> atoll.v1.PolicyRule
+	45, // 32: atoll.v1.Policy.immutable:type_name -> atoll.v1.ImmutableTags
+	46, // 33: atoll.v1.Policy.retention:type_name -> atoll.v1.RetentionRule
+	49, // 34: atoll.v1.Policy.quotas:type_name -> atoll.v1.Quota
+	43, // 35: atoll.v1.Policy.gates:type_name -> atoll.v1.Gate
+	44, // 36: atoll.v1.Gate.vulnerabilities:type_name -> atoll.v1.VulnerabilityLimit
+	47, // 37: atoll.v1.RetentionRule.keep:type_name -> atoll.v1.KeepTags
+	48, // 38: atoll.v1.KeepTags.newest_of:type_name -> atoll.v1.NewestOf
+	59, // 39: atoll.v1.TokenKey.sealed:type_name -> atoll.v1.Sealed
+	52, // 40: atoll.v1.ClusterAuthority.certificates:type_name -> atoll.v1.AuthorityCertificate
+	59, // 41: atoll.v1.AuthorityCertificate.sealed:type_name -> atoll.v1.Sealed
+	54, // 42: atoll.v1.JoinToken.used:type_name -> atoll.v1.JoinTokenUse
+	56, // 43: atoll.v1.RegistryCertificate.challenges:type_name -> atoll.v1.ACMEChallenge
+	55, // 44: atoll.v1.RegistryCertificate.awaited_ca:type_name -> atoll.v1.RegistryCertificate
+	59, // 45: atoll.v1.RegistryCertificate.sealed:type_name -> atoll.v1.Sealed
+	46, // [46:46] is the sub-list for method output_type
+	46, // [46:46] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_records_proto_init() }
@@ -5503,14 +5595,14 @@ func file_records_proto_init() {
 		(*ExtentRecord_UploadId)(nil),
 		(*ExtentRecord_LayerDigest)(nil),
 	}
-	file_records_proto_msgTypes[23].OneofWrappers = []any{}
+	file_records_proto_msgTypes[24].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_records_proto_rawDesc), len(file_records_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   54,
+			NumMessages:   55,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

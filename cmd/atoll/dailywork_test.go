@@ -36,7 +36,7 @@ func TestOneRuleAtATime(t *testing.T) {
 		s.atoll(team.text, "v*", "newest: 1", "14d", "enforce", "!report")
 
 		s.refused("retention remove "+all, "choose one with --number")
-		s.atoll("retention remove "+all+" --number 2 --dry-run", team.name+"/web: 1 of 3 tags: a; 1 image")
+		s.atoll("retention remove "+all+" --number 2 --dry-run", team.name+"/web: 1 of 3 tags: a; 1 tag in use")
 		s.atoll("retention remove "+all+" --number 1", "removed from "+team.set, "no tag or image that exists today is deleted")
 		s.has("the removal of a gate", s.warnings("gate remove "+all), "drops or changes a rule that protects images")
 		s.refused("gate remove "+all, "nothing was removed")
@@ -193,7 +193,7 @@ func TestDeletionNamesTheOtherTagsOfAnImage(t *testing.T) {
 	s := startSite(t, 1)
 	s.push("shop/web", "dev")
 	s.atoll("image copy shop/web:dev shop/web:prod")
-	s.has("the deletion", s.warnings("image delete shop/web:dev"), "also deletes the tags prod:")
+	s.atoll("image delete shop/web:dev", "with the 2 tags dev, prod")
 }
 
 func TestTwoNodesAreNoted(t *testing.T) {

@@ -2,6 +2,8 @@ package main
 
 import (
 	"net/url"
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/atollregistry/atoll/node/nodetest"
@@ -10,14 +12,17 @@ import (
 func TestDeletionsOfReleasesNameWhatStays(t *testing.T) {
 	s := startSite(t, 1)
 	shared, own := s.push("app", "stable"), s.push("app", "1-arm64")
-	s.http(201, "PUT", "/v2/app/manifests/1", index(shared, own))
-	s.http(201, "PUT", "/v2/app/manifests/pr-7", index(shared, own))
-	release := nodetest.Digest([]byte(index(shared, own)))
+	content := strings.Replace(index(shared, own), own+`"`, own+`","platform":{"os":"linux","architecture":"arm64"}`, 1)
+	s.http(201, "PUT", "/v2/app/manifests/1", content)
+	s.http(201, "PUT", "/v2/app/manifests/pr-7", content)
+	release := nodetest.Digest([]byte(content))
 
 	s.atoll("image rm app:pr-7@"+release, "deleted tag app:pr-7")
 	s.http(200, "GET", "/v2/app/manifests/1", "")
 
-	s.atoll("image delete app:1", shared+" stays, since it has the tag stable")
+	plan := []string{"with the 2 tags 1, 1-arm64", shared + " stays, since it has the tag stable"}
+	s.atoll("delete --dry-run app@"+release, plan...)
+	s.atoll("image delete app:1", plan...)
 	s.http(404, "GET", "/v2/app/manifests/1-arm64", "")
 	s.atoll("tag restore app:1", release)
 	s.http(200, "GET", "/v2/app/manifests/1-arm64", "")
@@ -29,7 +34,39 @@ func TestDeletionsOfReleasesNameWhatStays(t *testing.T) {
 	s.atoll("image restore app@" + own)
 	s.http(200, "HEAD", "/v2/app/manifests/1", "")
 
-	form := url.Values{"digest": {release}}
-	page := s.http(200, "POST", "/ui/image?repository=app", form.Encode(), "Content-Type", "application/x-www-form-urlencoded")
-	s.has("the page", page, "Not all is deleted", shared+" stays")
+	form := url.Values{"digest": {release}, "seen": {"1"}}
+	post := func() string {
+		return s.http(200, "POST", "/ui/image?repository=app", form.Encode(), "Content-Type", "application/x-www-form-urlencoded")
+	}
+	question := post()
+	s.has("the question", question, plan...)
+	s.http(200, "GET", "/v2/app/manifests/1", "")
+	form.Set("planned", regexp.MustCompile(`name="planned" value="(\d+)"`).FindStringSubmatch(question)[1])
+	s.has("the answer", post(), append(plan, "Not all is deleted")...)
+
+	s.atoll("delete app:? --forever --dry-run", "would delete tag app:1 forever")
+	s.atoll("image delete app:1 --forever", "deleted image app@"+release)
+	s.refused("image restore app@"+own, "history")
+}
+
+// A pull that another node has only in memory keeps the image, and marks its tag.
+func TestRetentionKnowsThePullsOfAllNodes(t *testing.T) {
+	s := startSite(t, 2)
+	used, idle := s.push("app", "1"), s.push("app", "2")
+	s.push("app", "3")
+	s.atoll("retention add app --keep-newest 1")
+	pull := func(digest string) {
+		if response, _, err := s.Members[1].Do("GET", "/v2/app/manifests/"+digest, nil, nil); err != nil || response.StatusCode != 200 {
+			t.Fatalf("the pull of %s: %v, %v", digest, response, err)
+		}
+	}
+	pull(used)
+	s.atoll("retention run", "deleted 2 tags and 1 image")
+	s.http(404, "GET", "/v2/app/manifests/"+idle, "")
+	pull(used)
+
+	pull("3")
+	s.push("app", "4")
+	s.atoll("retention plan", "tag 3 rule 1: not kept; IN USE", "its image stays")
+	s.has("the page", s.http(200, "GET", "/ui/retention", ""), "in use", "its image stays")
 }

@@ -74,7 +74,8 @@ func TestRetentionOfProjects(t *testing.T) {
 	s.has("the policy's tag", s.http(403, "DELETE", "/v2/pay/app/manifests/fixed", ""), "until an operator changes the policy")
 
 	for _, name := range []string{"pay", "pay/**"} {
-		s.atoll("retention plan "+name, "tag kept project rule 1: not kept", "tag old rule 1 and project rule 1: not kept", "3 tags and", "!fixed")
+		s.atoll("retention plan "+name, "tag kept project rule 1: not kept", "tag old rule 1 and project rule 1: not kept", "3 tags and",
+			"!tag fixed", "since they are immutable: 1.0.0, fixed")
 	}
 	s.has("the page", s.http(200, "GET", "/ui/retention?repository=pay", ""), ">1 of the project<", ">1 of the policy; 1 of the project<")
 	s.has("the JSON", s.atoll("retention plan pay/app --json"), `"rules": [], "project_rules": [ 1 ]`)

@@ -51,19 +51,24 @@ func TestRulesSpareWhatRuns(t *testing.T) {
 
 func TestUntaggedImagesGetNotice(t *testing.T) {
 	s := startSite(t, 1)
-	idle, runs := s.push("shop/web", "stable"), s.push("shop/web", "stable")
+	pushByDigest := func(tag string) string {
+		stray := index(s.push("shop/web", tag))
+		s.http(201, "PUT", "/v2/shop/web/manifests/"+sum(stray), stray)
+		return sum(stray)
+	}
+	idle, runs, moved := pushByDigest("1"), pushByDigest("2"), s.push("shop/web", "stable")
 	s.atoll(s.reportOf("shop/web@" + runs))
 	s.push("shop/web", "stable")
 	s.push("shop/web", cosignTag(idle))
 	s.atoll("settings set collect.grace 1s")
 	s.atoll("settings set collect.untagged 1s")
 	s.awaitOutput("retention plan", "collect.untagged: untagged")
-	s.atoll("retention plan", idle[:19], "!"+runs[:19], "!.sig")
+	s.atoll("retention plan", idle[:19], "!"+runs[:19], "!"+moved[:19], "!.sig")
 	s.atoll("settings set retention.notice 1s")
 	s.awaitOutput("image list shop/web --deleted", idle)
 	s.has("a pull", s.http(404, "GET", "/v2/shop/web/manifests/"+idle, ""), "MANIFEST_UNKNOWN", "atoll image restore shop/web@"+idle)
-	s.atoll("cluster gc")
-	s.atoll("image list shop/web --untagged", runs)
+	s.atoll("cluster gc", "images without a tag stay")
+	s.atoll("image list shop/web --untagged", runs, moved)
 }
 
 func TestDeletingWhatRunsIsConfirmed(t *testing.T) {

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"net/http"
+	"path"
 	"strings"
 	"testing"
 
@@ -75,16 +76,18 @@ func TestProjectsHaveLimitsOnTheirRecords(t *testing.T) {
 	s := startSite(t, 1)
 	s.atoll("settings list", "projects.max-repositories 10000", "projects.max-tags 250000", "projects.max-changes 6000")
 	s.refused("settings set projects.max-tags many", "projects.max-tags: ")
+	platforms := map[string]string{}
 	for _, project := range []string{"ci", "big"} {
 		s.atoll("project add " + project)
 		s.push(project+"/app", "1")
-		s.push(project+"/app", "2")
+		platforms[project] = s.push(project+"/app", "2")
 	}
 	s.atoll("settings set projects.max-tags 1,big=0")
 	s.atoll("settings set projects.max-repositories 1,big=2")
 	s.atoll("dump", "1,big=2")
 	putTag := func(status int, repository, tag string) string {
-		return s.http(status, "PUT", "/v2/"+repository+"/manifests/"+tag, index(), "Content-Type", "application/vnd.oci.image.index.v1+json")
+		release := index(platforms[path.Dir(repository)])
+		return s.http(status, "PUT", "/v2/"+repository+"/manifests/"+tag, release, "Content-Type", "application/vnd.oci.image.index.v1+json")
 	}
 	s.has("a new tag", putTag(http.StatusForbidden, "ci/app", "3"), "ask an operator to raise the setting projects.max-tags")
 	putTag(http.StatusCreated, "ci/app", "2")

@@ -128,6 +128,8 @@ var replies = []Reply{
 	{Err: metadata.ErrManifestUnknown, Status: http.StatusNotFound, Code: ManifestUnknown, Message: "manifest unknown"},
 	{Err: metadata.ErrTagUnknown, Status: http.StatusNotFound, Code: ManifestUnknown, Message: "tag unknown"},
 	{Err: metadata.ErrReferenceUnknown, Status: http.StatusNotFound, Code: ManifestBlobUnknown, Message: "the repository has no content with this digest"},
+	// The specification allows only this status for a refused deletion.
+	{Err: metadata.ErrBlobInUse, Status: http.StatusMethodNotAllowed, Code: Unsupported, Message: "an image of this repository needs the blob: delete that image instead"},
 	{Err: metadata.ErrPrecondition, Status: http.StatusPreconditionFailed, Code: Denied, Message: "precondition failed"},
 	// Not 409, which some clients take for a push in progress.
 	{Err: metadata.ErrFeedInUse, Status: http.StatusForbidden, Code: Denied, Message: "this is part of the feed of advisories that is in use: load another one first, or run 'atoll security advisories unload'"},

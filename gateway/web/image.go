@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
@@ -22,20 +23,42 @@ func (p *Pages) deleteImage(w http.ResponseWriter, r *http.Request) error {
 	return p.deleteReference(w, r, r.URL.Query().Get("repository"), r.PostFormValue("digest"), "image")
 }
 
-// deleteReference deletes a tag or an image, and returns to its repository unless something stays.
+// deleteReference deletes a tag or an image. If other tags would go too, it first shows the plan and asks. It returns to the repository
+// unless something stays.
 func (p *Pages) deleteReference(w http.ResponseWriter, r *http.Request, repository, name, what string) error {
 	in := contents.DeleteAndReportInput{Repository: repository, Reference: name, Forever: r.PostFormValue("forever") == "true"}
+	shown := deletionView{Repository: repository, Name: name, What: what, Forever: in.Forever}
+	in.Planned, _ = strconv.ParseInt(r.PostFormValue("planned"), 10, 64) // Only the form of the question has it.
+	if in.Planned == 0 {
+		query := contents.DeletionQuery{Of: contents.OfImages, References: []string{name}, Forever: in.Forever}
+		plan, err := p.fetch(r, contents.PlanDeletion, contents.PlanDeletionInput{Repository: repository, Body: query})
+		if err != nil {
+			return err
+		}
+		in.Planned = plan.Planned
+		if len(plan.OtherTags(append(r.PostForm["seen"], name)...)) > 0 {
+			shown.Lines, shown.Planned = plan.Lines(name), plan.Planned
+			p.show(w, r, http.StatusOK, "deletion", view{Title: "Delete these tags too?", Section: "home", Page: shown})
+			return nil
+		}
+	}
 	report, err := p.fetch(r, contents.DeleteAndReport, in)
 	if err != nil || len(report.Spared) == 0 {
 		return backUnless(w, err, query("repository", "name", repository), what)
 	}
-	p.show(w, r, http.StatusOK, "spared", view{Title: "Not all is deleted", Section: "home", Done: done[what], Page: sparedView{repository, report.Spared}})
+	shown.Lines = report.Lines(name)
+	p.show(w, r, http.StatusOK, "deletion", view{Title: "Not all is deleted", Section: "home", Done: done[what], Page: shown})
 	return nil
 }
 
-type sparedView struct {
-	Repository string
-	Spared     []contents.SparedManifest
+// deletionView is the plan of a deletion, or what it has done.
+type deletionView struct {
+	// What is "tag" or "image", and Name that tag or digest.
+	Repository, Name, What string
+	Forever                bool
+	Lines                  []string
+	// Planned is 0 once it is done.
+	Planned int64
 }
 
 func (p *Pages) showComparison(w http.ResponseWriter, r *http.Request) {

@@ -134,7 +134,7 @@ var helpTopics = map[string]string{
 	"robots":             "access#robots",
 	"settings":           "operations#settings-of-the-whole-cluster",
 	"signers":            "signatures",
-	"spared":             "undo",
+	"deletion":           "undo",
 	"standbys":           "standby",
 	"tasks":              "backup#verify",
 	"tokens":             "operations#add-a-node",

@@ -6,14 +6,17 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/projects"
 )
 
 type repositoryPlan struct {
-	Repository string `json:"repository"`
-	Tags       int    `json:"tags"`
-	Images     int    `json:"images"`
-	Bytes      uint64 `json:"bytes"`
-	Doubtful   int    `json:"doubtful"`
+	Repository string             `json:"repository"`
+	Tags       int                `json:"tags"`
+	Images     int                `json:"images"`
+	Bytes      uint64             `json:"bytes"`
+	Doubtful   int                `json:"doubtful"`
+	InUse      int                `json:"in_use"`
+	Immutable  projects.TagSample `json:"immutable"`
 	Kept       *struct {
 		Digest string `json:"digest"`
 	} `json:"kept"`
@@ -25,6 +28,8 @@ type repositoryPlan struct {
 		ProjectRules []int     `json:"project_rules"`
 		With         string    `json:"with"`
 		Doubt        string    `json:"doubt"`
+		Pulled       time.Time `json:"pulled"`
+		ImageStays   bool      `json:"image_stays"`
 		Due          time.Time `json:"due"`
 	} `json:"entries"`
 }

@@ -11,6 +11,8 @@ import (
 type usageView struct {
 	Top   contents.Usage
 	Below api.List[contents.Usage]
+	// Untagged is nil if it can't be had.
+	Untagged *contents.UntaggedUsage
 	// Note says why there are no pictures yet.
 	Note     string
 	Trends   *trends
@@ -42,6 +44,7 @@ func (p *Pages) showUsage(w http.ResponseWriter, r *http.Request) {
 		v.Title = "Usage of " + name
 	}
 	if err == nil && after == "" {
+		shown.Untagged, _ = p.fetch(r, contents.GetUntaggedUsage, contents.InScope{Name: name}) // The page does without.
 		var missing error
 		if shown.Trends, missing = p.readTrends(r, name); isNotYet(missing) {
 			shown.Note = missing.Error()

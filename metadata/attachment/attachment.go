@@ -59,7 +59,7 @@ func Subject(tag string, manifest *proto.Manifest, parts Parts) (string, error) 
 	switch {
 	case named == "", named == InTags(manifest.GetDigest()), suffix == ".imgpkg":
 		return "", nil
-	case !isIndex(manifest) && suffix == "": // a mirrored image that was converted on its way
+	case !IsIndex(manifest) && suffix == "": // a mirrored image that was converted on its way
 		return "", nil
 	}
 	// An index of referrers has only such entries, and that of a multi-platform image has none.
@@ -79,7 +79,8 @@ func Subject(tag string, manifest *proto.Manifest, parts Parts) (string, error) 
 	return named, nil
 }
 
-func isIndex(manifest *proto.Manifest) bool {
+// IsIndex reports whether a manifest is an index, which may be empty.
+func IsIndex(manifest *proto.Manifest) bool {
 	return len(manifest.GetManifests()) > 0 || manifest.GetMediaType() == "application/vnd.oci.image.index.v1+json" ||
 		manifest.GetMediaType() == "application/vnd.docker.distribution.manifest.list.v2+json"
 }

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -27,6 +28,9 @@ const (
 	keyNewestUntagged = "newest-untagged"
 )
 
+// InUseFor is how long after its last pull an image counts as in use.
+const InUseFor = 30 * 24 * time.Hour
+
 // Retention is what all rules of retention for a repository say together. A tag stays if any rule keeps it, so each value is
 // the highest of any rule. Package retention applies it.
 type Retention struct {
@@ -45,7 +49,7 @@ type Retention struct {
 	// UntaggedRule is the number of the rule that UntaggedAfter is from; 0 if no rule is about untagged images.
 	UntaggedRule  int
 	UntaggedAfter time.Duration
-	// CollectAfter is the setting collect.untagged, which the caller adds. It counts without UntaggedAfter, and only once an image has no tag.
+	// CollectAfter is the setting collect.untagged, which the caller adds. It counts without UntaggedAfter, for what was never tagged or pulled.
 	CollectAfter time.Duration
 	// NewestUntagged is how many of the newest images without a tag stay beyond that.
 	NewestUntagged int
@@ -53,6 +57,9 @@ type Retention struct {
 	// AfterLastTag, which is UntaggedAfter by those rules alone that don't go by image.
 	ByImage      bool
 	AfterLastTag time.Duration
+	// AfterLastPull is how long after its last pull an image stays whose tags the rules take. It is InUseFor, unless they have
+	// pulled-within. It is 0 where AfterLastTag states the time.
+	AfterLastPull time.Duration
 	// AlsoByTag says that another rule counts the newest tags one by one. What it keeps stays too.
 	AlsoByTag bool
 	// PolicyRules is how many retention rules the policy has. Those of the repository's project have the numbers that follow.
@@ -147,9 +154,15 @@ func (c *Compiled) Retention(repository string) *Retention {
 		if rule.GetExpireByLabel() {
 			r.ExpiryRules = append(r.ExpiryRules, i+1)
 		}
+		if rule.GetKeep() != nil || rule.GetExpireByLabel() {
+			r.AfterLastPull = max(r.AfterLastPull, cmp.Or(milliseconds(rule.GetKeep().GetPulledWithinMs()), InUseFor))
+		}
 		if after := milliseconds(rule.GetUntaggedAfterMs()); after > r.UntaggedAfter {
 			r.UntaggedRule, r.UntaggedAfter = i+1, after
 		}
+	}
+	if r.AfterLastTag > 0 {
+		r.AfterLastPull = 0
 	}
 	return r
 }

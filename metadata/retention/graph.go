@@ -7,6 +7,7 @@ import (
 
 	"github.com/atollregistry/atoll/metadata/artifact"
 	"github.com/atollregistry/atoll/metadata/attachment"
+	"github.com/atollregistry/atoll/metadata/family"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -16,6 +17,8 @@ type graph struct {
 	nodes []node
 	// images finds them by as much of their digests as tags have room for.
 	images map[string]*node
+	// imageNodes are those after the tags.
+	imageNodes []*node
 	// due returns when something reaches an age.
 	due func(since time.Time, age time.Duration) time.Time
 }
@@ -36,6 +39,13 @@ type node struct {
 	keptElsewhere bool
 	// pulledByDigest is that of the image, or of one of its platforms.
 	pulledByDigest time.Time
+	// pulled is the last pull of an image, or of a member that counts for it.
+	pulled time.Time
+	// tags are those of an image, and membership says to which indexes it belongs.
+	tags       []*node
+	membership *family.Membership
+	// isBelowRelease says that a tag is on a member of a tagged index, and isOfPlatform that it is named after that one.
+	isBelowRelease, isOfPlatform bool
 	// walk is the last one that has come here.
 	walk int
 }
@@ -49,7 +59,9 @@ func newGraph(tags []Tag, images []Image) *graph {
 	for i := range images {
 		n := &g.nodes[len(tags)+i]
 		n.Digest, n.image, n.pulledByDigest = images[i].Digest, &images[i], images[i].PulledByDigest
+		n.pulled = images[i].Pulled
 		g.images[attachment.InTags(n.Digest)] = n
+		g.imageNodes = append(g.imageNodes, n)
 	}
 	for i, image := range images {
 		n := &g.nodes[len(tags)+i]
@@ -71,35 +83,12 @@ func newGraph(tags []Tag, images []Image) *graph {
 		}
 		if image := g.find(tag.Digest); image != nil {
 			n.keep(image)
+			image.tags = append(image.tags, n)
 			n.kind = image.kind.CountedAs(tag.Name, tag.Digest)
 			n.image, n.pulledByDigest, image.attached = image.image, image.pulledByDigest, image.attached || n.attached
 		}
 	}
 	return g
-}
-
-// keepHelpers has each tagged index keep the earlier untagged ones that list nothing else, as the jobs of a matrix build leave them.
-func (g *graph) keepHelpers(tags []Tag) {
-	releasesWith := map[string][]*node{}
-	for _, tag := range tags {
-		if release := g.find(tag.Digest); release != nil && !release.attached {
-			for _, part := range release.image.Children {
-				releasesWith[part] = append(releasesWith[part], release)
-			}
-		}
-	}
-	for i := len(tags); i < len(g.nodes); i++ {
-		helper := &g.nodes[i]
-		if helper.needed || len(helper.image.Children) == 0 {
-			continue
-		}
-		for _, release := range releasesWith[helper.image.Children[0]] {
-			isOther := func(part string) bool { return !slices.Contains(release.image.Children, part) }
-			if !helper.image.Pushed.After(release.image.Pushed) && !slices.ContainsFunc(helper.image.Children, isOther) {
-				release.keep(helper)
-			}
-		}
-	}
 }
 
 // kindOf returns an image's kind. An index that says nothing of itself is a cache if it lists only caches, as that of nydus does.

@@ -1,6 +1,7 @@
 package retention
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -56,6 +57,7 @@ func (r *repository) addRelease() {
 		}
 	}
 	own := r.add(made.index)
+	made.index.Digest = own[0]
 	made.parts = append(made.parts, own...)
 	for i := range r.IntN(3) {
 		name := fmt.Sprintf("%c%d.%d", "vabc"[r.IntN(4)], len(r.releases), i)
@@ -67,19 +69,22 @@ func (r *repository) addRelease() {
 // stays is the model: it knows releases, and no graph.
 func (r *repository) stays(rules *policy.Retention) map[string]bool {
 	stays := map[string]bool{}
-	// An untagged index that lists only platforms of tagged ones is their helper.
+	// An untagged index that lists only platforms of tagged or larger ones is their helper.
 	ownersOf := func(helper release) []release {
 		return slices.DeleteFunc(slices.Clone(r.releases), func(owner release) bool {
 			isOther := func(part string) bool { return !slices.Contains(owner.index.Children, part) }
-			return len(helper.tags) > 0 || len(helper.index.Children) == 0 || len(owner.tags) == 0 || slices.ContainsFunc(helper.index.Children, isOther)
+			canOwn := len(owner.tags) > 0 || len(owner.index.Children) > len(helper.index.Children)
+			return len(helper.tags) > 0 || len(helper.index.Children) == 0 || !canOwn || slices.ContainsFunc(helper.index.Children, isOther)
 		})
 	}
-	taggedFirst := slices.SortedStableFunc(slices.Values(r.releases), func(a, b release) int { return len(b.tags) - len(a.tags) })
-	for _, release := range taggedFirst {
+	ownersFirst := slices.SortedStableFunc(slices.Values(r.releases), func(a, b release) int {
+		return cmp.Or(len(b.tags)-len(a.tags), len(b.index.Children)-len(a.index.Children))
+	})
+	for _, release := range ownersFirst {
 		owners := ownersOf(release)
 		kept := now.Sub(release.index.Pulled) < rules.UntaggedAfter || len(release.tags)+len(owners) == 0 && rules.UntaggedAfter == 0
 		for _, owner := range owners {
-			kept = kept || stays[owner.tags[0].Digest]
+			kept = kept || stays[owner.index.Digest]
 		}
 		for _, tag := range release.tags {
 			newer := slices.DeleteFunc(slices.Clone(r.tags), func(o Tag) bool { return !o.Pushed.After(tag.Pushed) || strings.HasPrefix(o.Name, "sha256-") })

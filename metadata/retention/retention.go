@@ -8,11 +8,11 @@ package retention
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"time"
 
 	"github.com/atollregistry/atoll/metadata/artifact"
+	"github.com/atollregistry/atoll/metadata/family"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
 
@@ -41,6 +41,14 @@ type Image struct {
 	Digest, Subject string
 	// Children are the manifests that an index lists.
 	Children []string
+	// Platforms, FormerTags and Downloaded are as in family.Manifest.
+	Platforms  family.Platforms
+	FormerTags []family.FormerTag
+	Downloaded bool
+	// Retired is when a tag last left it, if a rule took that tag; else zero.
+	Retired time.Time
+	// Unwanted says that nobody has ever tagged or pulled it.
+	Unwanted bool
 	// Pulled is its last pull, under any name. PulledByDigest counts for all its tags: nobody knows which was meant.
 	Pushed, Pulled, PulledByDigest time.Time
 	// SourcePushed is when it was pushed to another registry, whose pulls it has too; else zero. Pushed is then only when it arrived.
@@ -123,17 +131,20 @@ func DecideAndSpare(
 ) (decisions []Decision, spared string) {
 	g := newGraph(tags, images)
 	g.due = due
+	g.findMembers()
 	if !rules.ByImage {
-		g.keepHelpers(tags)
+		g.keepJobs()
 	}
+	g.keepTagsOfMembers()
+	g.creditPulls()
 	g.keepTags(rules, tags)
-	g.keepImages(rules, images)
+	g.keepImages(rules)
 	if rules.ByImage {
 		g.keepRelated(tags)
 	}
 	g.handDown()
 	spared = g.spareAdmitted(len(tags), now)
-	g.collectUntagged(rules)
+	g.collectUnwanted(rules)
 	g.raiseDoubts(len(tags), now)
 	for i := range g.nodes {
 		if decision := g.nodes[i].Decision; !decision.Since.After(now) {
@@ -176,8 +187,9 @@ func (g *graph) keepTags(rules *policy.Retention, tags []Tag) {
 		}
 	}
 	if !rules.ByImage || rules.AlsoByTag {
-		keepAllNewest(rules, own, slices.Clone)
-		keepAllNewest(rules, g.withoutPlatforms(own, len(tags)), slices.Clone)
+		for _, ranking := range g.rankings(own) {
+			keepAllNewest(rules, ranking, slices.Clone)
+		}
 	}
 	if rules.ByImage {
 		shareAges(own)
@@ -187,34 +199,6 @@ func (g *graph) keepTags(rules *policy.Retention, tags []Tag) {
 		}
 		keepTogether(g.nodes[:len(tags)])
 	}
-}
-
-// platformTag matches tags like 3-amd64, whose index may never have come or may be gone.
-var platformTag = regexp.MustCompile(`(^|[-_])(amd64|x86_64|arm64|aarch64|arm|armv[67]|386|ppc64le|s390x|riscv64)([-_]|$)`)
-
-// withoutPlatforms has each tag of an index keep the tags of its platforms, and returns the others of some tags. Ranking those in
-// addition to all can only keep more, so no stored rule deletes what it has kept before.
-func (g *graph) withoutPlatforms(some []*ranked, tagCount int) []*ranked {
-	tagsOf := map[string][]*node{}
-	for i := range tagCount {
-		if n := &g.nodes[i]; !n.attached && n.image != nil {
-			tagsOf[n.Digest] = append(tagsOf[n.Digest], n)
-		}
-	}
-	isPlatform := map[*node]bool{}
-	for i := range tagCount {
-		release := &g.nodes[i]
-		if release.attached || release.image == nil {
-			continue
-		}
-		for _, part := range release.image.Children {
-			release.keeps = append(release.keeps, tagsOf[part]...)
-			for _, tag := range tagsOf[part] {
-				isPlatform[tag] = true
-			}
-		}
-	}
-	return slices.DeleteFunc(slices.Clone(some), func(r *ranked) bool { return isPlatform[r.node] || platformTag.MatchString(r.Tag) })
 }
 
 // keepAllNewest applies newest and newest-of. counted returns those of some tags that take a place.
@@ -242,43 +226,51 @@ func (n *node) content() Content {
 }
 
 // keepImages gives each image the time until which the rules keep it for its own sake.
-func (g *graph) keepImages(rules *policy.Retention, images []Image) {
-	nodes := g.nodes[len(g.nodes)-len(images):]
+func (g *graph) keepImages(rules *policy.Retention) {
 	afterLastTag := rules.UntaggedAfter
 	if rules.ByImage {
 		afterLastTag = rules.AfterLastTag
 	}
 	var untagged []*ranked
-	for i, image := range images {
+	for _, n := range g.imageNodes {
+		image := n.image
 		born := cmp.Or(image.SourcePushed, image.Pushed)
 		used := latest(born, image.Pulled)
-		switch n := &nodes[i]; {
+		// A release of its own is judged as if no index listed it, and then stays for at least as long as those.
+		standsAlone := !n.needed || len(n.tags) == 0 && n.membership.IsRelease && !n.attached
+		switch {
 		case n.keptElsewhere, image.Warm, image.Running, rules.ByImage && g.isDetached(n):
 			n.Since = forever
-		case !n.needed:
+		case standsAlone && !image.Retired.IsZero() && rules.AfterLastPull > 0:
+			g.keepRetired(rules, n)
+		case standsAlone:
 			if image.Untagged.After(image.Pushed) { // Otherwise it has arrived without a tag.
 				used = latest(used, image.Untagged)
 			}
 			n.Reason, n.Since = Untagged, latest(image.Pushed, g.untaggedUntil(rules, used))
-			if rules.NewestUntagged > 0 {
+			if rules.NewestUntagged > 0 && !n.needed {
 				untagged = append(untagged, &ranked{node: n, arrived: image.Pushed, born: born})
 			}
 		case n.attached:
 			n.Since = image.Pushed
-		default: // Pods that run it by its digest don't notice that its tag goes.
+		case n.isMember(): // Its index has its pulls.
 			n.Since = latest(image.Pushed, g.after(used, afterLastTag))
+		default: // Pods that run it by its digest don't notice that its tag goes.
+			n.Since = latest(image.Pushed, latest(g.after(used, afterLastTag), g.after(n.pulled, rules.AfterLastPull)))
 		}
 	}
 	keepNewest(untagged, rules.NewestUntagged)
 }
 
-// collectUntagged lets images go that no rule is about. Unlike a rule, it takes nothing along: their platforms have ages of their own,
-// and their signatures may serve a copy in another repository.
-func (g *graph) collectUntagged(rules *policy.Retention) {
-	for _, n := range g.images {
-		if n.Reason == Untagged && !n.needed && rules.UntaggedAfter == 0 && rules.CollectAfter > 0 {
-			n.Since = g.due(latest(n.image.Pushed, latest(n.image.Pulled, n.image.Untagged)), rules.CollectAfter)
-		}
+// keepRetired is for an image that has outlived the last tag which a rule took. A restore or a push by its digest counts as a pull.
+func (g *graph) keepRetired(rules *policy.Retention, n *node) {
+	used := n.pulled
+	if n.image.Untagged.After(n.image.Retired) {
+		used = latest(used, n.image.Untagged)
+	}
+	n.Reason, n.Since = NotKept, latest(n.image.Retired, g.after(used, rules.AfterLastPull))
+	if len(rules.TagRules) == 0 {
+		n.Reason = Expired
 	}
 }
 

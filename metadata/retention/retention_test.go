@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/metadata/family"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
 
@@ -59,11 +60,26 @@ func rulesOf(t testing.TB, rules string) *policy.Retention {
 	return policy.Compile(p).Retention("app")
 }
 
+// amd64Of has an index state that its first entry is for amd64.
+func amd64Of(index Image) Image {
+	index.Platforms = family.Platforms{index.Children[0]: {{OS: "linux", Architecture: "amd64"}}}
+	return index
+}
+
+// decided returns what goes, with what, and since how many days.
+func decided(rules *policy.Retention, tags []Tag, images []Image) string {
+	var all []string
+	for _, d := range Decide(rules, tags, images, now) {
+		all = append(all, fmt.Sprintf("%s<%s=%d", d.Reference(), d.With, now.Sub(d.Since)/day))
+	}
+	return strings.ReplaceAll(readable(strings.Join(all, " ")), "<=", "=")
+}
+
 func TestDecide(t *testing.T) {
 	t.Parallel()
 	three, abc := []Tag{tag("v1", "A", 30), tag("b", "B", 20), tag("c", "C", 10)}, []Image{image("A"), image("B"), image("C")}
 	releases := []Tag{tag("1-amd64", "X", 31), tag("1", "A", 30), tag("2-amd64", "Y", 21), tag("2", "B", 20), tag("3-amd64", "Z", 11), tag("3", "C", 10)}
-	ofReleases := []Image{image("X"), image("A", "X"), image("Y"), image("B", "Y"), image("Z"), image("C", "Z")}
+	ofReleases := []Image{image("X"), amd64Of(image("A", "X")), image("Y"), amd64Of(image("B", "Y")), image("Z"), amd64Of(image("C", "Z"))}
 	for _, test := range []struct {
 		name, rules string
 		tags        []Tag
@@ -99,11 +115,7 @@ func TestDecide(t *testing.T) {
 		{"the index of a job goes with its release", "keep: {newest: 1}", three[:2], []Image{image("A", "X", "Y"), image("B", "Z"), image("J", "X"), image("K", "Z"), image("X"), image("Y"), image("Z")}, "v1=20 A=20 J<A=20 X<A=20 Y<A=20"},
 		{"a circle", "untagged-after: 1d", []Tag{tag(about("X"), "A", 50)}, []Image{image("A", "X"), image("X")}, ""},
 	} {
-		var got []string
-		for _, d := range Decide(rulesOf(t, test.rules), test.tags, test.images, now) {
-			got = append(got, fmt.Sprintf("%s<%s=%d", d.Reference(), d.With, now.Sub(d.Since)/day))
-		}
-		if got := strings.ReplaceAll(readable(strings.Join(got, " ")), "<=", "="); got != test.want {
+		if got := decided(rulesOf(t, test.rules), test.tags, test.images); got != test.want {
 			t.Errorf("%s: %q goes, want %q", test.name, got, test.want)
 		}
 	}

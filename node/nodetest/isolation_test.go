@@ -26,6 +26,7 @@ var isolationRows = []string{
 	"GET /search?text={digest}", "GET /search?text={layer}", "GET /search?text=team/app@{digest}", "GET /search?text=@{layer}",
 	"GET /repositories?search=team", "GET /repositories?limit=1&after=plain/app", "GET /projects?limit=1&after=other",
 	"GET /usage?name=team/**", "GET /usage?name=team/app/**", "GET /usage?name=other/app", "GET /usage?name=other/**", "GET /usage/below",
+	"GET /usage/untagged", "GET /usage/untagged?name=team/**",
 	"GET /retention/plan?repository=team/**", "GET /events?repository=team/**", "GET /log?account=robot:team%2Bci", "GET /changes?account=robot:team%2Bci",
 	"GET /difference?repository=other/app&to=v2&from-repository=team/app&from=v1", "GET /referrers?repository=other/app&reference={digest}",
 	"GET /v2/other/app/referrers/{digest}", "GET /v2/other/app/manifests/{digest}", "GET /v2/other/app/blobs/{layer}",

@@ -104,7 +104,12 @@ func (o *Operations) Collect(ctx context.Context, dryRun bool) (*Collection, err
 		collection.FreedBytes, collection.FreedLaterBytes = now+uploads.DueBytes, later+uploads.LaterBytes
 		return collection, err
 	}
-	collection.Dropped, err = o.Store.ExpireAll(ctx)
+	collection.Dropped, err = o.Space.CollectUnwanted(ctx)
+	if err == nil {
+		var expired int
+		expired, err = o.Store.ExpireAll(ctx)
+		collection.Dropped += expired
+	}
 	o.RecordChange(ctx, "collect", "cluster", fmt.Sprintf("%d records", collection.Dropped), err)
 	if err != nil {
 		return nil, fmt.Errorf("removed %d records, then failed: %w", collection.Dropped, err)

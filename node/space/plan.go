@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/projects"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/metadata/retention"
 )
@@ -23,25 +24,29 @@ type RetentionPlan struct {
 
 // RepositoryPlan is what the rules let go in one repository.
 type RepositoryPlan struct {
-	Repository string      `json:"repository"`
-	Tags       int         `json:"tags"`
-	Images     int         `json:"images" doc:"Manifests: each platform and signature counts."`
-	Bytes      uint64      `json:"bytes" doc:"The space that is freed once history expires, without parity, and without blobs that other repositories have, unless that would tell you what private projects have."`
-	Doubtful   int         `json:"doubtful" doc:"How many of the tags may be newer than every tag that stays."`
-	Entries    []PlanEntry `json:"entries" doc:"The tags, those with a doubt first, then the images, as many as were asked for."`
-	Kept       *KeptImage  `json:"kept,omitempty" doc:"What stays although the rules let it go."`
+	Repository string             `json:"repository"`
+	Tags       int                `json:"tags"`
+	Images     int                `json:"images" doc:"Manifests: each platform and signature counts."`
+	Bytes      uint64             `json:"bytes" doc:"The space that is freed once history expires, without parity, and without blobs that other repositories have, unless that would tell you what private projects have."`
+	Doubtful   int                `json:"doubtful" doc:"How many of the tags may be newer than every tag that stays."`
+	InUse      int                `json:"in_use" doc:"How many of the tags were pulled in the last 30 days."`
+	Immutable  projects.TagSample `json:"immutable" doc:"The tags that stay only because they are immutable."`
+	Entries    []PlanEntry        `json:"entries" doc:"The tags, those with a doubt or in use first, then the images, as many as were asked for."`
+	Kept       *KeptImage         `json:"kept,omitempty" doc:"What stays although the rules let it go."`
 }
 
 // PlanEntry is a tag or an image that the rules let go.
 type PlanEntry struct {
-	Tag          string    `json:"tag,omitempty" doc:"There is none for an image."`
-	Digest       string    `json:"digest"`
-	Reason       string    `json:"reason" enum:"not_kept,untagged,expired" doc:"No rule keeps its tag; it has none and was not pulled for too long; or the time in its label quay.expires-after is over."`
-	Doubt        string    `json:"doubt,omitempty" enum:"higher_version,built_later" doc:"The tag has a higher version, or its image was built later, than every tag that stays."`
-	Rules        []int     `json:"rules" doc:"The numbers of the policy's rules of retention, from 1. Without any rule, the setting collect.untagged lets it go."`
-	ProjectRules []int     `json:"project_rules,omitempty" doc:"The same for the rules of the repository's project."`
-	With         string    `json:"with,omitempty" doc:"The index or subject that it goes with."`
-	Due          time.Time `json:"due" doc:"When retention may delete it automatically."`
+	Tag          string     `json:"tag,omitempty" doc:"There is none for an image."`
+	Digest       string     `json:"digest"`
+	Reason       string     `json:"reason" enum:"not_kept,untagged,expired" doc:"No rule keeps its tag; it has none and was not pulled for too long; or the time in its label quay.expires-after is over."`
+	Doubt        string     `json:"doubt,omitempty" enum:"higher_version,built_later" doc:"The tag has a higher version, or its image was built later, than every tag that stays."`
+	Pulled       *time.Time `json:"pulled,omitempty" doc:"The tag's last pull, by its name or its image's digest, if that was in the last 30 days."`
+	ImageStays   bool       `json:"image_stays,omitempty" doc:"The tag's image can still be pulled by its digest."`
+	Rules        []int      `json:"rules" doc:"The numbers of the policy's rules of retention, from 1. Without any rule, the setting collect.untagged lets it go."`
+	ProjectRules []int      `json:"project_rules,omitempty" doc:"The same for the rules of the repository's project."`
+	With         string     `json:"with,omitempty" doc:"The index or subject that it goes with."`
+	Due          time.Time  `json:"due" doc:"When retention may delete it automatically."`
 }
 
 // PlanRetentionInput is the input of PlanRetention.
@@ -83,7 +88,7 @@ func (k *Keeper) plan(ctx context.Context, names []string, in *PlanRetentionInpu
 	}
 	defer turn.Release()
 	if len(names) > 0 {
-		_ = k.store.FlushPulls(ctx) // As a run does. Without it, the plan only shows too much.
+		_ = k.FlushPulls(ctx) // As a run does. Without it, the plan only shows too much.
 	}
 	page := &RetentionPlan{api.List[RepositoryPlan]{Items: []RepositoryPlan{}}, k.store.LocalSettings().GetRetentionPaused()}
 	began, entries, frees := time.Now(), 0, k.store.Frees
@@ -98,7 +103,7 @@ func (k *Keeper) plan(ctx context.Context, names []string, in *PlanRetentionInpu
 		if err != nil {
 			return nil, err
 		}
-		if len(v.decisions) > 0 || v.spared != "" {
+		if len(v.decisions) > 0 || v.spared != "" || v.immutable.Count > 0 {
 			plan := v.plan(in.Entries)
 			if plan.Bytes, err = frees(ctx, v.inventory, v.references(true)); err != nil {
 				return nil, err
@@ -115,27 +120,39 @@ func (k *Keeper) plan(ctx context.Context, names []string, in *PlanRetentionInpu
 
 // plan counts all decisions, and lists the first ones.
 func (v *verdict) plan(entries int) RepositoryPlan {
-	plan := RepositoryPlan{Repository: v.inventory.Repository, Entries: []PlanEntry{}, Kept: v.kept()}
+	plan := RepositoryPlan{Repository: v.inventory.Repository, Entries: []PlanEntry{}, Kept: v.kept(), Immutable: v.immutable}
 	rules := map[retention.Reason][]int{retention.NotKept: v.rules.TagRules, retention.Untagged: {v.rules.UntaggedRule}, retention.Expired: v.rules.ExpiryRules}
 	if v.rules.UntaggedRule == 0 {
 		delete(rules, retention.Untagged)
 	}
-	var doubtful, others []retention.Decision
+	pulls, goes := v.lastPulls(), map[string]bool{}
+	var striking, others []retention.Decision
 	for _, d := range v.decisions {
+		goes[d.Reference()] = true
+		_, isInUse := pulls[d.Tag]
+		if isInUse {
+			plan.InUse++
+		}
 		if d.Doubt != "" {
-			doubtful = append(doubtful, d)
+			plan.Doubtful++
+		}
+		if isInUse || d.Doubt != "" {
+			striking = append(striking, d)
 		} else {
 			others = append(others, d)
 		}
 	}
-	plan.Doubtful = len(doubtful)
-	for i, d := range append(doubtful, others...) {
+	for i, d := range append(striking, others...) {
 		if d.Tag != "" {
 			plan.Tags++
 		}
 		if i < entries {
 			entry := PlanEntry{Tag: d.Tag, Digest: d.Digest, Reason: string(d.Reason), Doubt: string(d.Doubt), With: d.With, Due: v.due(d).UTC()}
 			entry.Rules, entry.ProjectRules = v.rules.Split(rules[d.Reason])
+			entry.ImageStays = !goes[d.Digest]
+			if last, isInUse := pulls[d.Tag]; isInUse {
+				entry.Pulled = new(last.UTC())
+			}
 			plan.Entries = append(plan.Entries, entry)
 		}
 	}

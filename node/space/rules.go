@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api/projects"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/metadata/retention"
@@ -22,6 +24,8 @@ type verdict struct {
 	decisions []retention.Decision
 	// spared is the digest of the image that stays only because gates admit no other.
 	spared string
+	// immutable are the tags that stay only because they are immutable. Only a look with doubts finds them.
+	immutable projects.TagSample
 	// inForce is since when the rules have been as they are, and notice for how long something is on show.
 	inForce time.Time
 	notice  time.Duration
@@ -100,6 +104,9 @@ func (k *Keeper) judgeInventory(ctx context.Context, found *metadata.Inventory, 
 	if err != nil {
 		return nil, fmt.Errorf("read the images of repository %s: %w", repository, err)
 	}
+	if doubts {
+		v.findImmutable(tags, images)
+	}
 	return v, nil
 }
 
@@ -136,6 +143,7 @@ func factsOf(found *metadata.Inventory, compiled *policy.Compiled) ([]retention.
 		images[i] = retention.Image{
 			Digest: m.Digest, MediaType: m.MediaType, Kind: m.Kind, Subject: m.Subject, SubjectExists: m.SubjectExists, Children: m.Children, Running: m.Running,
 			Pushed: m.Pushed, Pulled: m.Pulled.Last, PulledByDigest: m.Pulled.LastByDigest, Untagged: m.Untagged, SourcePushed: m.SourcePushed,
+			Platforms: m.Platforms, FormerTags: m.FormerTags, Downloaded: m.Downloaded, Retired: m.Retired, Unwanted: m.Unwanted,
 		}
 	}
 	return tags, images
@@ -168,6 +176,9 @@ func (k *Keeper) retire(ctx context.Context, v *verdict, how metadata.RetireOpti
 	if err := k.awaitStandbys(ctx, v.inventory); err != nil {
 		return metadata.Retired{}, err
 	}
+	if err := k.FlushPulls(ctx); err != nil { // The state machine spares what was pulled since the inventory.
+		return metadata.Retired{}, err
+	}
 	gone, err := k.store.Retire(ctx, v.inventory, references, how)
 	k.tags.Add(uint64(gone.Tags))
 	k.images.Add(uint64(gone.Images))
@@ -179,7 +190,7 @@ func (k *Keeper) retire(ctx context.Context, v *verdict, how metadata.RetireOpti
 	return gone, err
 }
 
-// Ready returns why the rules can't be applied now. It writes down this node's last pulls, so that they count.
+// Ready returns why the rules can't be applied now. It has all nodes write down their last pulls, so that they count.
 func (k *Keeper) Ready(ctx context.Context) error {
 	switch err := k.store.CatchUp(ctx); {
 	case err != nil:
@@ -189,7 +200,7 @@ func (k *Keeper) Ready(ctx context.Context) error {
 	case k.store.LocalSettings().GetRetentionPaused():
 		return errPaused
 	}
-	return k.store.FlushPulls(ctx)
+	return k.FlushPulls(ctx)
 }
 
 // Taken is what Apply has deleted. Blobs and Bytes are what has left the disks, without parity.
@@ -226,4 +237,25 @@ func (k *Keeper) Apply(ctx context.Context, among policy.Repositories, forever b
 	taken.Blobs, taken.Bytes = uint64(freed.Blobs), freed.Bytes
 	progress(taken)
 	return errors.Join(err, explainLeft(left))
+}
+
+// CollectUnwanted deletes the images that collect.untagged lets go, without notice, and returns their number. It applies no rule.
+func (k *Keeper) CollectUnwanted(ctx context.Context) (collected int, _ error) {
+	repositories, err := k.store.UntaggedRepositories(ctx)
+	if err != nil || k.store.LocalSettings().GetRetentionPaused() {
+		return 0, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(repositories)) {
+		v, err := k.judge(ctx, k.store.Inventory, name, false)
+		if err != nil {
+			return collected, err
+		}
+		v.decisions = slices.DeleteFunc(v.decisions, func(d retention.Decision) bool { return d.Reason != retention.Untagged })
+		gone, err := k.retire(ctx, v, metadata.RetireOptions{Now: true})
+		collected += gone.Images
+		if err != nil && !errors.Is(err, errStandbyBehind) { // Notes tells of that.
+			return collected, err
+		}
+	}
+	return collected, nil
 }

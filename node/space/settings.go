@@ -47,7 +47,7 @@ func (k *Keeper) fields(s *proto.Settings) []field {
 	ages := k.store.Ages()
 	return append([]field{
 		keepingAge("collect.grace", &s.CollectGraceMs, ages.Grace, "time for which a blob without a manifest is kept"),
-		keepingAge("collect.untagged", &s.CollectUntaggedMs, ages.Untagged, "time for which untagged images are kept where no rule says; 0 for ever"),
+		keepingAge("collect.untagged", &s.CollectUntaggedMs, ages.Untagged, "time for which images are kept that were never tagged or pulled; 0 for ever"),
 		keepingAge("collect.events", &s.CollectEventsMs, ages.Events, "time for which events can be read"),
 		age("collect.interval", &s.CollectIntervalMs, ages.Interval, "time between garbage collections"),
 		keepingAge("retention.history", &s.HistoryMs, ages.History, "time for which overwritten and deleted images can be restored"),

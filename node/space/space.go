@@ -29,6 +29,8 @@ const (
 type Keeper struct {
 	// Unaccounted is that of blobstore.Store. With nil, evictions are not checked.
 	Unaccounted func() map[string]int64
+	// FlushPulls puts the last pulls on record. New sets one for this node's, which a node replaces by one for those of all.
+	FlushPulls func(context.Context) error
 
 	store *metadata.Store
 	blobs Blobs
@@ -51,7 +53,9 @@ type Keeper struct {
 
 // New returns a node's Keeper.
 func New(store *metadata.Store, log zerolog.Logger) *Keeper {
-	return &Keeper{store: store, log: log, plans: share.NewPool("retention plans", plansAtOnce), left: map[string]uint64{}}
+	return &Keeper{
+		FlushPulls: store.FlushPulls, store: store, log: log, plans: share.NewPool("retention plans", plansAtOnce), left: map[string]uint64{},
+	}
 }
 
 // ReportPulls writes down this node's pulls until ctx ends.

@@ -74,7 +74,7 @@ func (k *Keeper) preview(
 		return nil, err
 	}
 	defer turn.Release()
-	_ = k.store.FlushPulls(ctx) // Without it, the preview only shows too much.
+	_ = k.FlushPulls(ctx) // Without it, the preview only shows too much.
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !rules.AnyImmutable(name) && !rules.Retention(name).Any() })
 	page := &api.List[projects.TagPreview]{Items: []projects.TagPreview{}}
 	began := time.Now()
@@ -103,18 +103,15 @@ func (v *verdict) preview(rules *policy.Compiled) projects.TagPreview {
 	plan := v.plan(sampledTags)
 	item := projects.TagPreview{Repository: plan.Repository, Tags: len(v.inventory.Tags), Doubtful: plan.Doubtful, Manifests: plan.Images}
 	item.Deleted.Count = plan.Tags
+	item.InUse, item.OnlyImmutable = plan.InUse, plan.Immutable
 	for _, entry := range plan.Entries {
 		if entry.Tag != "" {
 			item.Deleted.Names = append(item.Deleted.Names, entry.Tag)
 		}
 	}
 	for _, tag := range v.inventory.Tags {
-		if !rules.Immutable(plan.Repository, tag.Name) {
-			continue
-		}
-		item.Immutable.Count++
-		if item.Immutable.Count <= sampledTags {
-			item.Immutable.Names = append(item.Immutable.Names, tag.Name)
+		if rules.Immutable(plan.Repository, tag.Name) {
+			addToSample(&item.Immutable, tag.Name)
 		}
 	}
 	return item

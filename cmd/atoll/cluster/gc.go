@@ -11,6 +11,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/rules"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 )
@@ -23,7 +24,7 @@ func NewCollectCommand() *cobra.Command {
 		Use:   "gc",
 		Short: "Delete unreferenced data now, or show what would be deleted",
 		Long: `Delete data whose grace period is over: blobs that no manifest refers to, abandoned
-uploads and manifests that have been untagged for collect.untagged. The leader does the same
+uploads and images that nobody tagged or pulled in collect.untagged. The leader does the same
 every collect.interval, but gives manifests the notice of retention first. Pushes and pulls
 continue. Disk space is freed an hour or two later.
 
@@ -78,6 +79,7 @@ func collectDue(cmd *cobra.Command, dryRun bool) (collected, error) {
 	}
 	var text strings.Builder
 	err = printCollection(&text, collection)
+	_ = rules.PrintUntagged(cmd, &text, "**") // The collection is done, and its report does without this hint.
 	return collected{collection, text.String()}, err
 }
 

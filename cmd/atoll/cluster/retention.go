@@ -115,6 +115,12 @@ func printPlan(w io.Writer, plan *Plan) error {
 		if r.Doubtful > 0 {
 			fmt.Fprintf(table, "  warning: %s of %s may be newer than all that stay: check the rules\n", cli.Count(r.Doubtful, "tag"), r.Repository)
 		}
+		if r.InUse > 0 {
+			fmt.Fprintf(table, "  warning: %s of %s would go although in use: add --keep-pulled-within 30d to keep such tags\n", cli.Count(r.InUse, "tag"), r.Repository)
+		}
+		if r.Immutable.Count > 0 {
+			fmt.Fprintf(table, "  the rules can't take %s, since they are immutable: %s\n", cli.Count(r.Immutable.Count, "further tag"), r.Immutable.List())
+		}
 		if more := r.Tags + r.Images - len(r.Entries); more > 0 {
 			fmt.Fprintf(table, "  and %d more: --entries lists them\n", more)
 		}
@@ -145,10 +151,18 @@ func whyItGoes(e space.PlanEntry) string {
 	if e.With != "" {
 		return by + ": goes with " + shortDigest(e.With)
 	}
-	return by + ": " + strings.ReplaceAll(e.Reason, "_", " ") + map[string]string{
+	why := by + ": " + strings.ReplaceAll(e.Reason, "_", " ") + map[string]string{
 		"higher_version": ", although it is a higher version than every tag that stays",
 		"built_later":    ", although it was built later than every tag that stays",
 	}[e.Doubt]
+	if e.Pulled == nil {
+		return why
+	}
+	why += "; IN USE, last pulled " + e.Pulled.Local().Format(time.DateTime)
+	if e.ImageStays {
+		why += ", and its image stays"
+	}
+	return why
 }
 
 func newRunCommand() *cobra.Command {
@@ -218,6 +232,9 @@ func showBeforeForever(cmd *cobra.Command, data string, args []string) error {
 		}
 		if r.Doubtful > 0 {
 			line += fmt.Sprintf("; %d may be newer than all that stay", r.Doubtful)
+		}
+		if r.InUse > 0 {
+			line += fmt.Sprintf("; %d in use", r.InUse)
 		}
 		lines = append(lines, line)
 	}

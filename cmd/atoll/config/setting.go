@@ -86,7 +86,7 @@ func Settings() []Setting {
 		{"limits.uploads-per-account", input.Number, "uploads in progress for each account; 0 for no limit. A further one replaces the upload that has been idle longest, if for at least 10 minutes"},
 		{"limits.buffer-bytes", input.Bytes, "memory for data in transit"},
 		{"collect.grace", input.Duration, "time for which a blob without a manifest is kept; must be longer than any push takes"},
-		{"collect.untagged", input.Duration, "time for which a manifest without a tag, index or subject is kept; at least collect.grace (default: 90d in a new cluster)"},
+		{"collect.untagged", input.Duration, "time for which an image is kept that was never tagged or pulled; at least collect.grace (default: 90d in a new cluster)"},
 		{"collect.events", input.Duration, "time for which events can be read; at most a million are kept"},
 		{"collect.interval", input.Duration, "time between garbage collections"},
 		{"retention.history", input.Duration, "time for which overwritten and deleted images can be restored; 0 keeps none"},

@@ -5,27 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"path"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
-	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/reference"
-	"github.com/atollregistry/atoll/metadata/attachment"
-	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node/operator/socket"
-)
-
-const (
-	// wildcards make a name a pattern.
-	wildcards = "*?"
-	// signatureTags begins the patterns that also match tags which are attached to another image.
-	signatureTags = "sha256-"
 )
 
 // deleter deletes tags, images and repositories for a command.
@@ -57,14 +45,16 @@ func NewDeleteCommand() *cobra.Command {
 patterns with * and ?. A pattern for tags leaves out immutable ones, and signatures
 (like sha256-HEX.sig) unless it begins with sha256-.
 
-An image takes its platforms and signatures along, and what something else needs is named and
-stays. A platform that an index lists is refused: delete the index. Deleting a tag keeps its
-image, also as REPOSITORY:TAG@DIGEST. With --forever, the tag's current and earlier images are
-deleted too; 'atoll cluster gc --skip-grace' then frees their space.
+An image takes its platforms, their tags like 1-amd64, and its signatures along. The command
+names every tag that goes, and what stays because something else needs it. A platform that an
+index lists is refused: delete the index. Deleting a tag keeps its image, also as
+REPOSITORY:TAG@DIGEST. With --forever, the tag's current and earlier images are deleted too, and
+patterns also match deleted tags; 'atoll cluster gc --skip-grace' then frees the space.
 
 On a terminal, a command that deletes several things for good first lists them and counts
-down ten seconds, unless you give --yes. If a site reports something as running, it names
-the places and asks. Without a terminal, that requires --yes.
+down ten seconds, and any other asks before it deletes tags that you have not named, unless you
+give --yes. If a site reports something as running, it names the places and asks. Without a
+terminal, that requires --yes.
 
 --history deletes nothing that can be pulled, only the repositories' deleted images.`,
 		Example:    "  atoll delete 'ci/**:pr-*' --dry-run\n  atoll delete team/app@5a1c6bd7f3b0 --forever\n  atoll delete --history 'ci/**'",
@@ -77,178 +67,120 @@ the places and asks. Without a terminal, that requires --yes.
 	return cli.WithData(cmd)
 }
 
-// deleteAll deletes nothing before it has understood all arguments. It goes on after what the registry refuses.
+// deleteAll deletes nothing before it has understood all arguments.
 func (d *deleter) deleteAll(args []string) error {
 	d.forever = d.forever || d.history
-	var all []reference.Reference
+	var all []wish
 	for _, arg := range args {
-		found, err := d.expand(arg)
-		if err != nil || len(found) == 0 {
-			return fmt.Errorf("%s: %w; nothing was deleted", arg, cmp.Or(err, errors.New("nothing matches")))
-		}
-		if d.history && (found[0].Tag != "" || found[0].Digest != "") {
+		wishes, err := d.expand(arg)
+		switch {
+		case err != nil:
+			return fmt.Errorf("%s: %w; nothing was deleted", arg, err)
+		case len(wishes) == 0:
+			return nothingMatches(arg)
+		case d.history && (wishes[0].Tag != "" || wishes[0].Digest != ""):
 			return fmt.Errorf("%s: --history takes repositories, without a tag or digest; nothing was deleted", arg)
 		}
-		all = append(all, found...)
+		all = append(all, wishes...)
 	}
-	if err := d.announce(all...); err != nil {
+	return d.run(all)
+}
+
+// deleteOne deletes a single image, tag or repository. typedTag is the tag by which the user has named it, if any.
+func (d *deleter) deleteOne(ref reference.Reference, typedTag string) error {
+	return d.run([]wish{{Reference: ref}}, typedTag)
+}
+
+// run has the server plan the deletions, asks about that plan, and carries it out. It goes on after what the registry refuses.
+func (d *deleter) run(wishes []wish, typedTags ...string) error {
+	all, err := d.planAll(wishes)
+	if err != nil {
+		return err
+	}
+	if err := d.announce(all, typedTags); err != nil {
 		return err
 	}
 	var faults []error
-	done := map[reference.Reference]bool{}
-	for _, ref := range all {
-		if done[ref] || done[reference.Reference{Repository: ref.Repository}] {
-			continue
-		}
-		err := d.delete(ref)
-		done[ref], faults = err == nil, append(faults, err)
-		if err != nil && api.StatusOf(err) >= http.StatusInternalServerError {
+	for _, one := range all {
+		refused := d.refusalsOf(one)
+		failed, canGoOn := d.carryOut(one)
+		faults = slices.Concat(faults, refused, failed)
+		if !canGoOn {
 			break
 		}
 	}
 	return errors.Join(faults...)
 }
 
-// deleteOne announces and deletes a single image, tag or repository.
-func (d *deleter) deleteOne(ref reference.Reference) error {
-	if err := d.announce(ref); err != nil {
-		return err
-	}
-	return d.delete(ref)
-}
-
-// expand returns what an argument names.
-func (d *deleter) expand(arg string) (found []reference.Reference, err error) {
-	if !strings.ContainsAny(arg, wildcards) {
-		ref, err := resolve(d.cmd, arg, reference.ToDelete)
-		if ref.Tag != "" {
-			ref.Digest = ""
+// refusalsOf returns what the plan says would be refused.
+func (d *deleter) refusalsOf(one *deletion) (faults []error) {
+	refuse := func(ref reference.Reference, err error) {
+		if d.dryRun && api.StatusOf(err) != http.StatusNotFound {
+			err = fmt.Errorf("this would be refused: %w", err)
 		}
-		if err == nil && d.dryRun && (!d.forever || ref.Tag == "") {
-			err = d.exists(ref)
-		}
-		return []reference.Reference{ref}, err
+		name, _ := d.describe(ref)
+		faults = append(faults, fmt.Errorf("%s: %w", name, err))
 	}
-	if arg, err = imagename.Pattern(d.cmd, arg, reference.ToDelete); err != nil {
-		return nil, err
-	}
-	arg, digest, byDigest := strings.Cut(arg, "@")
-	pattern, tags, byTag := strings.Cut(arg, ":")
-	short := shortForm.MatchString(digest)
-	if pattern == "" || byDigest && (byTag || !short && reference.CheckDigest(digest) != nil) {
-		return nil, errors.New("write REPOSITORIES, REPOSITORIES:TAGS or REPOSITORIES@DIGEST, with at least 6 digits of the digest")
-	}
-	names, err := d.repositories(pattern)
-	if err == nil && short {
-		digest, err = completeDigest(d.cmd.Context(), cli.Data(d.cmd), digest, names...)
-	}
-	for i := 0; i < len(names) && err == nil; i++ {
-		ref := reference.Reference{Repository: names[i], Digest: digest}
-		if byTag {
-			found, err = d.appendTags(found, ref.Repository, tags)
-		} else if err = d.exists(ref); err == nil {
-			found = append(found, ref)
-		}
-		if api.StatusOf(err) == http.StatusNotFound {
-			err = nil
-		}
-	}
-	return found, err
-}
-
-// exists fails for what is not there; with --forever, unless history has it.
-func (d *deleter) exists(ref reference.Reference) (err error) {
-	if named := cmp.Or(ref.Digest, ref.Tag); named != "" {
-		_, err = cli.Run(d.cmd, contents.GetImage, contents.GetImageInput{Repository: ref.Repository, Reference: named})
-	} else {
-		_, err = cli.Run(d.cmd, contents.GetRepository, contents.InRepository{Repository: ref.Repository})
-	}
-	if !d.forever || api.StatusOf(err) != http.StatusNotFound {
-		return err
-	}
-	in := contents.ListImagesInput{Repository: ref.Repository}
-	unlisted := cli.Pages(d.cmd.Context(), cli.Data(d.cmd), contents.ListDeletedImages, in, func(page []contents.UntaggedImage) error {
-		if slices.ContainsFunc(page, func(m contents.UntaggedImage) bool { return ref.Digest == "" || m.Digest == ref.Digest }) {
-			err = nil
-		}
-		return nil
-	})
-	return cmp.Or(unlisted, err)
-}
-
-// literal returns what comes before a pattern's first wildcard.
-func literal(pattern string) string { return pattern[:strings.IndexAny(pattern+"*", wildcards)] }
-
-func (d *deleter) repositories(pattern string) (names []string, err error) {
-	among, err := policy.ParseRepositories(pattern)
-	if err != nil {
-		return nil, err
-	}
-	if d.forever { // Usage also has the repositories that only history keeps.
-		above, _ := path.Split(literal(pattern))
-		rows, err := fetchUsage(d.cmd.Context(), cli.Data(d.cmd), strings.TrimSuffix(above, "/"), 0)
-		for _, row := range rows {
-			if !row.IsPrefix() && among.Has(row.Name) {
-				names = append(names, row.Name)
+	if one.plan == nil {
+		for _, w := range one.wishes {
+			if w.pattern == "" || one.has(w) {
+				refuse(w.Reference, one.fault)
 			}
 		}
-		return names, err
+		return faults
 	}
-	in := contents.ListRepositoriesInput{Search: strings.TrimSuffix(literal(pattern), "/")}
-	err = cli.Pages(d.cmd.Context(), cli.Data(d.cmd), contents.ListRepositories, in, func(page []contents.Repository) error {
-		for _, repository := range page {
-			if among.Has(repository.Name) {
-				names = append(names, repository.Name)
-			}
-		}
-		return nil
-	})
-	return names, err
-}
-
-func (d *deleter) appendTags(found []reference.Reference, repository, pattern string) ([]reference.Reference, error) {
-	in := contents.ListTagsInput{Repository: repository, Prefix: literal(pattern)}
-	err := cli.Pages(d.cmd.Context(), cli.Data(d.cmd), contents.ListTags, in, func(page []contents.Tag) error {
-		for _, tag := range page {
-			switch matches, err := path.Match(pattern, tag.Name); {
-			case err != nil:
-				return err
-			case !matches, isAttached(tag) && !strings.HasPrefix(pattern, signatureTags):
-			case tag.Immutable:
-				fmt.Fprintf(d.cmd.ErrOrStderr(), "tag %s:%s is immutable, and stays\n", repository, tag.Name)
-			default:
-				found = append(found, reference.Reference{Repository: repository, Tag: tag.Name})
-			}
-		}
-		return nil
-	})
-	return found, err
-}
-
-// isAttached goes by a tag's name if the registry is of a release that does not tell.
-func isAttached(tag contents.Tag) bool {
-	if tag.AttachedTo == nil {
-		return attachment.NamedAfter(tag.Name) != ""
+	for _, refused := range one.plan.Refused {
+		refuse(referenceIn(one.repository, refused.Reference), refused.Err())
 	}
-	return *tag.AttachedTo != ""
+	return faults
 }
 
-// announce asks about what runs, and counts down on a terminal before several things go for good. A repository counts as several.
-func (d *deleter) announce(all ...reference.Reference) error {
-	if err := d.askIfRunning(all); err != nil {
+// announce asks about what runs. On a terminal, it counts down before several things go for good, of which a repository is a case. Before
+// any other deletion, it asks if tags go that the user has not named.
+func (d *deleter) announce(all []*deletion, typedTags []string) error {
+	var references []reference.Reference
+	var lines, otherTags []string
+	for _, one := range all {
+		for _, ref := range one.references() {
+			references = append(references, ref)
+			_, what := d.describe(ref)
+			lines = append(lines, what)
+		}
+		if one.plan == nil {
+			continue
+		}
+		lines = append(lines, details(one, one.plan.DeletionReport)...)
+		if one.query.Of == contents.OfImages {
+			otherTags = append(otherTags, one.plan.OtherTags(slices.Concat(one.plan.References, typedTags)...)...)
+		}
+	}
+	if err := d.askIfRunning(references); err != nil || d.dryRun || len(references) == 0 {
 		return err
 	}
-	if !d.forever || d.dryRun || !cli.Watched(d.cmd) || len(all) == 1 && (all[0].Tag != "" || all[0].Digest != "") {
-		return nil
+	isSeveral := len(references) > 1 || references[0].Tag == "" && references[0].Digest == ""
+	if d.forever && isSeveral && cli.Watched(d.cmd) {
+		return cli.CountDown(d.cmd, lines)
 	}
-	lines := make([]string, len(all))
-	for i, ref := range all {
-		_, lines[i] = d.describe(ref)
-	}
-	return cli.CountDown(d.cmd, lines)
+	return cli.Confirm(d.cmd, func() ([]string, error) {
+		if len(otherTags) == 0 {
+			return nil, nil
+		}
+		return []string{"this also deletes tags that you have not named:\n  " + strings.Join(lines, "\n  ")}, nil
+	})
 }
 
-// describe returns the route that deletes something, its name, and what it is in words.
+// details returns the lines that follow the named things of a repository.
+func details(one *deletion, report contents.DeletionReport) (lines []string) {
+	for _, line := range report.Lines(one.plan.References...) {
+		lines = append(lines, "  "+line)
+	}
+	if one.plan.MoreTags {
+		lines = append(lines, "  and with all its further tags")
+	}
+	return lines
+}
+
+// describe returns the name of something, and what its deletion takes in words.
 func (d *deleter) describe(ref reference.Reference) (name, what string) {
 	name, _ = nameOf(ref)
 	switch {
@@ -262,36 +194,44 @@ func (d *deleter) describe(ref reference.Reference) (name, what string) {
 	return name, "tag " + name
 }
 
-// delete deletes an image, a tag or a repository, and says so.
-func (d *deleter) delete(ref reference.Reference) error {
-	name, what := d.describe(ref)
-	did := "would delete"
-	var spared []contents.SparedManifest
-	var err error
+// carryOut deletes what the plan for one repository has, and prints what the server has done. A dry run prints the plan in the same way.
+func (d *deleter) carryOut(one *deletion) (faults []error, canGoOn bool) {
+	out, did := d.cmd.OutOrStdout(), "deleted"
 	if d.dryRun {
-		err = d.foresee(ref)
-	} else {
-		did = "deleted"
-		spared, err = d.send(ref)
+		did = "would delete"
 	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", name, err)
+	var report contents.DeletionReport
+	var deleted []reference.Reference
+	canGoOn = true
+	for _, ref := range one.references() {
+		name, what := d.describe(ref)
+		if err := d.send(one, ref, &report); err != nil {
+			faults = append(faults, fmt.Errorf("%s: %w", name, err))
+			if canGoOn = api.StatusOf(err) < http.StatusInternalServerError; !canGoOn {
+				break
+			}
+			continue
+		}
+		if d.forever {
+			what += " forever"
+		}
+		fmt.Fprintln(out, did, what)
+		deleted = append(deleted, ref)
 	}
-	if d.forever {
-		what += " forever"
+	if len(deleted) == 0 {
+		return faults, canGoOn
 	}
-	if len(spared) > 0 {
-		what += ", except:"
+	if d.dryRun || one.query.Of != contents.OfImages {
+		report = one.plan.DeletionReport
 	}
-	for _, one := range spared {
-		what += "\n  " + one.Sentence()
+	for _, line := range details(one, report) {
+		fmt.Fprintln(out, line)
 	}
-	_, err = fmt.Fprintln(d.cmd.OutOrStdout(), did, what)
 	if !d.dryRun && !d.forever && !d.toldUndo {
-		fmt.Fprintln(d.cmd.ErrOrStderr(), undoNote(ref))
+		fmt.Fprintln(d.cmd.ErrOrStderr(), undoNote(deleted[0]))
 		d.toldUndo = true
 	}
-	return err
+	return faults, canGoOn
 }
 
 func undoNote(ref reference.Reference) string {
@@ -301,61 +241,23 @@ func undoNote(ref reference.Reference) string {
 	return "note: 'atoll tag restore REPOSITORY:TAG' brings a tag back with its image, while history keeps it"
 }
 
-// send asks the API for the deletion that describe names, and returns what stays.
-func (d *deleter) send(ref reference.Reference) (_ []contents.SparedManifest, err error) {
+// send asks the API for one deletion of a plan, and adds its answer to a report.
+func (d *deleter) send(one *deletion, ref reference.Reference, report *contents.DeletionReport) (err error) {
 	forGood := contents.ForGood{Forever: d.forever}
 	switch {
-	case d.history:
+	case d.dryRun:
+		return nil
+	case one.query.Of == contents.OfHistory:
 		_, err = cli.Run(d.cmd, contents.DeleteHistory, contents.InRepository{Repository: ref.Repository})
-		return nil, err
-	case ref.Tag == "" && ref.Digest == "":
-		_, err = cli.Run(d.cmd, contents.DeleteRepository, contents.DeleteRepositoryInput{Repository: ref.Repository, ForGood: forGood})
-		return nil, err
-	}
-	in := contents.DeleteAndReportInput{Repository: ref.Repository, Reference: cmp.Or(ref.Digest, ref.Tag), ForGood: forGood}
-	report, err := cli.Run(d.cmd, contents.DeleteAndReport, in)
-	switch {
-	case err == nil:
-		return report.Spared, nil
-	case !lacksRoute(err):
-	case ref.Digest != "":
-		_, err = cli.Run(d.cmd, contents.DeleteImage, contents.DeleteImageInput{Repository: ref.Repository, Digest: ref.Digest, ForGood: forGood})
-	default:
-		_, err = cli.Run(d.cmd, contents.DeleteTag, contents.DeleteTagInput{Repository: ref.Repository, Tag: ref.Tag, ForGood: forGood})
-	}
-	return nil, err
-}
-
-// lacksRoute reports whether a node is of a release before the route that was called.
-func lacksRoute(err error) bool {
-	refused, ok := errors.AsType[*api.Error](err)
-	return ok && refused.Code == "route_unknown" || errors.Is(err, socket.ErrOlderRelease)
-}
-
-// foresee returns the refusal that a deletion would get for lack of a right, or for an immutable tag.
-func (d *deleter) foresee(ref reference.Reference) error {
-	about, err := cli.Run(d.cmd, contents.GetRepository, contents.InRepository{Repository: ref.Repository})
-	whole, needs := ref.Tag == "" && ref.Digest == "", "delete"
-	if whole {
-		needs = "admin"
-	}
-	switch {
-	case api.StatusOf(err) == http.StatusNotFound: // Only history has it.
-		return nil
-	case err != nil:
 		return err
-	case !slices.Contains(about.Rights, needs):
-		return &api.Error{Status: http.StatusForbidden, Message: "this would be refused: it requires the permission " + needs}
-	case d.history:
-		return nil
+	case one.query.Of == contents.OfRepository:
+		_, err = cli.Run(d.cmd, contents.DeleteRepository, contents.DeleteRepositoryInput{Repository: ref.Repository, ForGood: forGood})
+		return err
 	}
-	in := contents.ListTagsInput{Repository: ref.Repository, Prefix: ref.Tag}
-	return cli.Pages(d.cmd.Context(), cli.Data(d.cmd), contents.ListTags, in, func(page []contents.Tag) error {
-		for _, tag := range page {
-			if tag.Immutable && (whole || tag.Name == ref.Tag || tag.Digest == ref.Digest) {
-				return &api.Error{Status: http.StatusConflict, Message: "this would be refused: tag " + tag.Name + " is immutable"}
-			}
-		}
-		return nil
-	})
+	in := contents.DeleteAndReportInput{Repository: ref.Repository, Reference: cmp.Or(ref.Digest, ref.Tag), Planned: one.plan.Planned, ForGood: forGood}
+	done, err := cli.Run(d.cmd, contents.DeleteAndReport, in)
+	if err == nil {
+		report.Add(*done)
+	}
+	return err
 }

@@ -3,12 +3,13 @@ package contents
 import (
 	"fmt"
 	"io"
-	"slices"
+	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/reference"
 )
@@ -63,26 +64,20 @@ say. With --json, that includes the README and a chart's values.`,
 	return cli.WithJSON(cmd)
 }
 
-// confirmOtherTags names the tags that go with an image although they were not typed, and asks on a terminal.
-func confirmOtherTags(cmd *cobra.Command, typed reference.Reference, image *contents.Image) error {
-	others := slices.DeleteFunc(slices.Clone(image.Tags), func(tag string) bool { return tag == typed.Tag })
-	if len(others) == 0 {
-		return nil
+// imageOfTag returns the digest that a tag points at. For a deletion for good, a deleted tag stands for its last image.
+func (d *deleter) imageOfTag(ref reference.Reference) (string, error) {
+	image, err := cli.Run(d.cmd, contents.GetImage, contents.GetImageInput{Repository: ref.Repository, Reference: ref.Tag})
+	if err == nil {
+		return image.Digest, nil
 	}
-	if image.MoreTags {
-		others = append(others, "...")
+	if !d.forever || api.StatusOf(err) != http.StatusNotFound {
+		return "", err
 	}
-	const form = "this also deletes the tags %s: 'atoll tag delete' takes just one, and 'atoll tag restore' brings each back while history has it"
-	warnings := []string{fmt.Sprintf(form, strings.Join(others, ", "))}
-	asked := false
-	err := cli.Confirm(cmd, func() ([]string, error) {
-		asked = true
-		return warnings, nil
-	})
-	if !asked {
-		cli.PrintWarnings(cmd.ErrOrStderr(), warnings)
+	history, historyErr := cli.Run(d.cmd, contents.GetTagHistory, contents.GetTagHistoryInput{Repository: ref.Repository, Tag: ref.Tag, Limit: 1})
+	if historyErr != nil || len(history.Items) == 0 || history.Items[0].Previous == "" {
+		return "", err
 	}
-	return err
+	return history.Items[0].Previous, nil
 }
 
 func newImageDeleteCommand() *cobra.Command {
@@ -106,19 +101,15 @@ Like docker's, 'atoll image rm' and 'atoll image remove' delete only the tag if 
 			case ref.Tag != "" && cmd.CalledAs() != cmd.Name():
 				ref.Digest = ""
 			case ref.Digest == "":
-				image, err := cli.Run(cmd, contents.GetImage, contents.GetImageInput{Repository: ref.Repository, Reference: ref.Tag})
-				if err != nil {
+				if ref.Digest, err = d.imageOfTag(ref); err != nil {
 					return fmt.Errorf("%s: %w", args[0], err)
 				}
-				if err := confirmOtherTags(cmd, ref, image); err != nil {
-					return err
-				}
-				ref.Digest = image.Digest
 			}
+			typedTag := ref.Tag
 			if ref.Digest != "" {
 				ref.Tag = ""
 			}
-			return d.deleteOne(ref)
+			return d.deleteOne(ref, typedTag)
 		},
 	})
 }

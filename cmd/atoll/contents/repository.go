@@ -130,7 +130,7 @@ refused while a tag is immutable.`,
 			if ref.Tag != "" || ref.Digest != "" {
 				return fmt.Errorf("%s is an image: delete it with 'atoll image delete', or name only the repository, %s", args[0], ref.Repository)
 			}
-			return d.deleteOne(ref)
+			return d.deleteOne(ref, "")
 		},
 	})
 }

@@ -101,7 +101,7 @@ unless something else needs them.`,
 			if err != nil {
 				return err
 			}
-			return d.deleteOne(ref)
+			return d.deleteOne(ref, ref.Tag)
 		},
 	})
 }

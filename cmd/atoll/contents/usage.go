@@ -15,6 +15,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/rules"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/reference"
@@ -56,7 +57,12 @@ of the last 90 days. For the cluster, operators also see when the disks will be 
 			}
 			// The first row is the total. Rows with equal numbers stay in the order of their names.
 			slices.SortStableFunc(rows[1:], func(a, b contents.Usage) int { return cmp.Compare(measure(b), measure(a)) })
-			return cli.Print(cmd, rows, func(w io.Writer) error { return printUsage(w, rows) })
+			return cli.Print(cmd, rows, func(w io.Writer) error {
+				if err := printUsage(w, rows); err != nil {
+					return err
+				}
+				return rules.PrintUntagged(cmd, w, rows[0].Name)
+			})
 		},
 	}
 	cmd.Flags().Uint32Var(&depth, "depth", 0, "go only `N` parts of the name below the prefix (default: all)")

@@ -167,7 +167,7 @@ func TestSBOMsOfCosign1(t *testing.T) {
 }
 
 func TestAnSBOMIsReadOnce(t *testing.T) {
-	r := open(t, nil)
+	r := openAt(t, nil, 6) // There a client can delete a layer under its manifest.
 	document := `{"spdxVersion":"SPDX-2.3","packages":[{"name":"zlib"}]}` + strings.Repeat(" ", 20<<10)
 	file := r.pushBlob("app", "text/spdx+json", []byte(document), 0).Digest.String()
 	show := func() *Artifact { return r.get[Image]("/image", "repository", "app", "reference", "v1").Artifact }

@@ -33,7 +33,9 @@ func TestRights(t *testing.T) {
 		{"DELETE", "/reference", []string{"reference", gone}},
 		{"DELETE", "/repository", nil},
 	}
-	asked := map[string]bool{"/repositories": true, "/search": true, "/name": true, "/usage": true, "/usage/below": true} // which have tests of their own
+	asked := map[string]bool{ // These have tests of their own.
+		"/repositories": true, "/search": true, "/name": true, "/usage": true, "/usage/below": true, "/usage/untagged": true, "/deletion/plan": true,
+	}
 	for _, test := range []struct {
 		name       string
 		who        login.Identity

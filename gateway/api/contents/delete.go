@@ -33,7 +33,7 @@ func (o OnlyIf) precondition() (*proto.Precondition, error) {
 
 // ForGood lets a deletion take the history along.
 type ForGood struct {
-	Forever bool `query:"forever" doc:"Keep nothing in history, so that it can't be restored. A tag's current and earlier images are deleted with it, unless something else needs them or another tag's history has them. This works for what is deleted already, too."`
+	Forever bool `query:"forever" doc:"Keep nothing in history, so that it can't be restored. A tag's current and earlier images are deleted with it, unless something else needs them or they have had another tag. This works for what is deleted already, too."`
 }
 
 // deletion begins a record for the audit log.
@@ -81,35 +81,15 @@ func (c *Contents) deleteImage(ctx context.Context, in *DeleteImageInput) (struc
 type DeleteAndReportInput struct {
 	Repository string `query:"repository" required:"true" maxLength:"255" doc:"The repository's name." example:"team/app"`
 	Reference  string `query:"reference" required:"true" maxLength:"255" doc:"A tag or a digest."`
+	Planned    int64  `query:"planned" doc:"From the answer of planDeletion. Nothing is deleted if that would take a tag or an image that was pushed after the plan."`
 	OnlyIf
 	ForGood
 }
 
-// DeletionReport is the answer of DeleteAndReport.
-type DeletionReport struct {
-	Spared []SparedManifest `json:"spared" doc:"What stays of the image, each with its own parts, tags and signatures."`
-}
-
-// SparedManifest is an image or a part that a deletion has left.
-type SparedManifest struct {
-	Digest    string `json:"digest"`
-	Reason    string `json:"reason" doc:"What else needs it."`
-	InHistory bool   `json:"in_history,omitempty" doc:"It can't be pulled, but restored."`
-}
-
-// Sentence tells people of it.
-func (m SparedManifest) Sentence() string {
-	if m.InHistory {
-		return m.Digest + " stays in history, since " + m.Reason
-	}
-	return m.Digest + " stays, since " + m.Reason
-}
-
 func (c *Contents) deleteAndReport(ctx context.Context, in *DeleteAndReportInput) (DeletionReport, error) {
-	report := DeletionReport{Spared: []SparedManifest{}}
 	wanted, err := in.precondition()
 	if err != nil {
-		return report, err
+		return DeletionReport{}, err
 	}
 	what := in.deletion(in.Repository)
 	switch {
@@ -117,30 +97,16 @@ func (c *Contents) deleteAndReport(ctx context.Context, in *DeleteAndReportInput
 		what.Tags = []string{in.Reference}
 	case reference.CheckDigest(in.Reference) == nil:
 		what.Digest = in.Reference
-		if err := c.checkUnlisted(ctx, in.Repository, in.Reference); err != nil {
-			return report, c.record(ctx, what, err)
-		}
 	default:
-		return report, api.Invalid("this is neither a tag nor a digest")
+		return DeletionReport{}, api.Invalid("this is neither a tag nor a digest")
 	}
-	spared, err := c.store.Delete(ctx, metadata.Deletion{Repository: in.Repository, Reference: in.Reference, Forever: in.Forever, Precondition: wanted})
-	for _, one := range spared {
-		report.Spared = append(report.Spared, SparedManifest(one))
+	done, err := c.store.Delete(ctx, metadata.Deletion{
+		Repository: in.Repository, Reference: in.Reference, Forever: in.Forever, Precondition: wanted, PlannedUnixMs: in.Planned,
+	})
+	if err := c.record(ctx, what, explainListed(err)); err != nil {
+		return DeletionReport{}, err
 	}
-	return report, c.record(ctx, what, err)
-}
-
-// checkUnlisted refuses to tear a part out of an index. It guards against mistakes, not against an index that is pushed meanwhile.
-func (c *Contents) checkUnlisted(ctx context.Context, repository, digest string) error {
-	index, tag, err := c.store.IndexOf(ctx, repository, digest)
-	if err != nil || index == "" {
-		return err
-	}
-	name := repository + "@" + index
-	if tag != "" {
-		name += " (tag " + tag + ")"
-	}
-	return &api.Error{Status: http.StatusConflict, Code: "image_listed", Message: "the index " + name + " lists this image, and would break without it: delete the index first"}
+	return reportOf(done), nil
 }
 
 // DeleteRepositoryInput is the input of DeleteRepository.

@@ -65,6 +65,11 @@ type registry struct {
 
 func open(t testing.TB, log *audit.AuditLog) *registry {
 	t.Helper()
+	return openAt(t, log, metadata.NewestLevel)
+}
+
+func openAt(t testing.TB, log *audit.AuditLog, highest uint32) *registry {
+	t.Helper()
 	machine, err := metadata.OpenMachine(metadata.MachineConfig{Dir: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
@@ -77,7 +82,7 @@ func open(t testing.TB, log *audit.AuditLog) *registry {
 		t.Fatal(err)
 	}
 	r.must(r.store.PutNode(t.Context(), &proto.Node{Id: "n1", Name: "n1"}, ""))
-	for level := metadata.OldestLevel + 1; level <= metadata.NewestLevel; level++ {
+	for level := metadata.OldestLevel + 1; level <= highest; level++ {
 		r.must(r.store.RaiseLevel(t.Context(), level, r.store.LocalNodes()))
 	}
 	r.must(r.store.PutPolicy(t.Context(), 0, parsed))

@@ -33,7 +33,10 @@ var (
 		Summary: "Delete an image with its tags, platforms and signatures. No index may list it."}
 	DeleteAndReport = api.Op[DeleteAndReportInput, DeletionReport]{ID: "deleteAndReport", Method: "DELETE", Path: "/reference",
 		Needs: api.NeedsRights, On: api.May(policy.Delete, "repository"), Audit: audit.EventDelete,
-		Summary: "Delete a tag or an image as deleteTag and deleteImage do, and name what stays because something else needs it."}
+		Summary: "Delete a tag or an image as deleteTag and deleteImage do, and name every tag that goes, and what stays because something else needs it."}
+	PlanDeletion = api.Op[PlanDeletionInput, DeletionPlan]{ID: "planDeletion", Method: "POST", Path: "/deletion/plan", Needs: api.NeedsRights,
+		On: api.May(policy.Pull, "repository"), Audit: api.NoAudit,
+		Summary: "What your deletions in a repository would take together, what would stay, and which would be refused. It changes nothing."}
 	ListUntaggedImages = api.Op[ListImagesInput, api.List[UntaggedImage]]{ID: "listUntaggedImages", Method: "GET", Path: "/images/untagged",
 		Needs: api.NeedsRights, On: api.May(policy.Pull, "repository"),
 		Summary: "Images that no tag names, no index lists, and no subject keeps. A page may be short, and yet have a next one."}
@@ -60,6 +63,9 @@ var (
 		On: api.Require("name", pullsUnlessPrefix), Summary: "What a repository or a prefix holds, and how much it is used."}
 	ListUsage = api.Op[ListUsageInput, api.List[Usage]]{ID: "listUsage", Method: "GET", Path: "/usage/below", Needs: api.NeedsRights,
 		On: api.Filtered("name"), Summary: "The usage of the repositories and prefixes right below a prefix, as far as you may pull from them."}
+	GetUntaggedUsage = api.Op[InScope, UntaggedUsage]{ID: "getUntaggedUsage", Method: "GET", Path: "/usage/untagged", Needs: api.NeedsRights,
+		On:      api.Require("name", pullsUnlessPrefix),
+		Summary: "What the untagged images take that stay without a rule, since somebody has tagged or pulled them, as far as you may pull them."}
 	ListReferrers = api.Op[ListReferrersInput, api.List[Referrer]]{ID: "listReferrers", Method: "GET", Path: "/referrers",
 		Needs: api.NeedsRights, On: api.May(policy.Pull, "repository"),
 		Summary: "What refers to an image: signatures, SBOMs, attestations and others, also by the tags of older clients."}

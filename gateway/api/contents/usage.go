@@ -79,6 +79,26 @@ func (c *Contents) getUsage(ctx context.Context, in *InScope) (Usage, error) {
 	return c.usageOf(ctx, in.Name, counted, unfinished), err
 }
 
+// UntaggedUsage is what the images take that have no tag, and that no rule lets expire.
+type UntaggedUsage struct {
+	Images  int    `json:"images"`
+	Bytes   uint64 `json:"bytes" doc:"What only they have in their repositories, without parity."`
+	Largest string `json:"largest,omitempty" doc:"The repository in which they take the most."`
+	Partial bool   `json:"partial,omitempty" doc:"There are more than were counted."`
+	Remedy  string `json:"remedy" doc:"The command that lets them expire."`
+}
+
+func (c *Contents) getUntaggedUsage(ctx context.Context, in *InScope) (UntaggedUsage, error) {
+	among, err := policy.ParseRepositories(in.Name)
+	if err != nil {
+		return UntaggedUsage{}, api.Invalid("%v", err)
+	}
+	use, err := c.store.UntaggedUse(ctx, func(repository string) bool {
+		return among.Has(repository) && c.api.Rights(ctx, repository).Has(policy.Pull)
+	})
+	return UntaggedUsage{use.Images, use.Bytes, use.Largest, use.Partial, "atoll retention add '" + in.Name + "' --untagged-after 90d"}, err
+}
+
 // ListUsageInput is the input of ListUsage.
 type ListUsageInput struct {
 	Name string `query:"name" default:"**" maxLength:"255" doc:"A repository, a prefix like team/**, or ** for all."`

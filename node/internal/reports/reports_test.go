@@ -160,9 +160,9 @@ func TestHistoryKeepsSignatureTagsOfWhatRuns(t *testing.T) {
 				r.Must(r.Store.DeleteRepository(t.Context(), "app"))
 			} else {
 				r.Must(r.Store.DeleteManifest(t.Context(), "app", idle, nil))
-				spared, err := r.Store.Delete(t.Context(), metadata.Deletion{Repository: "app", Reference: runs})
-				if err != nil || len(spared) > 0 {
-					t.Fatalf("the deletion has spared %v: %v", spared, err)
+				done, err := r.Store.Delete(t.Context(), metadata.Deletion{Repository: "app", Reference: runs})
+				if err != nil || len(done.Spared) > 0 {
+					t.Fatalf("the deletion has done %+v: %v", done, err)
 				}
 			}
 			if released, err := r.Store.GiveWay(t.Context(), "**", math.MaxInt32); err != nil || released == 0 {

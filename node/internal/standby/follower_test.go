@@ -50,8 +50,10 @@ func TestWaitingManifestBringsNoDeletedBlobBack(t *testing.T) {
 	run(t, func(w *world) {
 		w.pair()
 		w.held.Store(digest.FromString("v1").String(), true)
-		w.main.Image("app", "v1")
+		image := w.main.Image("app", "v1")
 		time.Sleep(2 * time.Second)
+		w.main.Must(w.main.Store.DeleteForever(w.Context(), "app", image.Digest.String(), nil))
+		w.main.Blob("app", "", "{}")
 		w.main.Must(w.main.Store.DeleteBlob(w.Context(), "app", digest.FromString("{}").String()))
 		time.Sleep(2 * time.Second)
 		w.held.Clear()

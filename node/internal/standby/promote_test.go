@@ -6,9 +6,11 @@ import (
 	"time"
 
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/gateway/api/standbys"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/space"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -152,7 +154,7 @@ func TestNoSiteCollectsWhatTheOtherMayRun(t *testing.T) {
 		w.main.Must(w.main.Store.ChangeSettings(w.Context(), func(s *proto.Settings) { s.CollectUntaggedMs = new((48 * time.Hour).Milliseconds()) }))
 		pinned := w.main.Manifest("app", v1.Manifest{}).Digest.String()
 		afterCollection := func(c *cluster) error {
-			_, err := c.Store.ExpireAll(w.Context())
+			_, err := space.New(c.Store, zerolog.Nop()).CollectUnwanted(w.Context())
 			c.Must(err)
 			_, err = c.Store.Manifest(w.Context(), "app", pinned)
 			return err
@@ -163,7 +165,9 @@ func TestNoSiteCollectsWhatTheOtherMayRun(t *testing.T) {
 		w.main.Must(afterCollection(w.main))
 		w.second.Must(afterCollection(w.second))
 		w.second.Must(w.second.site.promote(w.Context(), true))
+		w.second.Must(w.second.Store.ChangeSettings(w.Context(), func(s *proto.Settings) { s.RetentionPaused = false }))
 		w.second.Must(afterCollection(w.second))
+		pinned = w.second.Manifest("app", v1.Manifest{ArtifactType: "stray"}).Digest.String()
 		time.Sleep(49 * time.Hour)
 		w.says(afterCollection(w.second), "manifest unknown")
 	})

@@ -171,7 +171,8 @@ func TestRetentionKeepsWhatHarborKeeps(t *testing.T) {
 				stays := slices.ContainsFunc(kept, func(other modelArtifact) bool { return other.digest == a.digest })
 				hasGrace := len(a.tags) == 0 && now.Sub(latest(a.pushed, a.pulled)) < 24*time.Hour
 				for _, name := range append(a.tags, a.digest) {
-					if stays && gone[name] || !stays && !gone[name] && !noted && !hasGrace {
+					outlivesTags := name == a.digest && len(a.tags) > 0 && now.Sub(a.pulled) < compiled.Retention("p/"+repository).AfterLastPull
+					if stays && gone[name] || !stays && !gone[name] && !noted && !hasGrace && !outlivesTags {
 						t.Fatalf("seed %d: %s of %s stays in Harbor: %t, here: %t\n%v\n%s%+v", seed, name, repository, stays, !gone[name], theirs.Rules, policy.FormatProjectRules(ours), all)
 					}
 					if gone[name] && !noted {

@@ -150,7 +150,7 @@ func (t *translation) noteAll(about, what, route string) {
 
 func (t *translation) addSettings() {
 	t.note("settings", "collect.untagged is 0, so untagged images stay unless a retention rule takes them; "+
-		"if Harbor's garbage collection deletes them, set a time after the move")
+		"if Harbor's garbage collection deletes them, add a rule with untagged-after once you have moved")
 	t.note("settings", "auth.stale-as-anonymous is on, since Harbor serves public images to a wrong or expired login; 'atoll status' shows who relies on that")
 	if t.setting("project_creation_restriction") != "everyone" {
 		return

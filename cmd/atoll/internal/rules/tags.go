@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -54,7 +55,8 @@ func newRetentionAddCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "add REPOSITORIES", Short: "Add a rule that deletes all tags but those that it keeps", Args: cobra.ExactArgs(1),
 		Long: `A tag stays if any flag of any rule keeps it. The others are deleted after retention.notice (one
-day), and can then be restored from history.` + whereRulesGo,
+day), and can then be restored from history. An image that was pulled outlives its last tag by
+30 days from that pull, or by the time in --untagged-after or --keep-pulled-within.` + whereRulesGo,
 		Example: "  atoll retention add 'shop/**' --keep-newest 10 --keep-tags 'v*' --dry-run",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			if keep.Tags, err = tagPatterns(keep.GetTags()); err != nil {
@@ -135,11 +137,7 @@ func sample(p projects.TagPreview, tags projects.TagSample) string {
 	if tags.Count == 0 {
 		return ""
 	}
-	names := strings.Join(tags.Names, ", ")
-	if tags.Count > len(tags.Names) {
-		names += ", ..."
-	}
-	return fmt.Sprintf("%d of %s: %s", tags.Count, cli.Count(p.Tags, "tag"), names)
+	return fmt.Sprintf("%d of %s: %s", tags.Count, cli.Count(p.Tags, "tag"), tags.List())
 }
 
 func deletions(p projects.TagPreview) string {
@@ -149,6 +147,12 @@ func deletions(p projects.TagPreview) string {
 	}
 	if p.Doubtful > 0 {
 		text += fmt.Sprintf("; %d may be newer than all tags that stay", p.Doubtful)
+	}
+	if p.InUse > 0 {
+		text += fmt.Sprintf("; %s in use, which 'atoll retention plan' marks", cli.Count(p.InUse, "tag"))
+	}
+	if p.OnlyImmutable.Count > 0 {
+		text = cmp.Or(text, "nothing") + "; these stay only because they are immutable: " + sample(p, p.OnlyImmutable)
 	}
 	return strings.TrimPrefix(text, "; ")
 }

@@ -46,7 +46,7 @@
 # - replication "flattened": a mirror moves tags that differ at the target, which this rule leaves alone
 # - replication "approved": left out: its filter by label (matches ["approved"]) has no equal
 # - registry "spare": left out, since no proxy cache or replication rule uses it
-# - settings: collect.untagged is 0, so untagged images stay unless a retention rule takes them; if Harbor's garbage collection deletes them, set a time after the move
+# - settings: collect.untagged is 0, so untagged images stay unless a retention rule takes them; if Harbor's garbage collection deletes them, add a rule with untagged-after once you have moved
 # - settings: auth.stale-as-anonymous is on, since Harbor serves public images to a wrong or expired login; 'atoll status' shows who relies on that
 # - Harbor: its labels have no equal: "approved"
 # - Harbor: its scanners have no equal: "Trivy"
