@@ -24,10 +24,14 @@ func (s *step) drawBuild(repository string) *image {
 	if last := s.releases[repository]; last != nil && s.chance(50) {
 		platforms[0] = last.parts[0]
 	}
-	isAttested := s.chance(30)
-	isMatrix := s.chance(15)
+	return s.sign(s.newBuild(platforms, s.chance(30), s.chance(15), s.chance(15)))
+}
+
+// newBuild returns the index of an arm64 and an amd64 image. In a matrix build, the job of each has pushed an index of its own.
+func (s *step) newBuild(platforms []*image, isAttested, isMatrix, tagsPlatforms bool) *image {
 	var parts, helpers []*image
-	for _, platform := range platforms {
+	for at, platform := range platforms {
+		platform.architecture = []string{"arm64", "amd64"}[at]
 		ofJob := []*image{platform}
 		if isAttested {
 			ofJob = append(ofJob, s.newArtifact(attestationType, nil))
@@ -39,8 +43,13 @@ func (s *step) drawBuild(repository string) *image {
 	}
 	index := s.newIndex(parts)
 	index.helpers = helpers
-	index.tagsPlatforms = s.chance(15)
-	return s.sign(index)
+	index.tagsPlatforms = tagsPlatforms
+	return index
+}
+
+// platformTag puts the architecture first, so that the tag is not immutable with its release.
+func platformTag(release string, platform *image) string {
+	return platform.architecture + "-" + release
 }
 
 // sign gives some images a signature, and enters the image as an owner of its members.
@@ -116,7 +125,7 @@ func (s *step) pushParts(c registryClient, i *image, tag string, pause time.Dura
 			err = c.push(s.dice, part.digest, part)
 		}
 		if err == nil && i.tagsPlatforms && part.isPlatform {
-			err = c.putManifest("part"+short(part.digest)+"-"+tag, part)
+			err = c.putManifest(platformTag(tag, part), part)
 		}
 		if err != nil {
 			return err

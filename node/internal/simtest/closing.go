@@ -63,6 +63,7 @@ func (s *step) close() {
 	if s.unattended && s.remediesRun == 0 {
 		s.report.Taken[checkOfNight]++
 	}
+	s.insist(acknowledgedIsServed, patience, s.checkWants)
 	s.insist(removedStaysGone, 2*s.blobGrace, s.checkBlobsAreGone)
 	s.insist(acknowledgedIsServed, 3*patience, s.checkWithdrawals)
 	s.insist(copiesAreEqual, patience, s.compareDumps)

@@ -13,13 +13,14 @@ import (
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
-// sitePolicy makes tags that begin with v immutable, and has retention delete in repositories that are called builds.
+// sitePolicy makes tags that begin with v immutable, and has retention delete in repositories that are called builds or ci.
 const sitePolicy = `rules:
   - {repositories: ["**"], subjects: ["group:admins"], rights: [admin]}
 immutable:
   - {repositories: ["red/**", "blue/**"], tags: ["v*"]}
 retention:
   - {repositories: ["*/builds"], keep: {newest: 2}, untagged-after: 3m}
+  - {repositories: ["*/ci"], keep: {newest: 1}}
 `
 
 // minConfigBytes keeps the sizes of configurations apart from those of the thirds in which any blob may be uploaded.
@@ -59,6 +60,8 @@ type content struct {
 	// releases has the last index of each repository, and large the images with a large layer.
 	releases map[string]*image
 	large    []key
+	// wants has what clients rely on, by its tag or digest.
+	wants map[key]want
 	// hijacked has the digests that the hub has withdrawn, with whether they were young then.
 	hijacked map[string]bool
 }
@@ -76,7 +79,9 @@ type image struct {
 	// pulls counts those that have read one member, so that each reads the next.
 	pulls int
 	// tag is that of a signature which is no referrer.
-	tag                    string
+	tag string
+	// architecture is what indexes state for a platform.
+	architecture           string
 	isPlatform, isReferrer bool
 	// tagsPlatforms says that its build gives each platform a tag.
 	tagsPlatforms bool
@@ -170,12 +175,10 @@ func (w *world) newArtifact(layerType string, subject *image) *image {
 // newIndex lists platforms as BuildKit does, each before its attestation.
 func (w *world) newIndex(parts []*image) *image {
 	index := v1.Index{Versioned: schema, MediaType: v1.MediaTypeImageIndex, Annotations: map[string]string{"build": w.name("job")}}
-	architectures := []string{"arm64", "amd64"}
 	for at, part := range parts {
 		listed := part.descriptor()
 		if part.isPlatform {
-			listed.Platform = &v1.Platform{OS: "linux", Architecture: architectures[0]}
-			architectures = architectures[1:]
+			listed.Platform = &v1.Platform{OS: "linux", Architecture: part.architecture}
 		} else {
 			listed.Platform = &v1.Platform{OS: "unknown", Architecture: "unknown"}
 			listed.Annotations = map[string]string{"vnd.docker.reference.type": "attestation-manifest", "vnd.docker.reference.digest": parts[at-1].digest}

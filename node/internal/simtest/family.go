@@ -80,7 +80,7 @@ func (v view) judgeMemberServed(c registryClient, member *image, what string) {
 
 // mustBeKept reports whether a repository has to have an image, banned or not, since no rule deletes it.
 func (v view) mustBeKept(repository string, i *image) bool {
-	isLasting := v.untagged == 0 && !hasRetention(repository) && !v.partial && !v.isUnsettled(repository)
+	isLasting := !hasRetention(repository) && !v.partial && !v.isUnsettled(repository)
 	return isLasting && v.has(key{ofImage, repository, i.digest}, present).must
 }
 

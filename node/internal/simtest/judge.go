@@ -72,7 +72,7 @@ func (v view) mustServe(repository, reference string) bool {
 		isKept := isImmutable(reference) || !hasRetention(repository)
 		return isKept && !slices.ContainsFunc(v.values(key{ofTag, repository, reference}, v.from), isMissing)
 	}
-	if v.untagged == 0 && !hasRetention(repository) || v.has(key{ofRunning, repository, reference}, present).must {
+	if !hasRetention(repository) || v.has(key{ofRunning, repository, reference}, present).must {
 		return v.holds(repository, reference).must
 	}
 	return slices.ContainsFunc(v.keysOf(ofTag, repository), func(tag key) bool {

@@ -27,6 +27,7 @@ const (
 	ofFamily       = "family"
 	ofPart         = "part"
 	ofRunning      = "running"
+	ofWanted       = "wanted"
 	ofBan          = "ban"
 	ofAccount      = "account"
 	ofLogin        = "login"

@@ -39,6 +39,7 @@ var themes = []theme{
 	{percent: 100, weight: 3, kinds: remedyKinds},
 	{percent: 70, weight: 6, kinds: deletionKinds},
 	{percent: 35, weight: 4, kinds: pipelineKinds},
+	{percent: 40, weight: 2, kinds: wantingKinds},
 	{percent: 35, weight: 2, kinds: largeKinds},
 	{percent: 60, weight: 6, kinds: accessKinds},
 	{percent: 35, weight: 3, kinds: backupKinds},
@@ -145,7 +146,7 @@ func (w *world) run(seed uint64, only []int) {
 	w.began = time.Now()
 	w.report.Taken = map[string]int{}
 	w.report.Routes = map[string]int{}
-	w.content = content{images: map[string]*image{}, layerOfSize: map[uint64]string{}, releases: map[string]*image{}}
+	w.content = content{images: map[string]*image{}, layerOfSize: map[uint64]string{}, releases: map[string]*image{}, wants: map[key]want{}}
 	w.say("%s", w.setup)
 	w.background(func() {
 		w.sleep(longestSeed)

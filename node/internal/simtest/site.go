@@ -30,7 +30,7 @@ type setup struct {
 	unattended bool
 	// repairRate is in bytes a second. At the lowest, repairs take a while, as they do with terabytes.
 	redirect, reads, repairRate string
-	// An untagged of 0 keeps untagged images.
+	// An untagged of 0 also keeps the images that never had a tag.
 	downAfter, scrubPeriod, sweepGrace, blobGrace, history, untagged time.Duration
 }
 

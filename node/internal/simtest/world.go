@@ -45,9 +45,10 @@ const (
 	checkOfWayBack = "what the way back has to bring"
 	checkOfPromise = "a stop that the site has allowed"
 	checkOfNight   = "ok without any remedy"
+	checkOfWants   = "what clients still want"
 )
 
-var rareChecks = []string{checkOfRefusal, checkOfRestore, checkOfWayBack, checkOfPromise, checkOfNight}
+var rareChecks = []string{checkOfRefusal, checkOfRestore, checkOfWayBack, checkOfPromise, checkOfNight, checkOfWants}
 
 // report is the result of one seed.
 type report struct {
