@@ -96,6 +96,9 @@ func (s *Store) Policy(ctx context.Context) (*proto.Policy, error) {
 	return s.readCurrent(ctx, view.currentPolicy)
 }
 
+// LocalPolicyRecord is Policy by this node's state, without asking other nodes.
+func (s *Store) LocalPolicyRecord() (*proto.Policy, error) { return s.readLocal(view.currentPolicy) }
+
 // LocalPolicy returns the compiled policy from this node's state, without asking other nodes. It is never nil.
 func (s *Store) LocalPolicy() *policy.Compiled { return s.machine.access.policy.Load() }
 

@@ -183,7 +183,7 @@ func checkStatements(s *advised) {
 	say(key, 7, "not_affected", this+`,"subcomponents":[{"@id":"pkg:deb/debian/libssl3@9"}]}`)
 	s.atoll(show, "!suppressed")
 	s.atoll(totals, "1 high, 1 low")
-	s.policy(`{rules: [], gates: [{repositories: [team/app], vulnerabilities: {severity: high}}]}`)
+	s.policy(`{rules: [], gates: [{repositories: [team/app], vulnerabilities: {severity: high}, mode: report}]}`)
 	s.until("gate check team/app:old", "CVE-2026-0001")
 
 	say(key, 3, "not_affected", this+`,"subcomponents":[{"@id":"pkg:deb/debian/libssl3@3.0.1-1?arch=amd64"}]}`)

@@ -87,7 +87,8 @@ func TestOneNameMeansOneImage(t *testing.T) {
 	s.atoll("upstream add hub.invalid " + hub.URL)
 	s.atoll("edge token --group hosts")
 	s.addRelease()
-	s.policy(`{rules: [{repositories: ["**"], subjects: ["robot:root"], rights: [admin]}], gates: [{repositories: ["**"], signed-by: [release]}],
+	s.policy(`{rules: [{repositories: ["**"], subjects: ["robot:root"], rights: [admin]}],
+		gates: [{repositories: ["**"], signed-by: [release], mode: report}],
 		retention: [{repositories: ["**"], keep: {tags: [v1]}}]}`)
 	s.fillNames()
 	s.push(ownName, "expired")

@@ -29,21 +29,22 @@ func TestRuleFormsWithPreviews(t *testing.T) {
 	const gate = "gate-save&signers=release&severity=high&fixed=on&gaps=on&statements-by=audit"
 	send(200, "preview=immutable-add&tags=*-2", "2 tags: <code>build-2</code>, <code>v1</code>", `value="*-2"`)
 	send(200, "preview=retention-add&newest=1", `"Deleted">1 tag: <code>build-1</code>`, "!the retention plan shows what")
-	send(200, "gate=0&revision=0&preview="+gate, "If it enforced", "team/app:v1", `"high" selected`, `!"enforce" selected`)
+	send(200, "gate=0&revision=0&mode=report&preview="+gate, "If it enforced", "team/app:v1", `"high" selected`, `"report" selected`)
+	send(400, "do=immutable-add&tags=regex:v1,v2", "and a comma")
 	send(400, "preview=gate-save", "Say what the gate requires")
 	send(400, "do=gate-save&signers=release&gaps=on", "Choose a limit")
 	send(400, "preview=project-remove", "This form is unknown")
-	send(409, "gate=0&revision=0&mode=enforce&do="+gate, "<li>team/app:v1", "</ul><div>Get them admitted", `name="stop-images"`, "also stops Helm charts")
+	send(409, "gate=0&revision=0&do="+gate, "<li>team/app:v1", "</ul><div>Get them admitted", `name="stop-images"`, "also stops Helm charts")
 	if after := project(); after.Revision != before.Revision {
 		t.Fatalf("a preview or a refused form has saved:\n%s", after.Rules)
 	}
 
-	send(200, "gate=0&revision=0&do="+gate, "Gate saved",
+	send(200, "gate=0&revision=0&mode=report&do="+gate, "Gate saved",
 		"high or worse or unrated and has a fix, unless audit rules it out; no parts that are not scanned")
 	pull(200)
 	first := fmt.Sprint("gate=1&revision=", project().Revision)
 	send(200, first+"&mode=enforce&stop-images=on&do="+gate, "Gate saved", "!Change gate 2")
-	send(200, fmt.Sprint("preview="+gate+"&gate=1&revision=", project().Revision), "not saved", "!If it enforced")
+	send(200, fmt.Sprint("mode=report&preview="+gate+"&gate=1&revision=", project().Revision), "not saved", "!If it enforced")
 	pull(403)
 	send(409, first+"&do=rule-remove", "Somebody has changed")
 	send(200, fmt.Sprint("do=rule-remove&gate=1&revision=", project().Revision), "Rule removed")

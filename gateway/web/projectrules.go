@@ -32,7 +32,7 @@ func (f projectForm) preview() (outcome, error) {
 		return outcome{}, err
 	}
 	preview := &rulePreview{}
-	if gate := change.AddGate; gate != nil && gate.Mode != "enforce" {
+	if gate := change.AddGate; gate != nil && gate.Mode == "report" {
 		saved, err := f.Pages.fetch(f.r, projects.GetProject, projects.Named{Name: f.project})
 		if err != nil {
 			return outcome{}, err

@@ -185,7 +185,7 @@ func (r *reader) gate(node *yaml.Node) *proto.Gate {
 		Repositories: r.repositories(node, fields, what),
 		SignedBy:     r.list(fields, keySignedBy, checkSigner),
 		Attestations: r.list(fields, keyAttestations, checkPredicateType),
-		Enforce:      r.choice(fields, keyMode, modeReport, modeEnforce) == modeEnforce,
+		Enforce:      r.choice(fields, keyMode, modeReport, modeEnforce) != modeReport,
 	}
 	if node := fields[keyVulnerabilities]; node != nil {
 		limit := r.mapping(node, keyVulnerabilities, []string{keySeverity}, keySeverity, keyFixed, keyIgnoreUnrated, keyGaps, keyStatementsBy)

@@ -24,13 +24,17 @@ const (
 )
 
 // Parse reads a policy in YAML. The error lists everything that is wrong, with line numbers. The returned policy
-// includes the text, and has no revision.
+// includes the text, with the mode of each gate written in, and has no revision. A text that replaces stored rules is a Draft.
 func Parse(text []byte) (*proto.Policy, error) {
+	return new(reader).policy(Draft{Text: text})
+}
+
+func (r *reader) policy(draft Draft) (*proto.Policy, error) {
+	text := draft.Text
 	if len(text) > MaxTextBytes {
 		return nil, fmt.Errorf("policy has %d bytes, more than %d: give rights to groups, and use patterns for repositories", len(text), MaxTextBytes)
 	}
 	p := &proto.Policy{Text: bytes.Clone(text)}
-	r := &reader{}
 	root, err := parseYAML(text)
 	if err == nil {
 		r.document(root, p)
@@ -39,6 +43,7 @@ func Parse(text []byte) (*proto.Policy, error) {
 	if err != nil {
 		return nil, yamltext.Explain(string(text), err)
 	}
+	draft.settleModes(p)
 	return p, yamltext.Explain(string(text), Check(p))
 }
 

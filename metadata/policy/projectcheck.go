@@ -102,6 +102,12 @@ func checkProjectPattern(project, pattern string) error {
 // ParseProjectRules reads a project's immutable tags, retention rules and gates, which are written as in a policy. An entry without
 // repositories is for the whole project, and an empty text has no rules. The error lists everything that is wrong, with line numbers.
 func ParseProjectRules(project string, text []byte) (*proto.Policy, error) {
+	r := &reader{project: project}
+	return r.projectRules(Draft{Project: project, Text: text})
+}
+
+func (r *reader) projectRules(draft Draft) (*proto.Policy, error) {
+	text := draft.Text
 	if len(text) > MaxProjectRulesBytes {
 		return nil, fmt.Errorf("the rules have %d bytes, more than %d: use patterns", len(text), MaxProjectRulesBytes)
 	}
@@ -111,14 +117,14 @@ func ParseProjectRules(project string, text []byte) (*proto.Policy, error) {
 		return rules, nil
 	}
 	if err == nil {
-		r := &reader{project: project}
 		r.protections(r.mapping(root, "a project's rules", nil, keyImmutable, keyRetention, keyGates), rules)
 		err = r.err()
 	}
 	if err != nil {
 		return nil, yamltext.Explain(string(text), err)
 	}
-	return rules, yamltext.Explain(string(text), checkProjectRules(project, rules))
+	draft.settleModes(rules)
+	return rules, yamltext.Explain(string(text), checkProjectRules(r.project, rules))
 }
 
 // FormatProjectRules writes a project's rules as YAML for ParseProjectRules, without the comments of their own text.

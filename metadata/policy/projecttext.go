@@ -29,7 +29,8 @@ func EditProjectRules(project string, rules *proto.Policy, edit RulesEdit) (*pro
 	if err := errors.Join(err, checkProjectRules(project, wanted)); err != nil {
 		return nil, err
 	}
-	if next, err := ParseProjectRules(project, editText(rules.GetText(), edit)); err == nil && Diff(next, wanted) == "" {
+	draft := Draft{Project: project, Text: editText(rules.GetText(), edit), Stored: rules}
+	if next, err := draft.Parse(); err == nil && Diff(next, wanted) == "" {
 		return next, nil
 	}
 	// The library can't write every placement of comments back. The rules matter more.
@@ -42,7 +43,8 @@ func EditPolicy(rules *proto.Policy, edit RulesEdit) (*proto.Policy, error) {
 	if err := errors.Join(err, Check(wanted)); err != nil {
 		return nil, err
 	}
-	if next, err := Parse(editText(rules.GetText(), edit)); err == nil && Diff(next, wanted) == "" {
+	draft := Draft{Text: editText(rules.GetText(), edit), Stored: rules}
+	if next, err := draft.Parse(); err == nil && Diff(next, wanted) == "" {
 		return next, nil
 	}
 	return Parse(Format(wanted))

@@ -162,7 +162,7 @@ func (r *restore) compareRights(ctx context.Context) error {
 	if err != nil || own.Revision == 0 { // The backup's policy will count.
 		return err
 	}
-	parsed, err := policy.Parse([]byte(own.Text))
+	parsed, err := policy.Parse(policy.StoredText([]byte(own.Text)))
 	if err != nil {
 		return err
 	}

@@ -141,7 +141,8 @@ func (own ownProject) compare(theirs *atoll.Project) (warning, objection string)
 		}
 		same = same && role == roles[member.Subject]
 	}
-	if same && own.Visibility == policy.VisibilityName(theirs.GetVisibility()) && own.Rules == string(theirs.GetRules().GetText()) &&
+	rules := policy.StoredText(theirs.GetRules().GetText())
+	if same && own.Visibility == policy.VisibilityName(theirs.GetVisibility()) && own.Rules == string(rules) &&
 		own.QuotaBytes == theirs.GetQuotaBytes() && own.QuotaTags == theirs.GetQuotaTags() {
 		return "", ""
 	}

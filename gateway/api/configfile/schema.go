@@ -104,7 +104,7 @@ func protectionKeys() schema {
 func gateSchema(repositories schema) schema {
 	return objectOf(schema{
 		"repositories": repositories, "signed-by": texts("Names of signers."), "attestations": texts("Predicate types that must be attested."),
-		"mode": schema{"enum": []string{"report", "enforce"}, "description": "Whether pulls are refused, or only reported. By default report."},
+		"mode": schema{"enum": []string{"report", "enforce"}, "description": "Whether pulls are refused, or only reported. By default enforce."},
 		"vulnerabilities": described(objectOf(schema{
 			"severity":       schema{"enum": []string{"low", "medium", "high", "critical"}, "description": "The lowest severity that keeps an image out."},
 			"fixed":          schema{"type": "boolean", "description": "Only findings count that have a fix."},

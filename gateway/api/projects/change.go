@@ -57,7 +57,8 @@ func (s ProjectSettings) Apply(p *proto.Project) error {
 		p.Members, faults[1] = parseMembers(*s.Members)
 	}
 	if s.Rules != nil {
-		if p.Rules, faults[2] = policy.ParseProjectRules(p.GetName(), []byte(*s.Rules)); *s.Rules == "" {
+		p.Rules, faults[2] = policy.Draft{Project: p.GetName(), Text: []byte(*s.Rules), Stored: p.GetRules()}.Parse()
+		if *s.Rules == "" {
 			p.Rules = nil
 		}
 	}

@@ -162,7 +162,7 @@ func (r *routes) describe(ctx context.Context, rules *policy.Compiled, record *p
 		ProjectSummary: summary, Revision: record.GetRevision(), SelfService: record.GetSelfService(), CreatedBy: record.GetCreatedBy(),
 		Created: api.Time(record.GetCreatedUnixMs()), Updated: api.Time(record.GetUpdatedUnixMs()),
 		QuotaBytes: record.GetQuotaBytes(), QuotaTags: record.GetQuotaTags(),
-		Members: membersOf(record), Rules: string(record.GetRules().GetText()), Reaching: reaching(rules, record.GetName()),
+		Members: membersOf(record), Rules: string(policy.StoredText(record.GetRules().GetText())), Reaching: reaching(rules, record.GetName()),
 	}
 	p.Immutable, p.Retention = entriesOf(record.GetRules())
 	p.Gates = gates.RulesOf(record)

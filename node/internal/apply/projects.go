@@ -52,7 +52,7 @@ func dumpProjects(d *dumper) {
 		}
 		project.Rules = configfile.NoRules
 		if rules := record.GetRules(); len(rules.GetImmutable())+len(rules.GetRetention())+len(rules.GetGates()) > 0 {
-			project.Rules = configfile.Rules(cmp.Or(string(rules.GetText()), string(policy.FormatProjectRules(rules))))
+			project.Rules = configfile.Rules(cmp.Or(string(policy.StoredText(rules.GetText())), string(policy.FormatProjectRules(rules))))
 		}
 		d.file.Projects[name] = project
 	}
@@ -106,7 +106,7 @@ func (p *plan) wantedProject(at configfile.Path, name string) *proto.Project {
 	}
 	if given.Rules != "" || p.withdraws(at, "rules") {
 		rules, err := p.wantedRules(at, next, cmp.Or(given.Rules, configfile.NoRules))
-		if !p.in.Refuse(at.To("rules"), err) && policy.Diff(old.GetRules(), rules) != "" {
+		if !p.in.Refuse(at.To("rules"), err) && (policy.Diff(old.GetRules(), rules) != "" || decidesGates(old.GetRules(), rules)) {
 			next.Rules = rules
 		}
 	}
@@ -114,7 +114,7 @@ func (p *plan) wantedProject(at configfile.Path, name string) *proto.Project {
 }
 
 func (p *plan) wantedRules(at configfile.Path, old *proto.Project, given configfile.Rules) (*proto.Policy, error) {
-	rules, err := policy.ParseProjectRules(old.GetName(), []byte(given))
+	rules, err := p.parseRules(at, given)
 	if err != nil {
 		return nil, err
 	}

@@ -90,7 +90,7 @@ func policyText(rules *proto.Policy) configfile.Rules {
 	if len(rules.GetText()) == 0 {
 		return configfile.Rules(policy.Format(rules))
 	}
-	return configfile.Rules(rules.GetText())
+	return configfile.Rules(policy.StoredText(rules.GetText()))
 }
 
 // warnOfRetention is for rules that delete otherwise than before.
@@ -107,7 +107,7 @@ func (p *plan) planPolicy() {
 	if p.in.Policy == "" {
 		return
 	}
-	next, err := policy.Parse([]byte(p.in.Policy))
+	next, err := p.parseRules(at, p.in.Policy)
 	if p.in.Refuse(at, err) {
 		return
 	}
@@ -121,7 +121,8 @@ func (p *plan) planPolicy() {
 	}
 	details := strings.FieldsFunc(policy.Diff(old, next), func(r rune) bool { return r == '\n' })
 	if len(details) == 0 {
-		if text, _ := policyText(old).Block(); old.GetRevision() > 0 || text == string(p.in.Policy) {
+		text, _ := policyText(old).Block()
+		if (old.GetRevision() > 0 || text == string(p.in.Policy)) && !decidesGates(old, next) {
 			return
 		}
 		details = []string{"its text, but not what it does"}
@@ -137,7 +138,7 @@ func (p *plan) planPolicy() {
 	}
 	p.steps[stagePolicy] = []step{{p.put(true, kindPolicy, "", details), func(ctx context.Context) error {
 		// The plan has checked what all steps leave together.
-		_, err := p.SetPolicy(ctx, access.NewPolicy{Text: string(p.in.Policy), Revision: new(old.GetRevision()), StopImages: true, Force: true})
+		_, err := p.SetPolicy(ctx, access.NewPolicy{Text: string(next.GetText()), Revision: new(old.GetRevision()), StopImages: true, Force: true})
 		return err
 	}}}
 }

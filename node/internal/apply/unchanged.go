@@ -64,7 +64,7 @@ func (p *plan) isUnchanged(at configfile.Path, content any, keys []string) bool 
 		user.Password = configfile.Secret{}
 		content = user
 	}
-	values := valuesOf(at, reflect.ValueOf(content))
+	values := valuesOf(at, reflect.ValueOf(p.withModes(at, content)))
 	slices.Sort(values)
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q", values, keys))
 	same := p.logins.repeat(contentObject(at), fmt.Sprintf("%x", sum)) && samePassword || p.isIssuerOfLevel5(at)

@@ -11,6 +11,8 @@ import (
 	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/metadata/gate"
+	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/proto"
 )
 
 // Why a request was refused, as a label.
@@ -86,5 +88,36 @@ func (k *Keeper) Problems(context.Context) (problems, notes []string, err error)
 		notes = append(notes, fmt.Sprintf("exceptions to gates end within three days (%d, such as %s): 'atoll gate list' shows them",
 			len(ending), strings.Join(ending[:min(len(ending), 3)], ", ")))
 	}
-	return nil, notes, nil
+	undecided, err := k.undecidedGates()
+	return nil, append(notes, brief.List(undecided, maxNotes, "%d more gates have no mode, and only report")...), err
+}
+
+// undecidedGates has a line for each gate that an earlier release has stored without a mode. Today such a gate would enforce.
+func (k *Keeper) undecidedGates() (notes []string, _ error) {
+	seen := map[string]bool{}
+	for _, g := range k.Store.LocalPolicy().AllGates() {
+		if g.GetEnforce() || seen[g.Project] {
+			continue
+		}
+		seen[g.Project] = true
+		rules, command, err := k.storedRules(g.Project)
+		if err != nil {
+			return notes, err
+		}
+		for _, number := range policy.UndecidedGates(rules) {
+			name := &policy.Gate{Project: g.Project, Number: number}
+			notes = append(notes, fmt.Sprintf("%s has no mode, and only reports as before 0.8.0: give it one with '%s'", name, command))
+		}
+	}
+	return notes, nil
+}
+
+// storedRules returns the rules of a project, or else the policy, and the command that replaces them.
+func (k *Keeper) storedRules(project string) (rules *proto.Policy, command string, err error) {
+	if project == "" {
+		rules, err = k.Store.LocalPolicyRecord()
+		return rules, "atoll policy set", err
+	}
+	record, err := k.Store.LocalProject(project)
+	return record.GetRules(), "atoll project rules " + project, err
 }

@@ -102,7 +102,7 @@ func (o *Access) Policy(ctx context.Context) (*Policy, error) {
 	if err != nil {
 		return nil, err
 	}
-	answer := &Policy{Revision: current.Revision, Text: string(textOf(current))}
+	answer := &Policy{Revision: current.Revision, Text: string(policy.StoredText(textOf(current)))}
 	if current.UpdatedUnixMs != 0 {
 		answer.Updated = new(time.UnixMilli(current.UpdatedUnixMs))
 	}
@@ -134,13 +134,13 @@ func (o *Access) SetPolicy(ctx context.Context, next NewPolicy) (*PolicyChange, 
 }
 
 func (o *Access) setPolicy(ctx context.Context, next NewPolicy) (*PolicyChange, error) {
-	parsed, err := policy.Parse([]byte(next.Text))
-	if err != nil {
-		return nil, socket.Refusal(err.Error())
-	}
 	current, err := o.Store.Policy(ctx)
 	if err != nil {
 		return nil, err
+	}
+	parsed, err := policy.Draft{Text: []byte(next.Text), Stored: current}.Parse()
+	if err != nil {
+		return nil, socket.Refusal(err.Error())
 	}
 	if next.Revision != nil && *next.Revision != current.Revision {
 		return nil, socket.Refusal(fmt.Sprintf("the policy is at revision %d, not %d: somebody changed it since you read it ('atoll policy show')", current.Revision, *next.Revision))

@@ -47,7 +47,7 @@ func readPolicy(cmd *cobra.Command) (*ruleSet, error) {
 	if err != nil {
 		return nil, err
 	}
-	rules, err := policy.Parse([]byte(current.Text))
+	rules, err := policy.Parse(policy.StoredText([]byte(current.Text))) // A node of an earlier release may leave modes out.
 	return &ruleSet{revision: current.Revision, rules: rules}, err
 }
 
@@ -63,7 +63,7 @@ func readProject(cmd *cobra.Command, name string) (*ruleSet, error) {
 	if err != nil {
 		return nil, err
 	}
-	rules, err := policy.ParseProjectRules(name, []byte(p.Rules))
+	rules, err := policy.ParseProjectRules(name, policy.StoredText([]byte(p.Rules)))
 	return &ruleSet{project: name, revision: p.Revision, rules: rules}, err
 }
 
