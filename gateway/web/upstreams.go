@@ -24,6 +24,8 @@ func (p *Pages) showUpstreamsWith(w http.ResponseWriter, r *http.Request, fault 
 		Forms    []upstreamForm
 		New      upstreamForm
 		Warnings []string
+		// TypedDefault is the choice in the form for a new upstream: on, off, or empty to go by its name.
+		TypedDefault string
 	}
 	page.Warnings = warnings
 	err := p.call(r, upstreams.ListUpstreams, api.Page{}, &page.List) // A page has more than a cluster can.
@@ -34,6 +36,7 @@ func (p *Pages) showUpstreamsWith(w http.ResponseWriter, r *http.Request, fault 
 	}, s.CA, true}
 	if do == "add" && fault != nil {
 		page.New = typed
+		page.TypedDefault = formText(r, "default")
 	}
 	for _, u := range page.Items {
 		form := upstreamForm{Upstream: u}
@@ -50,7 +53,7 @@ func typedUpstream(r *http.Request) upstreams.NewUpstream {
 	return upstreams.NewUpstream{
 		Name: text("name"),
 		URL:  text("url"), User: text("user"), Password: text("password"), NoLogin: text("user") == "", CA: text("ca"), NoCA: text("no-ca") != "", TTL: text("ttl"),
-		Repositories: formWords(r, "repositories"), Default: new(text("default") != ""), NodePasswordFile: text("node-password-file"),
+		Repositories: formWords(r, "repositories"), Default: new(text("default") == "on"), NodePasswordFile: text("node-password-file"),
 		KeepRunning: new(text("keep-running") != ""), AgeSettings: typedAge(r), NoWatch: new(text("no-watch") != ""), BandwidthLimit: text("limit"),
 	}
 }
@@ -61,6 +64,9 @@ func (p *Pages) changeUpstreams(w http.ResponseWriter, r *http.Request) error {
 	var err error = errForm
 	switch r.PostFormValue("do") {
 	case "add":
+		if formText(r, "default") == "" {
+			typed.Default = nil // The API then decides as it does for the command and for files.
+		}
 		err = p.call(r, upstreams.AddUpstream, api.WithBody(typed), &saved)
 	case "check":
 		check := upstreams.CheckUpstream.Request(upstreams.CheckUpstreamInput{Name: typed.Name, Image: formText(r, "image")})
