@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -143,22 +144,23 @@ func number(r *http.Request, name string, bits int) (uint64, error) {
 	return n, nil
 }
 
-// tagPatterns is words for patterns of tags: a regular expression can have a comma in braces, and a range of versions has spaces.
+// tagPatterns is words for patterns of tags. A range of versions has spaces, and only a space ends a regular expression.
 func tagPatterns(text string) []string {
-	patterns, start, braces := []string{}, 0, false
-	for i, c := range text + "," {
-		braces = c == '{' || braces && c != '}'
-		if c != ',' || braces && i < len(text) {
-			continue
+	patterns := []string{}
+	for part := range strings.SplitSeq(text, ", ") {
+		words := strings.Fields(part)
+		if strings.HasPrefix(strings.TrimSpace(part), "semver:") {
+			words = []string{strings.TrimSpace(part)}
 		}
-		if part := strings.TrimSpace(text[start:i]); strings.HasPrefix(part, "semver:") {
-			patterns = append(patterns, part)
-		} else {
-			patterns = append(patterns, strings.Fields(part)...)
+		for _, word := range words {
+			if strings.Contains(word, "regex:") { // The API judges the commas within.
+				patterns = append(patterns, strings.Trim(word, ","))
+			} else {
+				patterns = append(patterns, strings.Split(word, ",")...)
+			}
 		}
-		start = i + 1
 	}
-	return patterns
+	return slices.DeleteFunc(patterns, func(pattern string) bool { return pattern == "" })
 }
 
 // ownName returns the name of a new robot or webhook: PROJECT+NAME, whether or not the first part was typed.

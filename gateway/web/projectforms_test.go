@@ -15,9 +15,11 @@ func TestTagPatterns(t *testing.T) {
 	for text, want := range map[string][]string{
 		"":                          {},
 		"v*, latest main,,":         {"v*", "latest", "main"},
-		`regex:v\d{1,3},latest`:     {`regex:v\d{1,3}`, "latest"},
+		`regex:v\d{1,3}, latest`:    {`regex:v\d{1,3}`, "latest"},
+		"regex:v1.*,v2.*":           {"regex:v1.*,v2.*"}, // The API refuses it, as it does for a command and a file.
+		"semver:any,latest":         {"semver:any", "latest"},
 		"semver:>=1.0.0 <2, latest": {"semver:>=1.0.0 <2", "latest"},
-		"regex:a{1,":                {"regex:a{1,"},
+		"regex:a{1,":                {"regex:a{1"},
 	} {
 		if got := tagPatterns(text); !slices.Equal(got, want) {
 			t.Errorf("%q: %q, want %q", text, got, want)

@@ -22,13 +22,18 @@ const (
 // wideEscape finds characters above \xFF. To ignore the case of a range of them, the parser visits each one.
 var wideEscape = regexp.MustCompile(`\\x\{0*[1-9A-Fa-f][0-9A-Fa-f]{2}`)
 
-// CheckNewTags refuses a pattern for tags that is invalid or too costly. ParseTags accepts costly ones, since they may be stored.
-func CheckNewTags(text string) error { return new(reader).checkTags(text) }
+// CheckNewTags refuses a pattern for tags that is invalid, is too costly, or can't mean what was typed. ParseTags refuses only
+// invalid ones, since the others may be stored.
+func CheckNewTags(text string) error {
+	r := &reader{checkMeaning: checkMeaning}
+	return r.checkTags(text)
+}
 
-// checkAddedTags refuses the patterns of a project's new entries likewise.
-func checkAddedTags(project string, added *proto.Policy) error {
-	r := &reader{project: project}
+// checkAddedTags refuses the patterns of entries that are added to stored rules likewise. project is empty for the policy.
+func checkAddedTags(project string, stored, added *proto.Policy) error {
+	r := &reader{project: project, checkMeaning: meaningCheck(stored)}
 	for _, pattern := range protections(added) {
+		r.at(0, "", r.checkMeaning(pattern.text))
 		r.at(0, "", r.countRegex(pattern.text))
 	}
 	return r.err()
@@ -36,6 +41,11 @@ func checkAddedTags(project string, added *proto.Policy) error {
 
 // checkTags compiles a pattern only if the rules can afford it.
 func (r *reader) checkTags(text string) error {
+	if r.checkMeaning != nil {
+		if err := r.checkMeaning(text); err != nil {
+			return err
+		}
+	}
 	if err := r.countRegex(text); err != nil {
 		return err
 	}

@@ -13,9 +13,10 @@ type Draft struct {
 	Reported func(*proto.Gate) bool
 }
 
-// Parse reads the draft as the functions Parse and ParseProjectRules do. Whatever stores rules that a person gives calls it.
+// Parse reads the draft as the functions Parse and ParseProjectRules do, and also refuses new patterns that can't mean what was typed.
+// Whatever stores rules that a person gives calls it.
 func (d Draft) Parse() (*proto.Policy, error) {
-	r := &reader{project: d.Project}
+	r := &reader{project: d.Project, checkMeaning: meaningCheck(d.Stored)}
 	if d.Project == "" {
 		return r.policy(d)
 	}

@@ -73,6 +73,8 @@ type reader struct {
 	project string
 	// regexSize is the size of the regular expressions that were read.
 	regexSize int
+	// checkMeaning is set for a text that may have new patterns of tags.
+	checkMeaning func(text string) error
 }
 
 func (r *reader) document(root *yaml.Node, p *proto.Policy) {

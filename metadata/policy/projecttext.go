@@ -22,7 +22,7 @@ type RulesEdit struct {
 
 // EditProjectRules returns the rules after an edit. Their text keeps its comments, except for those of a removed entry.
 func EditProjectRules(project string, rules *proto.Policy, edit RulesEdit) (*proto.Policy, error) {
-	if err := checkAddedTags(project, edit.Add); err != nil {
+	if err := checkAddedTags(project, rules, edit.Add); err != nil {
 		return nil, err
 	}
 	wanted, err := edit.apply(rules)
@@ -39,6 +39,9 @@ func EditProjectRules(project string, rules *proto.Policy, edit RulesEdit) (*pro
 
 // EditPolicy is EditProjectRules for the policy of a cluster.
 func EditPolicy(rules *proto.Policy, edit RulesEdit) (*proto.Policy, error) {
+	if err := checkAddedTags("", rules, edit.Add); err != nil {
+		return nil, err
+	}
 	wanted, err := edit.apply(rules)
 	if err := errors.Join(err, Check(wanted)); err != nil {
 		return nil, err

@@ -32,6 +32,7 @@ func (p *plan) planEdgeGroups() {
 	for _, e := range p.edits(kindEdgeGroup, p.in.EdgeGroups, stored, edgeGroupOf) {
 		next := metadata.NewEdgeGroup(e.name)
 		p.in.Refuse(e.at.To("offline"), setEdgeGroup(next, e.given))
+		p.checkNewWarmTags(e.at.To("warm"), e.old, next)
 		details := configfile.Differences(edgeGroupOf(e.old), edgeGroupOf(next))
 		if e.old != nil && len(details) == 0 {
 			continue
@@ -46,6 +47,16 @@ func (p *plan) planEdgeGroups() {
 		p.at(when, p.put(e.old != nil, kindEdgeGroup, e.name, details), func(ctx context.Context) error {
 			return p.Store.EditEdgeGroup(ctx, e.name, func(group *proto.EdgeGroup) error { return setEdgeGroup(group, e.given) })
 		})
+	}
+}
+
+// checkNewWarmTags checks the patterns of tags that a group does not have yet, as the route for a rule does.
+func (p *plan) checkNewWarmTags(at configfile.Path, old, next *proto.EdgeGroup) {
+	for _, rule := range next.GetRules() {
+		isStored := slices.ContainsFunc(old.GetRules(), func(stored *proto.WarmRule) bool { return stored.GetTags() == rule.GetTags() })
+		if !isStored {
+			p.in.Refuse(at, policy.CheckNewTags(rule.GetTags()))
+		}
 	}
 }
 

@@ -193,5 +193,5 @@ func (p *pattern) tags(others bool) (patterns []string, ok bool) {
 	if others {
 		one = "not:" + one
 	}
-	return []string{one}, len(one) <= policy.MaxPatternBytes
+	return []string{one}, policy.CheckNewTags(one) == nil
 }

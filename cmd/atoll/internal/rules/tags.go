@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -112,23 +111,22 @@ func NewImmutableCommand() *cobra.Command {
 	return group
 }
 
-// countOrClass matches the parts of a regular expression in which a comma has a use.
-var countOrClass = regexp.MustCompile(`\{\d+,\d*\}|\[[^\]]*\]`)
-
-// tagPatterns splits the values of a flag at commas. It refuses a list with a regular expression: no tag has a comma, so the
-// whole would match nothing, and what follows the comma could be meant as an expression or as a plain pattern.
+// tagPatterns splits the values of a flag at commas, and checks each pattern. A list with a regular expression stays whole and is
+// refused: what follows the comma could be meant as an expression or as a plain pattern.
 func tagPatterns(values []string) (patterns []string, _ error) {
 	for _, value := range values {
-		switch {
-		case !strings.Contains(value, "regex:"):
-			patterns = append(patterns, strings.Split(value, ",")...)
-		case strings.Contains(countOrClass.ReplaceAllString(value, ""), ","):
-			return nil, fmt.Errorf("%q has a regular expression and a comma, which no tag has: repeat the flag for each pattern, or use | in the expression", value)
-		default:
+		if strings.Contains(value, "regex:") {
 			patterns = append(patterns, value)
+		} else {
+			patterns = append(patterns, strings.Split(value, ",")...)
 		}
 	}
 	cli.TrimEntries(patterns)
+	for _, pattern := range patterns {
+		if err := policy.CheckNewTags(pattern); err != nil {
+			return nil, err
+		}
+	}
 	return patterns, nil
 }
 
