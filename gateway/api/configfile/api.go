@@ -60,6 +60,7 @@ type ApplyResult struct {
 	RemovesMany bool           `json:"removes_many,omitempty" doc:"Sync removes a large part of what the source has given, which a warning counts."`
 	Applied     bool           `json:"applied" doc:"The cluster matches the files now. False for a dry run."`
 	Local       []string       `json:"local,omitempty" doc:"For a file with a source: what the cluster has that the source has never given."`
+	Unrecorded  bool           `json:"unrecorded,omitempty" doc:"In a dry run: a run would record which objects of project owners the files name."`
 }
 
 // SourceList has the sources whose files were applied.

@@ -81,7 +81,9 @@ func (p *plan) planAccounts() {
 		}
 	}
 	for _, name := range names(p.old.accounts) {
-		if old := p.old.accounts[name]; listed[name] == nil && (p.goes(kindOf(old), name) || p.losesProject(old.GetProject())) {
+		old := p.old.accounts[name]
+		_, leaves := p.leaving[metadata.SubjectOf(old).String()]
+		if listed[name] == nil && (leaves || p.losesProject(old.GetProject())) {
 			p.pruneAccount(old)
 		}
 	}
@@ -95,8 +97,8 @@ func (p *plan) findLeaving() {
 		name, _ := policy.FoldName(written)
 		listed[name] = true
 	}
-	for name, old := range p.old.accounts {
-		if !listed[name] && p.goes(kindOf(old), name) {
+	for _, name := range names(p.old.accounts) {
+		if old := p.old.accounts[name]; !listed[name] && p.goes(kindOf(old), name) {
 			p.leaving[metadata.SubjectOf(old).String()] = false
 		}
 	}

@@ -116,8 +116,13 @@ func (e *Engine) apply(ctx context.Context, request configfile.ApplyRequest) (an
 	}
 	switch {
 	case request.DryRun:
-		return answer, "", nil
+		unrecorded, err := p.changedNames(p.old)
+		answer.Unrecorded = len(unrecorded) > 0
+		return answer, "", err
 	case len(answer.Changes) == 0:
+		if err := p.recordNames(ctx); err != nil {
+			return nil, resultFailed, interrupted(err, 0)
+		}
 		answer.Applied = true
 		return answer, resultUnchanged, nil
 	case answer.StopsImages && !request.StopImages:

@@ -47,6 +47,8 @@ type plan struct {
 	onlyChanged bool
 	provenance
 
+	// spared has what is not pruned for the sake of project owners, with the warning that says so.
+	spared map[object]string
 	// leaving has the subjects of the accounts that are pruned, and whether they have a role in a project.
 	leaving map[string]bool
 	// samePassword has the names of the users who have the password that the files give them.
@@ -82,6 +84,7 @@ func (p *plan) make(ctx context.Context) error {
 		p.skipUnchanged()
 	}
 	p.comparePasswords(ctx)
+	p.findSpared()
 	p.findLeaving()
 	for _, kind := range kinds {
 		kind.plan(p)
@@ -98,7 +101,7 @@ func (p *plan) make(ctx context.Context) error {
 
 // prunes reports whether an object goes that the files leave out. That takes its section: files without it say nothing of it.
 func (p *plan) prunes(kind, name string) bool {
-	return p.prune && p.in.Has(pathOf(kind)) && (!p.onlyChanged || p.hasLeftFiles(pathOf(kind, name)))
+	return p.prune && p.in.Has(pathOf(kind)) && (!p.onlyChanged || p.hasLeftFiles(pathOf(kind, name))) && !p.spares(kind, name)
 }
 
 // complete fills in the keys that an object leaves out: they stay as they are, and with prune they return to their defaults.

@@ -88,6 +88,9 @@ func (p *plan) run(ctx context.Context) error {
 			return interrupted(err, done.Load())
 		}
 	}
+	if err := p.recordNames(ctx); err != nil {
+		return interrupted(err, done.Load())
+	}
 	return nil
 }
 

@@ -59,7 +59,8 @@ mistake, nothing changes. A run that was interrupted can be repeated. No run del
 or locks out you or the last operator without --force.
 
 Without --prune, what the files leave out stays as it is. With it, each section that the files
-have loses the objects that they leave out.
+have loses the objects that they leave out. The projects, robots and webhooks that project owners
+have created stay, unless a file has named them before.
 
 --sync is for a file that names its source, as that of 'atoll image import --harbor' does. It removes
 what the source no longer has, and leaves alone what was made in this cluster.
@@ -128,11 +129,13 @@ func (o *options) apply(cmd *cobra.Command, files []configfile.ConfigSource) err
 	case o.dryRun:
 		summary += " to make; this was a dry run"
 	default:
+		summary += " made"
+	}
+	if !o.dryRun && (len(result.Changes) > 0 || result.Unrecorded) {
 		request.DryRun, request.Plan = false, result.Plan
 		if _, err := o.send(cmd.Context(), request); err != nil {
 			return err
 		}
-		summary += " made"
 	}
 	_, err = fmt.Fprintln(out, summary)
 	return err
