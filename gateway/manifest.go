@@ -279,8 +279,8 @@ func (g *gateway) noteImport(x *exchange, put *proto.PutManifest) (err error) {
 	return err
 }
 
-// tellImported adds the headers that a copying client asks for: whether an import has set the tag, so that the next one may
-// move it, and when the tag was first pushed.
+// tellImported adds the headers that a copying client asks for: whether an import or a mirror has set the tag, so that the
+// next one may move it, and when the tag was first pushed.
 func (g *gateway) tellImported(ctx context.Context, x *exchange, digest string) error {
 	store, ok := g.metadata.(importedTags)
 	imports := x.r.Header.Get(headers.Import) != ""
@@ -295,6 +295,9 @@ func (g *gateway) tellImported(ctx context.Context, x *exchange, digest string) 
 	}
 	if imports && tag.GetImported() {
 		x.w.Header().Set(headers.Import, "1")
+	}
+	if copies {
+		x.w.Header().Set(headers.Copied, strconv.FormatBool(x.cached != nil || metadata.IsUntouchedCopy(tag)))
 	}
 	if copies && x.cached == nil {
 		headers.SetPushed(x.w.Header(), metadata.FirstPushed(tag))

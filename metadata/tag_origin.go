@@ -105,6 +105,12 @@ func isCopy(tag *proto.Tag) bool {
 	return tag.GetOrigin() != nil || tag.GetRestoration() == nil && (tag.GetImported() || strings.HasPrefix(tag.GetAccount(), "mirror:"))
 }
 
+// IsUntouchedCopy reports whether an import or a mirror has set a tag, and nobody has pushed or restored it since. What a standby
+// has handed back was pushed there, although it has a copy's age.
+func IsUntouchedCopy(tag *proto.Tag) bool {
+	return isCopy(tag) && tag.GetRestoration() == nil && !strings.HasPrefix(tag.GetAccount(), "standby:")
+}
+
 // FirstPushed returns when a tag was pushed to the registry that it began in. It returns the zero time for a copy whose source has
 // not told that.
 func FirstPushed(tag *proto.Tag) time.Time {

@@ -21,6 +21,8 @@ const (
 	// Pushed marks the tag of a PUT as a copy, and says when it was pushed at its source, in Unix milliseconds; 0 if that is not
 	// known. A GET or HEAD that has it, with any value, gets the tag's own time back.
 	Pushed = "X-Atoll-Pushed"
+	// Copied comes with that answer. It is true if an import or a mirror has set the tag, and false if somebody else has.
+	Copied = "X-Atoll-Copied"
 	// MaxEarlier bounds the list of Earlier. Proxies take header lines of 8 KiB.
 	MaxEarlier = 100
 )

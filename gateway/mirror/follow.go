@@ -116,7 +116,8 @@ func (r *runner) copyChanges(ctx context.Context, e *ends, repository string, ba
 	if len(images) > 0 {
 		selections = append(selections, transfer.Selection{From: repository, To: r.scope.atTarget(repository), Images: images})
 	}
-	report, err := transfer.Copy(ctx, r.sourceOf(e), e.target, selections, transfer.Options{KeepAge: true, AskSource: r.mirror.GetPushes(), Platforms: r.mirror.GetPlatforms()})
+	later := r.newPutOff() // Only a run can tell whether those moves are many, and hold them.
+	report, err := transfer.Copy(ctx, r.sourceOf(e), e.target, selections, r.copyOptions(later.whyKeep))
 	if ctx.Err() != nil {
 		return
 	}
@@ -126,6 +127,7 @@ func (r *runner) copyChanges(ctx context.Context, e *ends, repository string, ba
 	// What was pushed may be the signature that a gate has waited for, and only a run finds the tags that it has held back.
 	gated := r.mirror.GetPushes() && len(r.Store.LocalPolicy().Gates(repository)) > 0
 	r.update(func(p *proto.MirrorProgress) {
+		p.Behind = p.Behind || len(later.moves) > 0
 		p.Behind = p.Behind || err != nil || report.Tags > 0 && IsEmpty(p) || gated && (p.GetFailures() > 0 || p.GetRunning() != nil)
 		p.Tags, p.Bytes = p.Tags+uint64(report.Tags), p.Bytes+uint64(report.Bytes)
 	})

@@ -1,8 +1,9 @@
 // Package mirror keeps up copies between this cluster and other registries.
 //
 // The leader runs each mirror. A run compares all that the mirror names, and copies what differs (run.go); it alone deletes
-// (deletions.go). Between runs and beside them, the source's events say what to copy at once (follow.go). Events only make it
-// sooner: what they miss or fail at, a run does. Copies can be cut off and repeated, so the next leader just goes on.
+// (deletions.go), and overwrites tags or moves them back (moves.go). Between runs and beside them, the source's events say what to
+// copy at once (follow.go). Events only make it sooner: what they miss or fail at, a run does.
+// Copies can be cut off and repeated, so the next leader just goes on.
 package mirror
 
 import (

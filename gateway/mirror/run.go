@@ -73,21 +73,23 @@ func (r *runner) bringUpToDate(ctx context.Context) error {
 	}
 	switch accepted, err := r.acceptSource(ctx, e); {
 	case err != nil && (!r.mirror.GetDeletes() || cmp.Or(r.reached().GetSource(), notAtoll) == notAtoll):
-		return cmp.Or(r.copyAll(ctx, e), err) // No cluster is expected, so only deletions and events wait.
+		_, copyErr := r.copyAll(ctx, e, gone{}) // No cluster is expected, so only deletions and events wait.
+		return cmp.Or(copyErr, err)
 	case err != nil || !accepted:
 		return err
 	}
 	if !r.mirror.GetDeletes() {
-		r.passes(nil)
-		return r.copyAll(ctx, e)
+		_, err := r.copyAll(ctx, e, gone{})
+		return err
 	}
 	// Counted before the copy: the tags of a wrong source must not make the loss look small.
 	gone, planErr := r.scope.findGone(ctx, e.source, e.target)
 	gone.tags = slices.DeleteFunc(gone.tags, r.isRunning)
-	if err := cmp.Or(r.copyAll(ctx, e), planErr); err != nil || !r.passes(gone.hold()) {
+	deleted, copyErr := r.copyAll(ctx, e, gone)
+	if err := cmp.Or(copyErr, planErr); err != nil {
 		return err
 	}
-	return r.deleteGone(ctx, e, gone.tags)
+	return r.deleteGone(ctx, e, deleted)
 }
 
 // acceptSource notes which cluster the source is, and where its events go on. A mirror that deletes takes nothing from another
@@ -140,29 +142,31 @@ func holdID(about ...string) string {
 	return hex.EncodeToString(sum[:holdIDBytes])
 }
 
-func (r *runner) copyAll(ctx context.Context, e *ends) error {
+// copyAll copies what differs, and returns those of the lacking tags that may be deleted.
+func (r *runner) copyAll(ctx context.Context, e *ends, lacking gone) (deleted []string, _ error) {
 	names, err := r.scope.repositories(ctx, e.source, "")
 	if err != nil {
-		return fmt.Errorf("list the source's repositories: %w", err)
+		return nil, fmt.Errorf("list the source's repositories: %w", err)
 	}
 	names, nameFaults := r.scope.place(names)
-	sourceNames := map[string]string{}
 	selections := make([]transfer.Selection, len(names))
 	for i, name := range names {
 		selections[i] = transfer.Selection{From: name, To: r.scope.atTarget(name), Tags: r.scope.hasTag}
-		sourceNames[selections[i].To] = name
 		if slices.Contains(r.mirror.GetRepositories(), name) { // A wrong name is a fault. To have no release yet is none.
 			_, err := e.source.Tags(ctx, name)
 			selections[i].Named = errors.Is(err, transfer.ErrMissing)
 		}
 	}
-	var target transfer.Target = e.target
-	if r.reached().GetCursor() != "" {
-		target = patientTarget{e.target, r.sourceOf(e), sourceNames}
+	later := r.newPutOff()
+	options := r.copyOptions(later.whyKeep)
+	options.Progress = r.count
+	report, err := transfer.Copy(ctx, r.sourceOf(e), r.targetOf(e, selections), selections, options)
+	if err == nil {
+		var moves []transfer.Move
+		compared := report.Tags + report.TagsUnchanged + len(later.moves[wasPushed]) + len(later.moves[goesBack])
+		moves, deleted = r.release(later.moves, compared, lacking)
+		err = r.makeMoves(ctx, e, moves, report)
 	}
-	report, err := transfer.Copy(ctx, r.sourceOf(e), target, selections, transfer.Options{
-		KeepAge: true, AskSource: r.mirror.GetPushes(), Platforms: r.mirror.GetPlatforms(), Progress: r.count,
-	})
 	if err == nil {
 		r.noticeWithdrawals(ctx, e)
 	}
@@ -174,7 +178,23 @@ func (r *runner) copyAll(ctx context.Context, e *ends) error {
 		}
 		p.Running.Findings = first(slices.Concat(nameFaults, listed(report), p.Running.Findings))
 	})
-	return err
+	return deleted, err
+}
+
+func (r *runner) copyOptions(whyKeep func(context.Context, transfer.Move) (string, error)) transfer.Options {
+	return transfer.Options{KeepAge: true, AskSource: r.mirror.GetPushes(), Platforms: r.mirror.GetPlatforms(), WhyKeep: whyKeep}
+}
+
+// targetOf returns what a run writes its selections to.
+func (r *runner) targetOf(e *ends, selections []transfer.Selection) transfer.Target {
+	if r.reached().GetCursor() == "" {
+		return e.target
+	}
+	sourceNames := map[string]string{}
+	for _, selection := range selections {
+		sourceNames[selection.To] = selection.From
+	}
+	return patientTarget{e.target, r.sourceOf(e), sourceNames}
 }
 
 // count notes how far the run is.
@@ -191,7 +211,8 @@ func (r *runner) count(n transfer.Counts) {
 // listed returns the findings as texts, faults first.
 func listed(report *transfer.Report) []string {
 	var faults, notes, moves []string
-	if report.Tags+report.TagsUnchanged+report.Faults == 0 {
+	keepsTags := slices.ContainsFunc(report.Findings, func(f transfer.Finding) bool { return f.Kind == transfer.Kept })
+	if report.Tags+report.TagsUnchanged+report.Faults == 0 && !keepsTags {
 		notes = append(notes, noMatch)
 	}
 	for _, finding := range report.Findings {

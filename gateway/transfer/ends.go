@@ -54,7 +54,21 @@ type Head struct {
 	Imported bool
 	// Pushed is when a tag was set; zero if the end does not tell.
 	Pushed time.Time
+	// SetBy says how a target's tag came to its image.
+	SetBy Setter
 }
+
+// Setter is who has set a tag. Only atoll tells that.
+type Setter int
+
+// The setters of a tag.
+const (
+	SetByUnknown Setter = iota
+	// SetByCopy stands for an import or a mirror.
+	SetByCopy
+	// SetByClient stands for a push or a restore.
+	SetByClient
+)
 
 // Manifest is a manifest as it was pushed.
 type Manifest struct {

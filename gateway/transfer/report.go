@@ -41,7 +41,7 @@ const (
 	// Excluded: the index has none of Options.Platforms, a gate refuses what is attached to an image, or the source holds it back.
 	// It is left out.
 	Excluded Kind = "excluded"
-	// Kept: somebody has pushed the tag to the target, and it stays.
+	// Kept: somebody has pushed the tag to the target, or Options.WhyKeep has another reason, and it stays.
 	Kept Kind = "kept"
 	// Moved: the tag pointed at something else.
 	Moved Kind = "moved"

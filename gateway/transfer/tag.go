@@ -101,10 +101,15 @@ func (r *repository) setTag(ctx context.Context, j job, image *node, there Head)
 			r.count(func(n *Counts) { n.TagsUnchanged++ })
 			return nil
 		case there.Digest == wanted.digest: // The answer to the last try was lost.
-		case r.keeps(there):
-			r.note(Kept, j.Reference, "was pushed here as %s; the source has %s", there.Digest, image.digest)
-			return r.put(ctx, image, Tagging{})
 		default:
+			why, whyErr := r.whyKeep(ctx, j, there)
+			if whyErr != nil {
+				return whyErr
+			}
+			if why != "" {
+				r.note(Kept, j.Reference, "%s as %s; the source has %s", why, there.Digest, image.digest)
+				return r.put(ctx, image, Tagging{})
+			}
 			as.Previous = there.Digest
 			err = r.put(ctx, wanted, as)
 		}
@@ -125,6 +130,17 @@ func (r *repository) setTag(ctx context.Context, j job, image *node, there Head)
 			return err
 		}
 	}
+}
+
+// whyKeep returns why a tag of the target stays as it is; empty if it may move. A list of signatures loses no entry by that.
+func (r *repository) whyKeep(ctx context.Context, j job, there Head) (string, error) {
+	switch {
+	case r.keeps(there):
+		return "was pushed here", nil
+	case r.WhyKeep == nil || there.Digest == "" || listField(j.Tag) != "":
+		return "", nil
+	}
+	return r.WhyKeep(ctx, Move{From: r.From, To: r.To, Tag: j.Tag, Source: j.head, Target: there})
 }
 
 // keeps reports whether a tag of the target stays as it is, since somebody has pushed it there.

@@ -45,6 +45,15 @@ type Image struct {
 	Tag string
 }
 
+// Move is a tag of the target that is about to get another image.
+type Move struct {
+	// From is the repository's name at the source, To that at the target.
+	From, To string
+	Tag      string
+	// Source and Target are what the tag stands for at each end.
+	Source, Target Head
+}
+
 // Options says how to copy. With the zero value the target's tags follow the source's.
 type Options struct {
 	// DryRun writes nothing, and reads no blob.
@@ -54,6 +63,8 @@ type Options struct {
 	Import, Overwrite bool
 	// KeepAge tells the target that tags are as old as at the source, and not new pushes. Import implies it.
 	KeepAge bool
+	// WhyKeep, if set, is asked before a tag of the target moves. It returns why the tag stays as it is, or an empty text.
+	WhyKeep func(context.Context, Move) (string, error)
 	// SameRegistry says that both ends are one registry, so that blobs are mounted from their source.
 	SameRegistry bool
 	// AskSource reads manifests from the source even if the target has them, so that the source's gates decide about each tag.

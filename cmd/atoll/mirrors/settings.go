@@ -24,8 +24,9 @@ func newAddCommand() *cobra.Command {
 		Use: "add NAME", Aliases: []string{"create"}, Short: "Add a mirror, which runs at once",
 		Long: `Add a mirror. Each run makes the target's tags point at what the source's do, and brings
 their signatures. With --delete, it also deletes every tag that matches and that the source
-lacks. It waits for your confirmation if it would delete more than a tenth of the tags, or if
-the source is a different cluster than before.`,
+lacks. It waits for your confirmation before it overwrites a tag that somebody has pushed to the
+target, moves many tags back, or deletes more than a tenth of the tags. With --delete, it also
+waits if the source is a different cluster than before.`,
 		Example: "  atoll mirror add west --from https://west.example.net --repositories 'team/**' --tags 'v*' --on-change",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

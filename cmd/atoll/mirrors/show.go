@@ -76,7 +76,7 @@ func printHold(w io.Writer, m *mirrors.Mirror) {
 	}
 	fmt.Fprintf(w, "\nheld: %s\n", m.Hold.Reason)
 	printLines(w, m.Hold.Tags)
-	fmt.Fprintf(w, "if the source is as it should be: atoll mirror run %s --confirm %s\n", m.Name, m.Hold.ID)
+	fmt.Fprintf(w, "to make the target follow the source: atoll mirror run %s --confirm %s\n", m.Name, m.Hold.ID)
 }
 
 func printLines(w io.Writer, lines []string) {

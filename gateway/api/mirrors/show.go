@@ -53,7 +53,7 @@ type Mirror struct {
 type MirrorHold struct {
 	ID     string   `json:"id" doc:"What to give as confirm."`
 	Reason string   `json:"reason"`
-	Tags   []string `json:"tags,omitempty" doc:"The first twenty that would go."`
+	Tags   []string `json:"tags,omitempty" doc:"The first twenty that would be moved or deleted."`
 }
 
 // MirrorRun is one comparison of all that a mirror names.

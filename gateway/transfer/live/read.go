@@ -135,8 +135,12 @@ func (r *Registry) Resolve(ctx context.Context, repository, reference string) (t
 	}
 	return transfer.Head{
 		Digest: found.Digest.String(), MediaType: found.MediaType, Imported: answer.Header.Get(headers.Import) != "", Pushed: pushTime(answer.Header),
+		SetBy: setters[answer.Header.Get(headers.Copied)],
 	}, r.explainRead(err)
 }
+
+// setters has the meaning of each value of headers.Copied.
+var setters = map[string]transfer.Setter{"true": transfer.SetByCopy, "false": transfer.SetByClient}
 
 // Use implements transfer.UseTarget.
 func (r *Registry) Use(ctx context.Context, repository, digest string) (use transfer.Use, err error) {
