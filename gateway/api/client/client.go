@@ -47,6 +47,20 @@ func WithChangeNotice(ctx context.Context, notice func()) context.Context {
 	return context.WithValue(ctx, noticeKey{}, notice)
 }
 
+// NoticeChange calls the notice of a context, if it has one.
+func NoticeChange(ctx context.Context) {
+	if notice, wanted := ctx.Value(noticeKey{}).(func()); wanted {
+		notice()
+	}
+}
+
+// NoticeRequest is NoticeChange for a request, unless that only reads. Whatever sends a command's requests without a Client calls it.
+func NoticeRequest(request *http.Request) {
+	if request.Method != http.MethodGet && request.Method != http.MethodHead {
+		NoticeChange(request.Context())
+	}
+}
+
 // Call sends body as JSON, and decodes the answer into into. Either may be nil.
 func (c Client) Call(ctx context.Context, method, path string, body, into any) error {
 	var content bytes.Buffer
@@ -78,9 +92,7 @@ func (c Client) Open(ctx context.Context, method, path string, body io.Reader) (
 	if body != nil {
 		request.Header.Set("Content-Type", "application/json")
 	}
-	if notice, wanted := ctx.Value(noticeKey{}).(func()); wanted && method != http.MethodGet {
-		notice()
-	}
+	NoticeRequest(request)
 	response, err := c.Transport(request)
 	if err != nil {
 		return nil, err

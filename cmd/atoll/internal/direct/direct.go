@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	apiclient "github.com/atollregistry/atoll/gateway/api/client"
 	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/gateway/redirect"
 	"github.com/atollregistry/atoll/gateway/textfile"
@@ -58,6 +59,7 @@ func Open(data string, login Login) (registry *live.Registry, release func(), er
 		return nil, nil, err
 	}
 	registry, err = live.Cluster(cfg.URL, live.ClientFunc(func(q *http.Request) (*http.Response, error) {
+		apiclient.NoticeRequest(q)
 		q.Header.Set(redirect.DeclineHeader, "1")
 		if authorization != "" && strings.HasPrefix(cfg.URL+"/", q.URL.Scheme+"://"+q.URL.Host+"/") {
 			q.Header.Set("Authorization", authorization)
