@@ -27,13 +27,6 @@ func TestDeletionsOfReleasesNameWhatStays(t *testing.T) {
 	s.atoll("tag restore app:1", release)
 	s.http(200, "GET", "/v2/app/manifests/1-arm64", "")
 
-	s.http(202, "DELETE", "/v2/app/manifests/"+own, "")
-	status, _ := s.try("status") // It fails while the cluster is degraded.
-	s.has("status", status, "app:1 is broken", "atoll image restore app@"+own)
-	s.http(404, "HEAD", "/v2/app/manifests/1", "")
-	s.atoll("image restore app@" + own)
-	s.http(200, "HEAD", "/v2/app/manifests/1", "")
-
 	form := url.Values{"digest": {release}, "seen": {"1"}}
 	post := func() string {
 		return s.http(200, "POST", "/ui/image?repository=app", form.Encode(), "Content-Type", "application/x-www-form-urlencoded")
@@ -43,7 +36,17 @@ func TestDeletionsOfReleasesNameWhatStays(t *testing.T) {
 	s.http(200, "GET", "/v2/app/manifests/1", "")
 	form.Set("planned", regexp.MustCompile(`name="planned" value="(\d+)"`).FindStringSubmatch(question)[1])
 	s.has("the answer", post(), append(plan, "Not all is deleted")...)
+	s.atoll("tag restore app:1", release)
 
+	s.http(202, "DELETE", "/v2/app/manifests/"+own, "")
+	status, _ := s.try("status") // It fails while the cluster is degraded.
+	s.has("status", status, "app:1 is broken", "atoll image restore app@"+own)
+	s.http(404, "HEAD", "/v2/app/manifests/1", "")
+	s.atoll("image restore app@" + own)
+	s.http(200, "HEAD", "/v2/app/manifests/1", "")
+
+	s.http(201, "PUT", "/v2/app/manifests/1", content) // Now no push waits for the restored platform.
+	s.atoll("image delete app:1")
 	s.atoll("delete app:? --forever --dry-run", "would delete tag app:1 forever")
 	s.atoll("image delete app:1 --forever", "deleted image app@"+release)
 	s.refused("image restore app@"+own, "history")
