@@ -75,6 +75,7 @@ func (p *parts) openGateway(seam func(http.Handler) http.Handler) (err error) {
 	}
 	a := api.New(apiConfig)
 	p.operations = p.newOperations()
+	p.ready.budgetHold = p.operations.BudgetHold
 	p.operations.API = &apiConfig
 	if p.capabilities, err = p.openCapabilities(a, public); err != nil {
 		return err

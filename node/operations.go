@@ -33,20 +33,22 @@ func newOperationsServer(ready *readiness, metrics prometheus.Gatherer) *http.Se
 //	/readyz       the node can serve everything, and has room for clients if any node has: for the balancer
 //	/readyz/read  the node can serve reads by digest, which need no quorum
 //	/metrics      Prometheus
+//
+// The Helm chart adds ?budget to either path of readiness. It is a parameter, so that the nodes of earlier releases answer too.
 func operationsHandler(ready *readiness, metrics prometheus.Gatherer) http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /livez", probe(func() error { return nil }))
+	mux.HandleFunc("GET /livez", probe(func(*http.Request) error { return nil }))
 	mux.HandleFunc("GET /readyz", probe(ready.probed(ready.forClients)))
 	mux.HandleFunc("GET /readyz/read", probe(ready.probed(ready.forPulls)))
 	mux.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{MaxRequestsInFlight: maxScrapes}))
 	return mux
 }
 
-func probe(check func() error) http.HandlerFunc {
-	return func(w http.ResponseWriter, _ *http.Request) {
+func probe(check func(*http.Request) error) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		w.Header().Set("Cache-Control", "no-store")
-		if err := check(); err != nil {
+		if err := check(r); err != nil {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			w.Write([]byte(err.Error() + "\n"))
 			return

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,6 +43,8 @@ type readiness struct {
 	halted func() error
 	// uncertified reports whether the node has yet to issue its certificate for clients; nil for never.
 	uncertified func() bool
+	// budgetHold says who holds the disruption budget of Kubernetes.
+	budgetHold func(context.Context) operator.BudgetHold
 	// witness is set on a node that serves no clients. It is ready while it is a member with a quorum.
 	witness bool
 
@@ -54,13 +57,18 @@ type readiness struct {
 	asking atomic.Pointer[time.Time]
 	// lastProbe is when the operations port was last probed; nil for never.
 	lastProbe atomic.Pointer[time.Time]
+	// aloneSince is since when this node has held the budget while no other node served clients; nil while that is not so.
+	aloneSince atomic.Pointer[time.Time]
 }
 
 // probed records the probe, and answers it by question.
-func (r *readiness) probed(question func() error) func() error {
-	return func() error {
+func (r *readiness) probed(question func() error) func(*http.Request) error {
+	return func(request *http.Request) error {
 		now := time.Now()
 		r.lastProbe.Store(&now)
+		if request.URL.Query().Has("budget") {
+			return r.forBudget(request.Context(), question())
+		}
 		return question()
 	}
 }
@@ -269,4 +277,47 @@ func (f *fullness) crowded() error {
 		return err
 	}
 	return nil
+}
+
+// aloneAfter is how long no other node must have served clients before this one gives the budget up. One passed probe makes a pod
+// ready, so the moments after a start or an election, in which it has not yet heard that the others serve, must not count.
+const aloneAfter = 10 * time.Second
+
+var errHoldsBudget = errors.New("this node serves, but holds the disruption budget until the cluster can do without any one node: " +
+	"'atoll status' shows what it waits for")
+
+// forBudget turns the answer for a balancer into that for Kubernetes, where readiness also decides which pods may be evicted.
+// operator.BudgetHold explains how.
+//
+// An unready pod also leaves the Service, which must not become empty. So while the budget is held, the other nodes stay ready when they
+// are full, since they can't send their clients to its holder. And the holder is ready if no other node serves. Their pods are unready
+// then, so the budget still allows no eviction.
+func (r *readiness) forBudget(ctx context.Context, unready error) error {
+	isCrowded := errors.Is(unready, errFull) || errors.Is(unready, errNoAudit)
+	var hold operator.BudgetHold
+	if unready == nil || isCrowded {
+		hold = r.budgetHold(ctx)
+	}
+	aloneFor := r.noteAlone(hold.BySelf && !hold.OthersServe)
+	switch {
+	case !hold.Held:
+		return unready
+	case hold.BySelf && aloneFor < aloneAfter:
+		return errHoldsBudget
+	default:
+		return nil
+	}
+}
+
+// noteAlone returns for how long each probe has found this node alone.
+func (r *readiness) noteAlone(isAlone bool) time.Duration {
+	if !isAlone {
+		r.aloneSince.Store(nil)
+		return 0
+	}
+	if since := r.aloneSince.Load(); since != nil {
+		return time.Since(*since)
+	}
+	r.aloneSince.Store(new(time.Now()))
+	return 0
 }

@@ -18,6 +18,7 @@ type Counts struct {
 	blobs   tally.Tally[BlobCounts]
 	garbage tally.Tally[*Collection]
 	margin  tally.Tally[measuredMargin]
+	needs   tally.Tally[shardNeeds]
 }
 
 // Run counts for all who ask, until ctx ends: so a count goes on when who has asked for it has gone.
@@ -26,6 +27,7 @@ func (c *Counts) Run(ctx context.Context) error {
 	running.Go(func() { c.blobs.Run(ctx) })
 	running.Go(func() { c.garbage.Run(ctx) })
 	running.Go(func() { c.margin.Run(ctx) })
+	running.Go(func() { c.needs.Run(ctx) })
 	running.Wait()
 	return nil
 }

@@ -78,6 +78,15 @@ func (p *Watcher) HasItsShards(nodeID string) bool {
 	return p.Reachable(nodeID) && !stats.GetHidesShards()
 }
 
+// HidesShards reports whether a node answers, but can't read shards that the records count there.
+func (p *Watcher) HidesShards(nodeID string) bool {
+	if nodeID == p.id {
+		return p.OwnHeartbeat().GetHidesShards()
+	}
+	stats, _, _ := p.LastHeartbeat(nodeID)
+	return p.Reachable(nodeID) && stats.GetHidesShards()
+}
+
 // LackingDisks returns the ids of the nodes whose missing shards may merely be out of reach, on a disk that fails or has just returned.
 func (p *Watcher) LackingDisks() map[string]bool {
 	hasFault := func(disk *atoll.DiskReport) bool { return disk.GetFault() != "" }

@@ -236,6 +236,13 @@ func (p *Watcher) ServesClients(member *atoll.Node) bool {
 	return prompt && !p.isUnfitForClients(member.Id) && p.pool.Connected(member.ClusterAddress)
 }
 
+// ServesOrIsFull reports whether another node serves clients, or would if it had free places. Unlike ServesClients, it overlooks a
+// late heartbeat.
+func (p *Watcher) ServesOrIsFull(nodeID string) bool {
+	stats, _, _ := p.LastHeartbeat(nodeID)
+	return p.Reachable(nodeID) && stats.GetReady() && !p.isUnfitForClients(nodeID)
+}
+
 // NoteAsked records that a node has asked this one for a heartbeat.
 func (p *Watcher) NoteAsked(nodeID string) {
 	now := time.Now()
