@@ -3,27 +3,18 @@ package reporter
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"encoding/json/jsontext"
-	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/atollregistry/atoll/consensus/dial"
-	"github.com/atollregistry/atoll/gateway/textfile"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/kubeapi"
 )
-
-const serviceAccountFolder = "/var/run/secrets/kubernetes.io/serviceaccount"
 
 // listedResources are those that the chart's reporter may list.
 var listedResources = []string{
@@ -114,24 +105,14 @@ func (o kubernetesObject) place() string {
 
 // askKubernetes adds all workloads of the cluster in which this process runs. The folder has its service account's token.
 func (l *list) askKubernetes(ctx context.Context, folder string) error {
-	host := os.Getenv("KUBERNETES_SERVICE_HOST")
-	token, tokenErr := textfile.ReadSecret(filepath.Join(folder, "token"))
-	ca, caErr := textfile.Read(filepath.Join(folder, "ca.crt"))
-	roots := x509.NewCertPool()
-	if host == "" || tokenErr != nil || caErr != nil || !roots.AppendCertsFromPEM(ca) {
-		return errors.New("--from kubernetes works only in a pod with a service account's token: elsewhere, give the output of kubectl")
+	client, err := kubeapi.Open(folder)
+	if err != nil {
+		return fmt.Errorf("--from kubernetes %w: elsewhere, give the output of kubectl", err)
 	}
-	transport := &http.Transport{DialContext: dial.Within(0), TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}}
-	client := &http.Client{Transport: transport}
-	defer client.CloseIdleConnections()
-	server := "https://" + net.JoinHostPort(host, os.Getenv("KUBERNETES_SERVICE_PORT"))
+	defer client.Close()
 	for _, resource := range listedResources {
 		for next, first := "", true; first || next != ""; first = false {
-			request, err := http.NewRequestWithContext(ctx, http.MethodGet, server+"/"+resource+"?limit=500&continue="+url.QueryEscape(next), nil)
-			if err == nil {
-				request.Header.Set("Authorization", "Bearer "+token)
-				next, err = l.readPage(client, request)
-			}
+			next, err = l.readPage(ctx, client, resource, next)
 			if err != nil {
 				return fmt.Errorf("list the %s of Kubernetes: %w", path.Base(resource), err)
 			}
@@ -140,13 +121,13 @@ func (l *list) askKubernetes(ctx context.Context, folder string) error {
 	return nil
 }
 
-func (l *list) readPage(client *http.Client, request *http.Request) (next string, _ error) {
-	response, err := client.Do(request)
+func (l *list) readPage(ctx context.Context, client *kubeapi.Client, resource, page string) (next string, _ error) {
+	response, err := client.Do(ctx, http.MethodGet, resource+"?limit=500&continue="+url.QueryEscape(page), nil)
 	if err != nil {
 		return "", err
 	}
 	defer func() { _ = response.Body.Close() }() // only read
-	if gap := optionalResources[path.Base(request.URL.Path)]; gap != "" && response.StatusCode == http.StatusForbidden {
+	if gap := optionalResources[path.Base(resource)]; gap != "" && response.StatusCode == http.StatusForbidden {
 		l.gaps = append(l.gaps, "the service account may not list "+gap+": add that to its ClusterRole")
 		return "", nil
 	}

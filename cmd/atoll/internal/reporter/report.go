@@ -13,6 +13,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/kubeapi"
 	"github.com/atollregistry/atoll/gateway/api/running"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/textfile"
@@ -77,7 +78,7 @@ func (f *reportFlags) gather(cmd *cobra.Command, files []string) (*list, error) 
 	case (f.from == "") == (len(files) == 0):
 		return nil, errors.New("give either a file, - for standard input, or --from")
 	case f.from == "kubernetes":
-		return l, l.askKubernetes(ctx, serviceAccountFolder)
+		return l, l.askKubernetes(ctx, kubeapi.ServiceAccountFolder)
 	case f.from != "":
 		return l, l.askEngine(ctx, f.from)
 	case files[0] == "-":
