@@ -226,6 +226,7 @@ func printedJSONs(policyFile string) []printedJSON {
 		{"atoll node list", []string{}, []operator.NodeStatus{}},
 		{"atoll node maintenance", nil, operator.Maintenance{}},
 		{"atoll upgrade replicas", nil, struct{}{}},
+		{"atoll upgrade certs", nil, struct{}{}},
 		{"atoll upload list", []string{}, []uploads.Upload{}},
 		{"atoll upload cancel", nil, uploads.CancelledUploads{}},
 		{"atoll backup now", nil, []backups.NodeBackups{}},

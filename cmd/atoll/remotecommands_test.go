@@ -50,6 +50,7 @@ func remoteCommands() []remoteCommand {
 		{command: "upgrade"}, {command: "upgrade hold"}, {command: "upgrade resume"}, {command: "upgrade finish"},
 		{command: "upgrade check", args: "n1", refused: "node n1 should not be stopped now"}, {command: "upgrade check", refused: "name the node"},
 		{command: "upgrade replicas", local: "asks the pods that its file names"},
+		{command: "upgrade certs", local: "asks the Kubernetes in which it runs"},
 		{command: "token create", keeps: "token"}, {command: "token list"}, {command: "token revoke", args: "{token}"},
 		{command: "drain", args: "n1", refused: "can't hold its shards"}, {command: "remove", args: "n1", refused: "node n1 was not removed"},
 		{command: "continue", args: "--without n2", refused: "the cluster has a leader"},

@@ -2,6 +2,7 @@ package identity
 
 import (
 	"bytes"
+	"crypto/ecdsa"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
@@ -84,9 +85,21 @@ func (a *certificateAuthority) signRegistry(files RegistryCertificate, hosts []s
 	if err != nil {
 		return fmt.Errorf("%w: delete that file to get a new key", err)
 	}
-	template := certificateTemplate(registryCertificateName, registryLifetime)
-	if template.NotAfter.After(a.cert.NotAfter) {
-		template.NotAfter = a.cert.NotAfter
+	der, err := signServer(hosts, registryLifetime, key, a.cert, authorityKey)
+	if err != nil {
+		return fmt.Errorf("sign %s: %w", files.Cert, err)
+	}
+	if err := os.Remove(files.Cert); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return createFile(files.Cert, certificatePEM(der), 0o644)
+}
+
+// signServer signs a certificate for clients that use these hosts, which expires no later than its authority's.
+func signServer(hosts []string, lifetime time.Duration, key *ecdsa.PrivateKey, ca *x509.Certificate, caKey *ecdsa.PrivateKey) ([]byte, error) {
+	template := certificateTemplate(registryCertificateName, lifetime)
+	if template.NotAfter.After(ca.NotAfter) {
+		template.NotAfter = ca.NotAfter
 	}
 	template.KeyUsage = x509.KeyUsageDigitalSignature
 	template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
@@ -97,14 +110,7 @@ func (a *certificateAuthority) signRegistry(files RegistryCertificate, hosts []s
 			template.DNSNames = append(template.DNSNames, host)
 		}
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, key.Public(), authorityKey)
-	if err != nil {
-		return fmt.Errorf("sign %s: %w", files.Cert, err)
-	}
-	if err := os.Remove(files.Cert); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return createFile(files.Cert, certificatePEM(der), 0o644)
+	return x509.CreateCertificate(rand.Reader, template, ca, key.Public(), caKey)
 }
 
 // registryCertificateName is the certificate's common name, for people. It differs from the

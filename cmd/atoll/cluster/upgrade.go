@@ -47,7 +47,7 @@ release refuses the data.`,
 			RunE: func(cmd *cobra.Command, _ []string) error { return show(cmd, sub.do, writeUpgrade) },
 		})
 	}
-	cmd.AddCommand(newStopCheckCommand(), newReplicasCommand())
+	cmd.AddCommand(newStopCheckCommand(), newReplicasCommand(), newChartCertsCommand())
 	return cmd
 }
 
