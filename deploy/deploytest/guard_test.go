@@ -10,11 +10,11 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 )
 
-// sync does what Argo CD does: it renders without the cluster, runs the hooks among the old objects, and applies the new ones if they pass.
+// sync does what Argo CD does: it renders without the cluster, runs the guard among the old objects, and applies the new ones if it passes.
 func (k *kubernetes) sync(values string) error {
 	rendering := render(k.t, "--set="+values)
-	for _, o := range parse(k.t, rendering) {
-		if o.Metadata.Annotations["argocd.argoproj.io/hook"] != "PreSync" {
+	for key, o := range parse(k.t, rendering) {
+		if key != "Job/atoll-guard" || o.Metadata.Annotations["argocd.argoproj.io/hook"] != "PreSync" {
 			continue
 		}
 		p := k.prepare(o.Metadata.Name, o.Spec.Template)
@@ -22,8 +22,7 @@ func (k *kubernetes) sync(values string) error {
 			return err
 		}
 	}
-	k.apply(rendering)
-	return nil
+	return k.tryApply(rendering)
 }
 
 func TestHelmGuardsReplicas(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -74,13 +75,21 @@ func buildPrograms(t *testing.T, dir string) {
 	write(t, dir+entrypoint, "") // where a container has its own mounted
 }
 
-// apply stores objects. Secrets stay, as the chart has it when it can look them up.
+// apply stores objects as they are rendered, and runs the Job that creates certificates.
 func (k *kubernetes) apply(rendering string) {
-	for key, o := range parse(k.t, rendering) {
-		if _, exists := k.objects[key]; !exists || o.Kind != "Secret" {
-			k.objects[key] = o
+	k.t.Helper()
+	check(k.t, k.tryApply(rendering))
+}
+
+func (k *kubernetes) tryApply(rendering string) error {
+	objects := parse(k.t, rendering)
+	maps.Copy(k.objects, objects)
+	for key, o := range objects {
+		if strings.HasPrefix(key, "Job/atoll-certs-") {
+			return k.runCertsJob(o)
 		}
 	}
+	return nil
 }
 
 func (k *kubernetes) get(key string) object {

@@ -19,7 +19,15 @@ func serveObjects(t *testing.T, objects map[string]object) []string {
 	answers := fields{"/version": fields{"major": "1", "minor": "34", "gitVersion": "v1.34.4"}, "/api": fields{"versions": []string{"v1"}}}
 	var groups []fields
 	for version, kinds := range map[string][]string{
-		"v1": {"Secret", "PersistentVolumeClaim", "ConfigMap", "Service"}, "apps/v1": {"StatefulSet"}, "policy/v1": {"PodDisruptionBudget"},
+		"v1":                           {"Secret", "PersistentVolumeClaim", "ConfigMap", "Service", "ServiceAccount", "Pod"},
+		"apps/v1":                      {"StatefulSet", "DaemonSet"},
+		"batch/v1":                     {"Job", "CronJob"},
+		"policy/v1":                    {"PodDisruptionBudget"},
+		"rbac.authorization.k8s.io/v1": {"Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding"},
+		"networking.k8s.io/v1":         {"NetworkPolicy", "Ingress"},
+		"gateway.networking.k8s.io/v1": {"HTTPRoute"},
+		"cert-manager.io/v1":           {"Issuer", "Certificate"},
+		"monitoring.coreos.com/v1":     {"ServiceMonitor", "PodMonitor", "PrometheusRule"},
 	} {
 		var resources []fields
 		for _, kind := range kinds {
@@ -54,7 +62,9 @@ func serveObjects(t *testing.T, objects map[string]object) []string {
 // A release of five nodes keeps its certificates and its nodes, also when it needs fewer names.
 func TestHelmKeepsWhatIsThere(t *testing.T) {
 	needHelm(t)
-	installed := parse(t, render(t, "--set=replicas=5,redirects.via=services,redirects.name=x{pod}.example.com"))
+	released := releasedDeploy(t, releasedCommits[0]) + "/helm"
+	const values = "--set=replicas=5,redirects.via=services,redirects.name=x{pod}.example.com"
+	installed := installedByHelm(parse(t, run(t, "helm", "template", "atoll", released, "--namespace=registry", values)))
 	for ordinal := range 5 {
 		name := fmt.Sprint("data-atoll-", ordinal)
 		installed[name] = object{Kind: "PersistentVolumeClaim", Metadata: metadata{Name: name}}
@@ -65,6 +75,9 @@ func TestHelmKeepsWhatIsThere(t *testing.T) {
 		if data := upgraded[secret].Data; len(data) == 0 || !maps.Equal(data, installed[secret].Data) {
 			t.Errorf("an upgrade changes %s", secret)
 		}
+	}
+	if _, exists := parse(t, render(t, append(cluster, "--set=replicas=5,reporter.name=a")...))["ConfigMap/atoll-tls"]; !exists {
+		t.Error("the reporter does not get the registry's CA")
 	}
 	for flags, want := range map[string]string{
 		"--is-upgrade":     "there is a claim data-atoll-4",

@@ -17,7 +17,12 @@ type object struct {
 	Kind     string
 	Metadata metadata
 	Data     map[string]string
-	Spec     struct {
+	// Of a Role and its binding.
+	Rules    []policyRule
+	RoleRef  struct{ Name string }
+	Subjects []struct{ Name string }
+
+	Spec struct {
 		podSpec
 		// Of a StatefulSet.
 		Replicas                         int
@@ -35,10 +40,15 @@ type object struct {
 			Port       int
 			TargetPort string
 		}
+		// Of a PodDisruptionBudget.
+		MaxUnavailable             int
+		UnhealthyPodEvictionPolicy string
 		// Of a Certificate.
 		DNSNames []string
 	}
 }
+
+type policyRule struct{ Resources, ResourceNames, Verbs []string }
 
 type metadata struct {
 	Name, Namespace     string
@@ -52,6 +62,7 @@ type template struct {
 
 type podSpec struct {
 	InitContainers, Containers    []container
+	ServiceAccountName            string
 	Affinity                      any
 	TerminationGracePeriodSeconds int
 	SecurityContext               struct{ RunAsUser, RunAsGroup, FSGroup int }
@@ -71,11 +82,8 @@ type container struct {
 	Image     string
 	Args      []string
 	Resources struct{ Limits map[string]any }
-	Env       []struct {
-		Name, Value string
-		ValueFrom   *struct{ FieldRef struct{ FieldPath string } }
-	}
-	Ports []struct {
+	Env       []variable
+	Ports     []struct {
 		Name                    string
 		ContainerPort, HostPort uint16
 	}
@@ -89,7 +97,14 @@ type container struct {
 	}
 }
 
-type probe struct{ HTTPGet struct{ Path, Port string } }
+type variable struct {
+	Name, Value string
+	ValueFrom   *struct{ FieldRef struct{ FieldPath string } }
+}
+
+type probe struct{ HTTPGet httpGet }
+
+type httpGet struct{ Path, Port string }
 
 // parse returns the objects of a rendering by KIND/NAME.
 func parse(t *testing.T, rendering string) map[string]object {

@@ -3,6 +3,7 @@
 package deploytest
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -12,38 +13,76 @@ import (
 	"testing"
 )
 
-// releasedCommit has the chart of 0.6.0.
-const releasedCommit = "7af95923"
+// releasedCommits have the charts of 0.7.0 and 0.6.0.
+var releasedCommits = []string{"1327813f", "7af95923"}
 
-// The released values give the same objects, pods and immutable fields, also with the released defaults, as after --reuse-values.
+// releasedDeploy returns a copy of the folder deploy as it was at a commit.
+func releasedDeploy(t *testing.T, commit string) string {
+	dir := t.TempDir()
+	run(t, "git", "-C", "../..", "archive", "--output", dir+"/deploy.tar", commit, "deploy")
+	run(t, "tar", "-xf", dir+"/deploy.tar", "-C", dir)
+	return dir + "/deploy"
+}
+
+// The released values give the same objects, certificates, pods and immutable fields, also with the released defaults, as after
+// --reuse-values. Only the readiness probe and the budget's policy change.
 func TestHelmUpgradesTheReleasedChart(t *testing.T) {
 	needHelm(t)
-	dir := t.TempDir()
-	run(t, "git", "-C", "../..", "archive", "--output", dir+"/deploy.tar", releasedCommit, "deploy")
-	run(t, "tar", "-xf", dir+"/deploy.tar", "-C", dir)
-	released, reusing := dir+"/deploy/helm", dir+"/deploy/reusing"
-	check(t, os.CopyFS(reusing, os.DirFS(chart)))
-	write(t, reusing+"/values.yaml", read(t, released+"/values.yaml"))
-	examples, err := filepath.Glob(released + "/examples/*")
-	check(t, err)
-	for _, values := range append(examples, dir+"/deploy/deploytest/testdata/everything.yaml") {
-		objectsOf := func(chart string) map[string]object {
-			return parse(t, run(t, "helm", "template", "atoll", chart, "--namespace=registry", "--values", values))
-		}
-		before := objectsOf(released)
-		for _, after := range []map[string]object{objectsOf(chart), objectsOf(reusing)} {
-			for key, old := range before {
-				next, kept := after[key]
-				if !kept || !reflect.DeepEqual(old.Spec, next.Spec) || !maps.Equal(old.Metadata.Annotations, next.Metadata.Annotations) {
-					t.Errorf("with %s, an upgrade changes %s", filepath.Base(values), key)
+	for _, commit := range releasedCommits {
+		deploy := releasedDeploy(t, commit)
+		reusing := deploy + "/reusing"
+		check(t, os.CopyFS(reusing, os.DirFS(chart)))
+		write(t, reusing+"/values.yaml", read(t, deploy+"/helm/values.yaml"))
+		examples, err := filepath.Glob(deploy + "/helm/examples/*")
+		check(t, err)
+		for _, values := range append(examples, deploy+"/deploytest/testdata/everything.yaml") {
+			template := []string{"helm", "template", "atoll", "--namespace=registry", "--values", values}
+			installed := installedByHelm(parse(t, run(t, append(template, deploy+"/helm")...)))
+			upgrade := slices.Concat(template, serveObjects(t, installed), []string{"--is-upgrade"})
+			for _, next := range []string{chart, reusing} {
+				upgraded := parse(t, run(t, append(upgrade, next)...))
+				for _, fault := range upgradeFaults(installed, installedByHelm(upgraded)) {
+					t.Errorf("from %s with %s: %s", commit, filepath.Base(values), fault)
 				}
-			}
-			isGuard := func(key string) bool { return strings.HasPrefix(key, "Job/") && strings.HasSuffix(key, "-guard") }
-			if !slices.ContainsFunc(slices.Collect(maps.Keys(after)), isGuard) { // Values may give the release another name.
-				t.Errorf("with %s, there is no guard", filepath.Base(values))
 			}
 		}
 	}
+}
+
+// installedByHelm adds the annotation by which Helm marks its Secrets.
+func installedByHelm(objects map[string]object) map[string]object {
+	for _, o := range objects {
+		if o.Kind == "Secret" {
+			o.Metadata.Annotations["meta.helm.sh/release-name"] = "atoll"
+		}
+	}
+	return objects
+}
+
+func upgradeFaults(installed, upgraded map[string]object) (faults []string) {
+	for key, old := range installed {
+		next, kept := upgraded[key]
+		if next.Kind == "StatefulSet" {
+			probed := &next.Spec.Template.Spec.Containers[0].ReadinessProbe.HTTPGet
+			probed.Path = strings.TrimSuffix(probed.Path, "?budget")
+		}
+		next.Spec.UnhealthyPodEvictionPolicy = old.Spec.UnhealthyPodEvictionPolicy
+		isSame := reflect.DeepEqual(old.Spec, next.Spec) && maps.Equal(old.Data, next.Data)
+		if !kept || !isSame || !maps.Equal(old.Metadata.Annotations, next.Metadata.Annotations) {
+			faults = append(faults, "an upgrade changes "+key)
+		}
+	}
+	var jobs []string
+	for key, o := range upgraded {
+		if o.Kind == "Job" {
+			jobs = append(jobs, key)
+		}
+	}
+	// The released image, which --reuse-values keeps, can't run the Job that creates certificates. Values may give the release another name.
+	if len(jobs) != 1 || !strings.HasSuffix(jobs[0], "-guard") {
+		faults = append(faults, fmt.Sprintf("the Jobs are %q, want only the guard", jobs))
+	}
+	return faults
 }
 
 func TestHelmValues(t *testing.T) {
@@ -56,10 +95,13 @@ func TestHelmValues(t *testing.T) {
 		{proxy + "ingress.enabled=true", "atoll/warning", 1},
 		{proxy + "httpRoute.enabled=true,httpRoute.parentRefs[0].name=a", "atoll/warning", 1},
 		{proxy + "ingress.enabled=true,config.registry.trusted-proxies={10.244.0.0/16}", "atoll/warning", 0},
-		{"maxUnavailable=1", "AlwaysAllow", 1},
+		{"maxUnavailable=1", "IfHealthyBudget", 1},
+		{"unhealthyPodEvictionPolicy=AlwaysAllow", "AlwaysAllow", 1},
 		{"maxUnavailable=0", "IfHealthyBudget", 1},
-		{"readinessPath=/readyz/read", "/readyz/read", 1},
-		{"image.tag=0.4.0", "kind: Job", 0},
+		{"readinessPath=/readyz/read", "/readyz/read?budget", 1},
+		{"image.tag=0.4.0", "atoll-guard", 0},
+		{"edges.enabled=true,host=a,reporter.name=b", "kind: Secret", 0},
+		{"tls.secretName=a,authority.secretName=b", "atoll-certs", 0},
 		{"fullnameOverride=images", "images-2.images-nodes.", 1},
 		{apart, `[{"topologyKey":"rack"},{"labelSelector"`, 1},
 		{"host=a,redirects.via=services,service.type=LoadBalancer,service.loadBalancerClass=b", `loadBalancerClass: "b"`, 4},

@@ -13,7 +13,7 @@ replicas: 3
 # A Job that stops an upgrade, a rollback or a sync of Argo CD if it would drop nodes that the cluster needs.
 guard:
   enabled: true
-  resources: {}            # default: small requests and limits
+  resources: {}            # default: small requests and limits. This and the next also apply to the Job that creates certificates
   podAnnotations: {}
 
 # The name by which clients reach the registry, with the port unless it is 443.
@@ -44,14 +44,13 @@ persistence:
 seal:
   secretName: ""           # a Secret with the file seal.key from 'atoll cluster seal keygen'
 
-# The certificate that clients see. Without secretName or issuerRef, the chart makes one from an authority of its own.
+# The certificate that clients see. Without secretName or issuerRef, a Job creates one from an authority of its own.
 tls:
   enabled: true            # false where an ingress or a gateway terminates TLS
   secretName: ""           # a Secret with tls.crt and tls.key
   issuerRef: {}            # an issuer of cert-manager: name, kind, group
 
-# The authority by which nodes know each other. By default the chart makes one, which takes 'helm install':
-# with Argo CD or 'helm template', set one of these.
+# The authority by which nodes know each other. Without either value, a Job creates one.
 authority:
   secretName: ""           # a Secret with ca.crt and ca.key of 'atoll certs', as tls.crt and tls.key
   certManager: false
@@ -132,9 +131,9 @@ spread:
   hosts: required
   zones: preferred
 
-# How many pods a drain of hosts may evict: 1, or 0 where a volume is lost with its host.
+# How many pods a drain of hosts may evict, once the cluster can do without them: 1, or 0 to move each pod yourself.
 maxUnavailable: 1
-unhealthyPodEvictionPolicy: "" # default: AlwaysAllow, or IfHealthyBudget with maxUnavailable 0
+unhealthyPodEvictionPolicy: "" # default: IfHealthyBudget. AlwaysAllow also evicts unready pods that the cluster needs
 
 # OnDelete leaves it to you when each pod is replaced.
 updateStrategy: RollingUpdate

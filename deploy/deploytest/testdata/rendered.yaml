@@ -1,4 +1,4 @@
-# Written by '.ci/chart -update' from the chart with the hash 86f5301d8925d55c06d7e3ef9e6ff82c3edd4a046118f02c368ee598ce62780a.
+# Written by '.ci/chart -update' from the chart with the hash cf84d3e40000f5428c2e3baf0416c901ea2502e4eba517bba24662c497cb8659.
 ---
 # Source: atoll/templates/disruptionbudget.yaml
 apiVersion: policy/v1
@@ -12,8 +12,8 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 spec:
   maxUnavailable: 1
-  # Without a quorum no pod is ready, and drains would hang. But where a volume is lost with its host, they must.
-  unhealthyPodEvictionPolicy: AlwaysAllow
+  # An unready pod may have the last copy of a shard. It can be evicted only while all others are ready, which says that it has none.
+  unhealthyPodEvictionPolicy: IfHealthyBudget
   selector:
     matchLabels:
       app.kubernetes.io/name: atoll
@@ -217,8 +217,9 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # With ?budget, one pod stays unready until the cluster can do without any one node, so that no other pod is evicted.
           readinessProbe:
-            httpGet: {path: /readyz, port: operations}
+            httpGet: {path: "/readyz?budget", port: operations}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2

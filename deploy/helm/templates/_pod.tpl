@@ -33,6 +33,31 @@ limits: {cpu: 500m, memory: 256Mi}
 {{- end }}
 
 {{/*
+What the pods of the guard and of the certificates' Job share. Takes the context and the pod's labels, and ends inside its spec.
+After 'helm upgrade --reuse-values' from an older chart, there are no values for the guard.
+*/}}
+{{- define "atoll.jobPod" -}}
+{{- /* A mesh's sidecar would keep the Job from ending. */}}
+{{- $labels := set (last .) "sidecar.istio.io/inject" "false" }}
+{{- with first . -}}
+metadata:
+  labels: {{ merge $labels .Values.podLabels (.Values.commonLabels | default dict) | toJson }}
+  annotations: {{ merge (dict) ((.Values.guard).podAnnotations | default dict) (dict "linkerd.io/inject" "disabled") | toJson }}
+spec:
+  restartPolicy: Never
+  {{- include "atoll.podBasics" . | nindent 2 }}
+  {{- with (.Values.affinity).nodeAffinity }}
+  affinity: {nodeAffinity: {{ toJson . }}}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "atoll.jobContainer" -}}
+{{- $resources := (.Values.guard).resources | default (include "atoll.smallResources" . | fromYaml) -}}
+{{ include "atoll.container" (dict "Chart" .Chart "Values" (set (pick .Values "image" "securityContext") "resources" $resources)) }}
+{{- end }}
+
+{{/*
 What the nodes and the pod of a recovery share. Takes the context, the source of the node's name, and more volumes.
 It ends inside the main container.
 */}}

@@ -22,23 +22,5 @@ spec:
   duration: 175200h0m0s
   # Pods from before and after a renewal must trust each other.
   privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Never}
-{{- else if not .Values.authority.secretName -}}
-apiVersion: v1
-kind: Secret
-metadata:
-  name: {{ $name }}
-  {{- include "atoll.metadata" . | nindent 2 }}
-  annotations: {helm.sh/resource-policy: keep}
-type: kubernetes.io/tls
-# Rendering without the cluster makes another authority, which would split the nodes: Kubernetes refuses it.
-immutable: true
-data:
-  {{- with lookup "v1" "Secret" .Release.Namespace $name }}
-  {{- toYaml .data | nindent 2 }}
-  {{- else }}
-  {{- $authority := genCAWithKey "atoll" 7300 (genPrivateKey "ecdsa") }}
-  tls.crt: {{ b64enc $authority.Cert }}
-  tls.key: {{ b64enc $authority.Key }}
-  {{- end }}
 {{- end }}
 {{- end }}

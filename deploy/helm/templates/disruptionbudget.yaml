@@ -6,8 +6,8 @@ metadata:
   {{- include "atoll.metadata" . | nindent 2 }}
 spec:
   maxUnavailable: {{ .Values.maxUnavailable }}
-  # Without a quorum no pod is ready, and drains would hang. But where a volume is lost with its host, they must.
-  unhealthyPodEvictionPolicy: {{ .Values.unhealthyPodEvictionPolicy | default (empty .Values.maxUnavailable | ternary "IfHealthyBudget" "AlwaysAllow") }}
+  # An unready pod may have the last copy of a shard. It can be evicted only while all others are ready, which says that it has none.
+  unhealthyPodEvictionPolicy: {{ .Values.unhealthyPodEvictionPolicy | default "IfHealthyBudget" }}
   selector:
     matchLabels:
       {{- include "atoll.nodes" . | nindent 6 }}

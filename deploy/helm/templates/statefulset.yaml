@@ -85,8 +85,9 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # With ?budget, one pod stays unready until the cluster can do without any one node, so that no other pod is evicted.
           readinessProbe:
-            httpGet: {path: {{ .Values.readinessPath | default "/readyz" }}, port: operations}
+            httpGet: {path: "{{ .Values.readinessPath | default "/readyz" }}?budget", port: operations}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2
