@@ -203,10 +203,7 @@ func TestHelmOperations(t *testing.T) {
 	_, err := recovery.output(recovery.command(recovery.main(), append([]string{entrypoint}, recovery.main().Args...)))
 	check(t, err)
 	k.create(0, 1, 2)
-	k.awaitReady(2)
-	k.pods[2].atoll("remove", "atoll-0", "--force")
-	k.pods[2].atoll("remove", "atoll-1", "--force")
-	k.awaitReady(0, 1)
+	k.awaitReady(0, 1, 2)
 	c.pushed = nil // lost with two of three volumes; pushing them again heals them
 	proctest.Eventually(t, patience, "the recovered cluster takes alice's push", func() bool { return c.push() == nil })
 }
