@@ -85,3 +85,14 @@ func TestTagsOfPlatformsStayAndGoWithTheirRelease(t *testing.T) {
 		}
 	}
 }
+
+// A run has taken release 1, whose platform X somebody had promoted. The next run takes nothing more.
+func TestAPromotedPlatformTakesNoPlaceOnceItsReleaseIsGone(t *testing.T) {
+	t.Parallel()
+	promoted := changed(image("X"), func(i *Image) { i.FormerTags = []family.FormerTag{{Name: "1-amd64", Taken: true}} })
+	tags := []Tag{tag("2", "R", 20), tag("stable", "X", 10)}
+	images := []Image{amd64Of(image("R", "Y", "Z")), image("Y"), image("Z"), promoted}
+	if got := decided(rulesOf(t, "keep: {newest: 1}"), tags, images); got != "" {
+		t.Errorf("%q goes", got)
+	}
+}

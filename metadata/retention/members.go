@@ -115,8 +115,8 @@ func (g *graph) indexesOfPlatform(n *node) []string {
 // rankings returns the ways to count the newest of some tags. A tag stays if it is among the newest in any of them.
 //
 // Tags of platforms must take no release's place, so the second way leaves them out. The third also leaves out what may be a release or
-// not: the other tags of a release's members, and tags like 3-amd64, whose index is yet to come or has failed. The first keeps those
-// while they are new.
+// not: the other tags of a release's members, also once that release is gone, and tags like 3-amd64, whose index is yet to come or has
+// failed. The first keeps those while they are new.
 func (g *graph) rankings(all []*ranked) [][]*ranked {
 	stated := map[family.Platform]bool{}
 	for _, n := range g.imageNodes {
@@ -126,6 +126,14 @@ func (g *graph) rankings(all []*ranked) [][]*ranked {
 	}
 	platforms := slices.Collect(maps.Keys(stated))
 	releases := slices.DeleteFunc(slices.Clone(all), func(r *ranked) bool { return r.isOfPlatform })
-	certain := slices.DeleteFunc(slices.Clone(releases), func(r *ranked) bool { return r.isBelowRelease || family.EndsInPlatform(r.Tag, platforms) })
+	certain := slices.DeleteFunc(slices.Clone(releases), func(r *ranked) bool {
+		return r.isBelowRelease || r.wasPlatform(platforms) || family.EndsInPlatform(r.Tag, platforms)
+	})
 	return slices.CompactFunc([][]*ranked{all, releases, certain}, func(a, b []*ranked) bool { return len(a) == len(b) })
+}
+
+// wasPlatform reports whether a tag's image has lost a tag like 3-amd64 together with a release.
+func (n *node) wasPlatform(among []family.Platform) bool {
+	isOfPlatform := func(former family.FormerTag) bool { return former.Taken && family.EndsInPlatform(former.Name, among) }
+	return n.image != nil && slices.ContainsFunc(n.image.FormerTags, isOfPlatform)
 }
