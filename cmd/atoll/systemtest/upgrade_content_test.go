@@ -104,6 +104,9 @@ func foundRelease(t *testing.T, r *release) (*releasedCluster, *releasedContent)
 	if r.level >= 6 {
 		c.fillLevel6(content)
 	}
+	if r.level >= 7 {
+		c.fillLevel7()
+	}
 	if r.level >= 2 {
 		content.level2 = c.fillLevel2(content)
 	}

@@ -54,6 +54,7 @@ func TestUpgradeNodeByNode(t *testing.T) {
 	c.checkLevel4()
 	c.checkLevel5()
 	c.checkLevel6()
+	c.checkLevel7()
 	c.checkEdges(content, edge, c.startEdge(released, content.level3.edgeToken, "late"))
 
 	last := c.nodes[len(c.nodes)-1]
@@ -133,6 +134,10 @@ func upgradeAllAtOnce(t *testing.T, r *release) {
 	if r.level >= 6 {
 		c.checkLevel6()
 		restored.checkLevel6()
+	}
+	if r.level >= 7 {
+		c.checkLevel7()
+		restored.checkLevel7()
 	}
 }
 
