@@ -176,7 +176,9 @@ func (s *Store) UntaggedRepositories(ctx context.Context) (map[string]bool, erro
 			return nil
 		}
 		name, _, err := s.garbageManifest(v, key)
-		found[repository] = name != ""
+		if name != "" {
+			found[repository] = true
+		}
 		return err
 	})
 	if errors.Is(err, errYounger) {

@@ -179,3 +179,17 @@ func TestProtocolBreaksNoTagUnseen(t *testing.T) {
 		noError(t, k.DeleteBlob(ctx, "app", k.digest("layer of amd64")))
 	}
 }
+
+// An operator's collection gives no notice, so it must not come to a repository whose rule is about untagged images.
+func TestCollectionLeavesRepositoriesWithARule(t *testing.T) {
+	t.Parallel()
+	k := openKeeper(t, releasesLevel)
+	k.image("app", "stray")
+	k.image("ruled", "stray")
+	k.setPolicy(`retention: [{repositories: [ruled], untagged-after: 1d}]`)
+	k.cfg.UntaggedAge = time.Hour
+	k.advance(2 * time.Hour)
+	found, err := k.UntaggedRepositories(t.Context())
+	noError(t, err)
+	expect(t, "repositories", fmt.Sprint(found), "map[app:true]")
+}
