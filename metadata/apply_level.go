@@ -46,6 +46,7 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Activity.downloaded":      releasesLevel,
 	"atoll.v1.Activity.retired_unix_ms": releasesLevel,
 	"atoll.v1.RenewManifest.downloaded": releasesLevel,
+	"atoll.v1.Target.of_platform":       releasesLevel,
 	"atoll.v1.ForgetTag.digests":        releasesLevel,
 
 	"atoll.v1.Session.idle_ms":        idleSessionsLevel,

@@ -81,6 +81,16 @@ func (c *commandTx) pruneTag(judge pruneJudge, target *proto.Target) error {
 	return c.dropRunningSignature(judge.GetRepository(), target.GetTag(), target.GetDigest())
 }
 
+// takesWithImage reports whether the command deletes a tag as a member of some image, and not for its own sake.
+func (c *commandTx) takesWithImage(tag string) bool {
+	prune := c.command.GetPrune()
+	if prune == nil || tag == "" {
+		return false
+	}
+	isOfPlatform := func(target *proto.Target) bool { return target.GetTag() == tag && target.GetOfPlatform() }
+	return prune.GetBasis() == nil || slices.ContainsFunc(prune.GetTargets(), isOfPlatform)
+}
+
 // checkBasis refuses what rules have decided that are no longer in force.
 func (c *commandTx) checkBasis(repository string, basis *proto.RetentionBasis) error {
 	settings, err := c.settings()
@@ -188,6 +198,8 @@ type RetireOptions struct {
 	Now bool
 	// Forever keeps nothing in history.
 	Forever bool
+	// PlatformTags has those of the tags that are named after an index and its platform.
+	PlatformTags map[string]bool
 }
 
 // Retired counts what was deleted, and what was spared or gone already.
@@ -201,7 +213,8 @@ func (s *Store) Retire(ctx context.Context, inventory *Inventory, references []s
 	var targets []*proto.Target
 	for _, tag := range inventory.Tags {
 		if chosen[tag.Name] {
-			targets = append(targets, &proto.Target{Tag: tag.Name, Digest: tag.Digest, PushedUnixMs: tag.Pushed.UnixMilli()})
+			isOfPlatform := options.PlatformTags[tag.Name] && s.Level() >= releasesLevel
+			targets = append(targets, &proto.Target{Tag: tag.Name, Digest: tag.Digest, PushedUnixMs: tag.Pushed.UnixMilli(), OfPlatform: isOfPlatform})
 		}
 	}
 	for _, image := range inventory.Images {

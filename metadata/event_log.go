@@ -34,7 +34,7 @@ func (c *commandTx) recordChange(what *proto.Change) error {
 	}
 	what.TimeUnixMs, what.Account, what.Cause, what.Forever = c.now, c.account, c.cause, c.command.GetForever()
 	what.InPrivateProject = c.policy.InPrivateProject(ChangeScope(what))
-	if prune := c.command.GetPrune(); prune != nil && prune.GetBasis() == nil && what.GetTag() != "" && c.level >= familyLevel {
+	if c.level >= familyLevel && c.takesWithImage(what.GetTag()) {
 		what.Details = []string{detailWithImage}
 	}
 	if err := c.addDetails(what); err != nil {

@@ -39,7 +39,7 @@ func (c *commandTx) noteFormerTag(repository, tag, digest string) error {
 		}
 		dropFormerTag(a, tag)
 		if !c.command.GetForever() || prune.GetBasis() != nil {
-			addFormerTag(a, &proto.FormerTag{Name: tag, Taken: prune != nil})
+			addFormerTag(a, &proto.FormerTag{Name: tag, Taken: c.takesWithImage(tag)})
 		}
 	})
 }
@@ -79,7 +79,7 @@ func (s *Store) trailTags(v view, repository string) (map[string][]family.Former
 	changes, err := s.tagLosses(v, namedChanges{repository: repository, limit: historyLooks}, func(string) bool { return true })
 	tags := map[string][]family.FormerTag{}
 	for _, c := range changes {
-		isTaken := slices.Contains(c.GetDetails(), detailWithImage) || c.GetCause() == proto.ChangeCause_CHANGE_CAUSE_RETENTION
+		isTaken := slices.Contains(c.GetDetails(), detailWithImage)
 		tags[c.GetOldDigest()] = append(tags[c.GetOldDigest()], family.FormerTag{Name: c.GetTag(), Taken: isTaken})
 	}
 	return tags, err

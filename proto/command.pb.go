@@ -3866,7 +3866,9 @@ type Target struct {
 	// When the tag was pushed.
 	PushedUnixMs int64 `protobuf:"varint,3,opt,name=pushed_unix_ms,json=pushedUnixMs,proto3" json:"pushed_unix_ms,omitempty"`
 	// The record of a tag that is to be restored, as far as it is known. From level 3 on.
-	Earlier       *Tag `protobuf:"bytes,4,opt,name=earlier,proto3" json:"earlier,omitempty"`
+	Earlier *Tag `protobuf:"bytes,4,opt,name=earlier,proto3" json:"earlier,omitempty"`
+	// A rule takes this tag as that of an index's platform. From level 8 on.
+	OfPlatform    bool `protobuf:"varint,5,opt,name=of_platform,json=ofPlatform,proto3" json:"of_platform,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3927,6 +3929,13 @@ func (x *Target) GetEarlier() *Tag {
 		return x.Earlier
 	}
 	return nil
+}
+
+func (x *Target) GetOfPlatform() bool {
+	if x != nil {
+		return x.OfPlatform
+	}
+	return false
 }
 
 // RestoreMissing restores tags and manifests, except those that exist or can't be restored. From level 2 on.
@@ -7449,12 +7458,14 @@ const file_command_proto_rawDesc = "" +
 	"\fprecondition\x18\x04 \x01(\v2\x16.atoll.v1.PreconditionR\fprecondition\x12\x17\n" +
 	"\x04seen\x18\x05 \x01(\tH\x00R\x04seen\x88\x01\x01\x12'\n" +
 	"\aearlier\x18\x06 \x01(\v2\r.atoll.v1.TagR\aearlierB\a\n" +
-	"\x05_seen\"\x81\x01\n" +
+	"\x05_seen\"\xa2\x01\n" +
 	"\x06Target\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\tR\x03tag\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\tR\x06digest\x12$\n" +
 	"\x0epushed_unix_ms\x18\x03 \x01(\x03R\fpushedUnixMs\x12'\n" +
-	"\aearlier\x18\x04 \x01(\v2\r.atoll.v1.TagR\aearlier\"\\\n" +
+	"\aearlier\x18\x04 \x01(\v2\r.atoll.v1.TagR\aearlier\x12\x1f\n" +
+	"\vof_platform\x18\x05 \x01(\bR\n" +
+	"ofPlatform\"\\\n" +
 	"\x0eRestoreMissing\x12\x1e\n" +
 	"\n" +
 	"repository\x18\x01 \x01(\tR\n" +

@@ -1910,7 +1910,7 @@ func (x *Activity) GetRetiredUnixMs() int64 {
 type FormerTag struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// A rule or the deletion of an index has taken it.
+	// It has gone with an index, as the tag of its platform.
 	Taken         bool `protobuf:"varint,2,opt,name=taken,proto3" json:"taken,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

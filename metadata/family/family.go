@@ -39,7 +39,7 @@ type Manifest struct {
 // FormerTag is a tag that has moved on, or was deleted.
 type FormerTag struct {
 	Name string
-	// Taken says that a rule or the deletion of an index has taken it. That index may be gone, and can then confirm nothing.
+	// Taken says that it has gone with an index, as the tag of its platform. That index may be gone, and can then confirm nothing.
 	Taken bool
 }
 

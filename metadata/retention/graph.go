@@ -44,8 +44,8 @@ type node struct {
 	// tags are those of an image, and membership says to which indexes it belongs.
 	tags       []*node
 	membership *family.Membership
-	// isBelowRelease says that a tag is on a member of a tagged index, and isOfPlatform that it is named after that one.
-	isBelowRelease, isOfPlatform bool
+	// isBelowRelease says that a tag is on a member of a tagged index.
+	isBelowRelease bool
 	// walk is the last one that has come here.
 	walk int
 }

@@ -91,13 +91,14 @@ func (g *graph) keepTagsOfMembers() {
 	for _, n := range g.imageNodes {
 		for _, tag := range n.ownTags() {
 			indexes, isOfPlatform := n.membership.PlatformTags[tag.Tag]
+			tag.OfPlatform = isOfPlatform
 			if !isOfPlatform {
 				indexes = g.indexesOfPlatform(n)
 			}
 			for _, index := range indexes {
 				for _, release := range g.find(index).ownTags() {
 					release.keeps = append(release.keeps, tag)
-					tag.isBelowRelease, tag.isOfPlatform = true, isOfPlatform
+					tag.isBelowRelease = true
 				}
 			}
 		}
@@ -125,15 +126,14 @@ func (g *graph) rankings(all []*ranked) [][]*ranked {
 		}
 	}
 	platforms := slices.Collect(maps.Keys(stated))
-	releases := slices.DeleteFunc(slices.Clone(all), func(r *ranked) bool { return r.isOfPlatform })
+	releases := slices.DeleteFunc(slices.Clone(all), func(r *ranked) bool { return r.isBelowRelease && r.OfPlatform })
 	certain := slices.DeleteFunc(slices.Clone(releases), func(r *ranked) bool {
-		return r.isBelowRelease || r.wasPlatform(platforms) || family.EndsInPlatform(r.Tag, platforms)
+		return r.isBelowRelease || r.wasPlatform() || family.EndsInPlatform(r.Tag, platforms)
 	})
 	return slices.CompactFunc([][]*ranked{all, releases, certain}, func(a, b []*ranked) bool { return len(a) == len(b) })
 }
 
 // wasPlatform reports whether a tag's image has lost a tag like 3-amd64 together with a release.
-func (n *node) wasPlatform(among []family.Platform) bool {
-	isOfPlatform := func(former family.FormerTag) bool { return former.Taken && family.EndsInPlatform(former.Name, among) }
-	return n.image != nil && slices.ContainsFunc(n.image.FormerTags, isOfPlatform)
+func (n *node) wasPlatform() bool {
+	return n.image != nil && slices.ContainsFunc(n.image.FormerTags, func(former family.FormerTag) bool { return former.Taken })
 }

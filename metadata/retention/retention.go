@@ -102,6 +102,8 @@ type Decision struct {
 	Since time.Time
 	// Doubt says why a tag may be one that the rules were meant to keep; empty for none.
 	Doubt Doubt
+	// OfPlatform says that a tag is named after an index and its platform.
+	OfPlatform bool
 }
 
 // Reference returns the tag, or else the digest.

@@ -179,6 +179,10 @@ func (k *Keeper) retire(ctx context.Context, v *verdict, how metadata.RetireOpti
 	if err := k.FlushPulls(ctx); err != nil { // The state machine spares what was pulled since the inventory.
 		return metadata.Retired{}, err
 	}
+	how.PlatformTags = map[string]bool{}
+	for _, d := range v.decisions {
+		how.PlatformTags[d.Tag] = d.OfPlatform
+	}
 	gone, err := k.store.Retire(ctx, v.inventory, references, how)
 	k.tags.Add(uint64(gone.Tags))
 	k.images.Add(uint64(gone.Images))
