@@ -13,7 +13,7 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// This file plans deletions. A dry run prints the plan, and Delete carries out the same one.
+// This file plans deletions. A dry run prints the plan, and DeleteAll carries out the same one.
 
 const (
 	// maxPlanned bounds the tags that the patterns of one plan may match.
@@ -43,8 +43,8 @@ type DeletionPlan struct {
 	// Refused are the others that the query names, and Unmatched its patterns that match nothing.
 	Refused   []RefusedReference
 	Unmatched []string
-	// Immutable are the tags that patterns have left out.
-	Immutable []string
+	// Immutable are the tags that patterns have left out, and Pinned the deleted ones whose images somebody has downloaded since.
+	Immutable, Pinned []string
 	// Tags are all that go, sorted. MoreTags says that a whole repository has further ones.
 	Tags     []string
 	MoreTags bool
@@ -188,19 +188,37 @@ func (p *planner) match(pattern string) (matches []string, _ error) {
 		return nil, err
 	}
 	for _, tag := range slices.Sorted(maps.Keys(images)) {
-		subject, err := p.tagSubject(p.Repository, tag, images[tag])
-		if err != nil {
+		subject, subjectErr := p.tagSubject(p.Repository, tag, images[tag])
+		isPinned, pinnedErr := p.isPinned(tag)
+		if err := errors.Join(subjectErr, pinnedErr); err != nil {
 			return nil, err
 		}
 		switch {
 		case subject != "" && !strings.HasPrefix(pattern, signaturePattern):
 		case p.store.LocalPolicy().Immutable(p.Repository, tag):
 			p.plan.Immutable = append(p.plan.Immutable, tag)
+		case isPinned:
+			p.plan.Pinned = append(p.plan.Pinned, tag)
 		default:
 			matches = append(matches, tag)
 		}
 	}
 	return matches, nil
+}
+
+// isPinned reports whether a tag is deleted, and has had an image that somebody runs by its digest.
+func (p *planner) isPinned(tag string) (bool, error) {
+	if isPresent, err := p.Has(bucketTags, keyOf(p.Repository, tag)); err != nil || isPresent {
+		return false, err
+	}
+	for _, digest := range p.plan.earlier[tag] {
+		_, isLive, manifestErr := p.anyManifest(p.Repository, digest)
+		activity, activityErr := p.activity(p.Repository, digest)
+		if err := errors.Join(manifestErr, activityErr); err != nil || isLive && activity.GetDownloaded() {
+			return err == nil, err
+		}
+	}
+	return false, nil
 }
 
 // imagesByTag returns the tags that match a pattern, each with its image or else with an earlier one that is kept.

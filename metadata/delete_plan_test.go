@@ -20,7 +20,10 @@ func (k *keeper) plans(query DeletionQuery) *DeletionPlan {
 	return plan
 }
 
-// The references of a plan, deleted one after the other, take what the plan has said.
+func (k *keeper) carriesOut(plan *DeletionPlan, forever bool) (*DeletionPlan, error) {
+	return k.DeleteAll(k.t.Context(), DeletionQuery{Repository: "app", References: plan.References, Forever: forever}, plan.ClockUnixMs)
+}
+
 func TestDeletionsDoWhatTheirPlanSays(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
@@ -33,6 +36,7 @@ func TestDeletionsDoWhatTheirPlanSays(t *testing.T) {
 		{DeletionQuery{References: []string{"@1"}}, "1 1-amd64 1-arm64", 2},
 		{DeletionQuery{References: []string{"@arm64", "@1"}}, "1 1-amd64 1-arm64", 2},
 		{DeletionQuery{References: []string{"1"}, Forever: true}, "1 1-amd64 1-arm64", 2},
+		{DeletionQuery{References: []string{"1", "@1"}, Forever: true}, "1 1-amd64 1-arm64", 2},
 		{DeletionQuery{References: []string{"1", "2"}, Forever: true}, "1 1-amd64 1-arm64 2 2-amd64 2-riscv64 signature", 1},
 		{DeletionQuery{References: []string{"@2", "prod-2"}}, "2 2-amd64 2-riscv64 prod-2", 3},
 		{DeletionQuery{Patterns: []string{"2*"}, Forever: true}, "2 2-amd64 2-riscv64", 3},
@@ -49,10 +53,9 @@ func TestDeletionsDoWhatTheirPlanSays(t *testing.T) {
 		name := fmt.Sprint(test.query)
 		expect(t, name+": tags", tags, test.tags)
 		expect(t, name+": spared "+fmt.Sprint(plan.Spared), len(plan.Spared), test.spared)
-		for _, reference := range plan.References {
-			_, err := k.Delete(t.Context(), Deletion{Repository: "app", Reference: reference, Forever: test.query.Forever, PlannedUnixMs: plan.ClockUnixMs})
-			noError(t, err)
-		}
+		done, err := k.carriesOut(plan, test.query.Forever)
+		noError(t, err)
+		expect(t, name+": the answer", fmt.Sprint(done.Tags, done.Manifests, done.Spared, done.Refused), fmt.Sprint(plan.Tags, plan.Manifests, plan.Spared, plan.Refused))
 		for _, reference := range all {
 			isPlanned := slices.Contains(plan.Tags, reference) || slices.Contains(plan.Manifests, reference)
 			expect(t, name+": "+reference+" is gone", k.pullable("app", reference) == 0, isPlanned)
@@ -85,7 +88,7 @@ func TestDeletionTakesNothingThatCameAfterItsPlan(t *testing.T) {
 	all := k.matrix("1", "amd64", "arm64")
 	plan := k.plans(DeletionQuery{References: []string{k.digest("1")}})
 	noError(t, k.list("1", []string{"amd64", "arm64"}, "prod"))
-	_, err := k.Delete(t.Context(), Deletion{Repository: "app", Reference: k.digest("1"), PlannedUnixMs: plan.ClockUnixMs})
+	_, err := k.carriesOut(plan, false)
 	expectError(t, "the deletion", err, ErrChanged)
 	expect(t, "left", k.pullable("app", all...), len(all))
 }
@@ -104,9 +107,44 @@ func TestForeverFindsWhatIsInHistory(t *testing.T) {
 		query.Forever = true
 		plan := k.plans(query)
 		expect(t, "planned", len(plan.Manifests), k.inHistory())
-		for _, reference := range plan.References {
-			k.deletes(reference, true)
-		}
+		_, err := k.carriesOut(plan, true)
+		noError(t, err)
 		expect(t, fmt.Sprint("in history after ", query), k.inHistory(), 0)
 	}
+}
+
+func TestTagsOfOneIndexTakeItsPlatformsTogether(t *testing.T) {
+	t.Parallel()
+	k := openKeeper(t, releasesLevel)
+	all := k.matrix("1", "amd64", "arm64")
+	noError(t, k.list("1", []string{"amd64", "arm64"}, "latest"))
+	_, err := k.carriesOut(k.plans(DeletionQuery{References: []string{"1", "latest"}, Forever: true}), true)
+	noError(t, err)
+	expect(t, "left", k.pullable("app", all...)+k.inHistory(), 0)
+}
+
+func TestPatternLeavesADeletedTagWhoseImageRuns(t *testing.T) {
+	t.Parallel()
+	k := openKeeper(t, releasesLevel)
+	for _, tag := range []string{"pr-1", "pr-2"} {
+		k.runnable(tag, tag)
+		k.deletes(tag, false)
+	}
+	k.download("layer of pr-1")
+	plan := k.plans(DeletionQuery{Patterns: []string{"pr-*"}, Forever: true})
+	expect(t, "references and pinned tags", fmt.Sprint(plan.References, plan.Pinned), "[pr-2] [pr-1]")
+}
+
+// Only the tag of a platform ceases to count when a rule takes it, however the others end.
+func TestPromotedPlatformOutlivesItsIndexAfterARule(t *testing.T) {
+	t.Parallel()
+	k := openKeeper(t, releasesLevel)
+	promoted, plain := k.image("app", "amd64", "prod-amd64"), k.image("app", "arm64", "0-arm64")
+	noError(t, k.list("1", []string{"amd64", "arm64"}, "1"))
+	options := RetireOptions{Now: true, PlatformTags: map[string]bool{"0-arm64": true}}
+	_, err := k.Retire(t.Context(), k.inventory("app"), []string{"prod-amd64", "0-arm64"}, options)
+	noError(t, err)
+	k.deletes(k.digest("1"), true)
+	expect(t, "the promoted platform", k.pullable("app", promoted), 1)
+	expect(t, "the other", k.pullable("app", plain), 0)
 }

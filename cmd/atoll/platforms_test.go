@@ -52,6 +52,25 @@ func TestDeletionsOfReleasesNameWhatStays(t *testing.T) {
 	s.refused("image restore app@"+own, "history")
 }
 
+func TestPurgeOfADeletedTagLeavesItsPromotedImage(t *testing.T) {
+	s := startSite(t, 1)
+	s.push("app", "rc-1")
+	s.atoll("image copy app:rc-1 app:v1")
+	s.atoll("tag delete app:rc-1")
+	s.atoll("image delete app:rc-1 --forever", "stays, since it has the tag v1")
+	s.http(200, "GET", "/v2/app/manifests/v1", "")
+}
+
+func TestDeletionGoesOnAfterAnImmutableTag(t *testing.T) {
+	s := startSite(t, 1)
+	s.push("app", "v1")
+	s.push("app", "pr-1")
+	s.atoll("immutable add app --tags v*")
+	s.refused("delete app:v1 app:pr-1", "tag v1 is immutable")
+	s.http(200, "GET", "/v2/app/manifests/v1", "")
+	s.http(404, "GET", "/v2/app/manifests/pr-1", "")
+}
+
 // A pull that another node has only in memory keeps the image, and marks its tag.
 func TestRetentionKnowsThePullsOfAllNodes(t *testing.T) {
 	s := startSite(t, 2)

@@ -26,23 +26,26 @@ func (p *Pages) deleteImage(w http.ResponseWriter, r *http.Request) error {
 // deleteReference deletes a tag or an image. If other tags would go too, it first shows the plan and asks. It returns to the repository
 // unless something stays.
 func (p *Pages) deleteReference(w http.ResponseWriter, r *http.Request, repository, name, what string) error {
-	in := contents.DeleteAndReportInput{Repository: repository, Reference: name, Forever: r.PostFormValue("forever") == "true"}
-	shown := deletionView{Repository: repository, Name: name, What: what, Forever: in.Forever}
-	in.Planned, _ = strconv.ParseInt(r.PostFormValue("planned"), 10, 64) // Only the form of the question has it.
-	if in.Planned == 0 {
-		query := contents.DeletionQuery{Of: contents.OfImages, References: []string{name}, Forever: in.Forever}
+	agreed := contents.AgreedDeletion{References: []string{name}, Forever: r.PostFormValue("forever") == "true"}
+	shown := deletionView{Repository: repository, Name: name, What: what, Forever: agreed.Forever}
+	agreed.Planned, _ = strconv.ParseInt(r.PostFormValue("planned"), 10, 64) // Only the form of the question has it.
+	if agreed.Planned == 0 {
+		query := contents.DeletionQuery{Of: contents.OfImages, References: agreed.References, Forever: agreed.Forever}
 		plan, err := p.fetch(r, contents.PlanDeletion, contents.PlanDeletionInput{Repository: repository, Body: query})
 		if err != nil {
 			return err
 		}
-		in.Planned = plan.Planned
+		agreed.Planned = plan.Planned
 		if len(plan.OtherTags(append(r.PostForm["seen"], name)...)) > 0 {
 			shown.Lines, shown.Planned = plan.Lines(name), plan.Planned
 			p.show(w, r, http.StatusOK, "deletion", view{Title: "Delete these tags too?", Section: "home", Page: shown})
 			return nil
 		}
 	}
-	report, err := p.fetch(r, contents.DeleteAndReport, in)
+	report, err := p.fetch(r, contents.RunDeletion, contents.RunDeletionInput{Repository: repository, Body: agreed})
+	if err == nil && len(report.Refused) > 0 {
+		err = report.Refused[0].Err()
+	}
 	if err != nil || len(report.Spared) == 0 {
 		return backUnless(w, err, query("repository", "name", repository), what)
 	}

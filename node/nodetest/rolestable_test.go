@@ -72,6 +72,7 @@ var apiRoles = []roleRequest{
 	{"GET /usage", "/usage?name=team/app", "", pullers, ""},
 	{"GET /usage/untagged", "/usage/untagged", "", everybody, ""},
 	{"GET /usage/untagged", "/usage/untagged?name=team/app", "", pullers, ""},
+	{"POST /deletion", "/deletion?repository=team/app", `{"references": ["none"], "planned": 1}`, leads, ""},
 	{"POST /deletion/plan", "/deletion/plan?repository=team/app", `{"of": "images", "references": ["none"]}`, pullers, ""},
 	{"GET /usage/below", "/usage/below?name=team/**", "", everybody, ""},
 	{"GET /retention/plan", "/retention/plan", "", everybody, ""},

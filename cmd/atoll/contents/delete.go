@@ -49,7 +49,8 @@ An image takes its platforms, their tags like 1-amd64, and its signatures along.
 names every tag that goes, and what stays because something else needs it. A platform that an
 index lists is refused: delete the index. Deleting a tag keeps its image, also as
 REPOSITORY:TAG@DIGEST. With --forever, the tag's current and earlier images are deleted too, and
-patterns also match deleted tags; 'atoll cluster gc --skip-grace' then frees the space.
+patterns also match deleted tags, unless an image of theirs is still pulled by its digest.
+'atoll cluster gc --skip-grace' then frees the space.
 
 On a terminal, a command that deletes several things for good first lists them and counts
 down ten seconds, and any other asks before it deletes tags that you have not named, unless you
@@ -114,25 +115,30 @@ func (d *deleter) run(wishes []wish, typedTags ...string) error {
 
 // refusalsOf returns what the plan says would be refused.
 func (d *deleter) refusalsOf(one *deletion) (faults []error) {
-	refuse := func(ref reference.Reference, err error) {
-		if d.dryRun && api.StatusOf(err) != http.StatusNotFound {
-			err = fmt.Errorf("this would be refused: %w", err)
-		}
-		name, _ := d.describe(ref)
-		faults = append(faults, fmt.Errorf("%s: %w", name, err))
+	if one.plan != nil {
+		return d.refusalsIn(one.repository, one.plan)
 	}
-	if one.plan == nil {
-		for _, w := range one.wishes {
-			if w.pattern == "" || one.has(w) {
-				refuse(w.Reference, one.fault)
-			}
+	for _, w := range one.wishes {
+		if w.pattern == "" || one.has(w) {
+			faults = append(faults, d.refusal(w.Reference, one.fault))
 		}
-		return faults
-	}
-	for _, refused := range one.plan.Refused {
-		refuse(referenceIn(one.repository, refused.Reference), refused.Err())
 	}
 	return faults
+}
+
+func (d *deleter) refusalsIn(repository string, plan *contents.DeletionPlan) (faults []error) {
+	for _, refused := range plan.Refused {
+		faults = append(faults, d.refusal(referenceIn(repository, refused.Reference), refused.Err()))
+	}
+	return faults
+}
+
+func (d *deleter) refusal(ref reference.Reference, err error) error {
+	if d.dryRun && api.StatusOf(err) != http.StatusNotFound {
+		err = fmt.Errorf("this would be refused: %w", err)
+	}
+	name, _ := d.describe(ref)
+	return fmt.Errorf("%s: %w", name, err)
 }
 
 // announce asks about what runs. On a terminal, it counts down before several things go for good, of which a repository is a case. Before
@@ -141,7 +147,7 @@ func (d *deleter) announce(all []*deletion, typedTags []string) error {
 	var references []reference.Reference
 	var lines, otherTags []string
 	for _, one := range all {
-		for _, ref := range one.references() {
+		for _, ref := range one.referencesOf(one.plan) {
 			references = append(references, ref)
 			_, what := d.describe(ref)
 			lines = append(lines, what)
@@ -196,42 +202,55 @@ func (d *deleter) describe(ref reference.Reference) (name, what string) {
 
 // carryOut deletes what the plan for one repository has, and prints what the server has done. A dry run prints the plan in the same way.
 func (d *deleter) carryOut(one *deletion) (faults []error, canGoOn bool) {
-	out, did := d.cmd.OutOrStdout(), "deleted"
-	if d.dryRun {
-		did = "would delete"
-	}
 	var report contents.DeletionReport
 	var deleted []reference.Reference
 	canGoOn = true
-	for _, ref := range one.references() {
-		name, what := d.describe(ref)
-		if err := d.send(one, ref, &report); err != nil {
-			faults = append(faults, fmt.Errorf("%s: %w", name, err))
-			if canGoOn = api.StatusOf(err) < http.StatusInternalServerError; !canGoOn {
-				break
-			}
-			continue
+	for some := range slices.Chunk(one.referencesOf(one.plan), contents.MaxDeletedAtOnce) {
+		done, err := d.send(one, some)
+		if err != nil {
+			faults = append(faults, d.failure(some, err))
+			canGoOn = api.StatusOf(err) < http.StatusInternalServerError
+			break
 		}
-		if d.forever {
-			what += " forever"
+		faults = append(faults, d.refusalsIn(one.repository, done)...)
+		for _, ref := range one.referencesOf(done) {
+			d.printDeleted(ref)
+			deleted = append(deleted, ref)
 		}
-		fmt.Fprintln(out, did, what)
-		deleted = append(deleted, ref)
+		report.Add(done.DeletionReport)
 	}
 	if len(deleted) == 0 {
 		return faults, canGoOn
 	}
-	if d.dryRun || one.query.Of != contents.OfImages {
-		report = one.plan.DeletionReport
-	}
 	for _, line := range details(one, report) {
-		fmt.Fprintln(out, line)
+		fmt.Fprintln(d.cmd.OutOrStdout(), line)
 	}
 	if !d.dryRun && !d.forever && !d.toldUndo {
 		fmt.Fprintln(d.cmd.ErrOrStderr(), undoNote(deleted[0]))
 		d.toldUndo = true
 	}
 	return faults, canGoOn
+}
+
+// failure names what a request was about that has failed.
+func (d *deleter) failure(some []reference.Reference, err error) error {
+	name, _ := d.describe(some[0])
+	if len(some) == 1 {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	return fmt.Errorf("%s and %d more: %w; --dry-run shows what is left of them", name, len(some)-1, err)
+}
+
+func (d *deleter) printDeleted(ref reference.Reference) {
+	did := "deleted"
+	if d.dryRun {
+		did = "would delete"
+	}
+	_, what := d.describe(ref)
+	if d.forever {
+		what += " forever"
+	}
+	fmt.Fprintln(d.cmd.OutOrStdout(), did, what)
 }
 
 func undoNote(ref reference.Reference) string {
@@ -241,23 +260,20 @@ func undoNote(ref reference.Reference) string {
 	return "note: 'atoll tag restore REPOSITORY:TAG' brings a tag back with its image, while history keeps it"
 }
 
-// send asks the API for one deletion of a plan, and adds its answer to a report.
-func (d *deleter) send(one *deletion, ref reference.Reference, report *contents.DeletionReport) (err error) {
-	forGood := contents.ForGood{Forever: d.forever}
+// send has the server delete some references of a plan, and returns what it has done.
+func (d *deleter) send(one *deletion, some []reference.Reference) (done *contents.DeletionPlan, err error) {
+	agreed := contents.AgreedDeletion{Forever: d.forever, Planned: one.plan.Planned}
+	for _, ref := range some {
+		agreed.References = append(agreed.References, cmp.Or(ref.Digest, ref.Tag))
+	}
 	switch {
 	case d.dryRun:
-		return nil
 	case one.query.Of == contents.OfHistory:
-		_, err = cli.Run(d.cmd, contents.DeleteHistory, contents.InRepository{Repository: ref.Repository})
-		return err
+		_, err = cli.Run(d.cmd, contents.DeleteHistory, contents.InRepository{Repository: one.repository})
 	case one.query.Of == contents.OfRepository:
-		_, err = cli.Run(d.cmd, contents.DeleteRepository, contents.DeleteRepositoryInput{Repository: ref.Repository, ForGood: forGood})
-		return err
+		_, err = cli.Run(d.cmd, contents.DeleteRepository, contents.DeleteRepositoryInput{Repository: one.repository, Forever: d.forever})
+	default:
+		return cli.RunLong(d.cmd, contents.RunDeletion, contents.RunDeletionInput{Repository: one.repository, Body: agreed})
 	}
-	in := contents.DeleteAndReportInput{Repository: ref.Repository, Reference: cmp.Or(ref.Digest, ref.Tag), Planned: one.plan.Planned, ForGood: forGood}
-	done, err := cli.Run(d.cmd, contents.DeleteAndReport, in)
-	if err == nil {
-		report.Add(*done)
-	}
-	return err
+	return &contents.DeletionPlan{DeletionReport: one.plan.DeletionReport, References: agreed.References}, err
 }

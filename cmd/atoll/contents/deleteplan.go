@@ -39,15 +39,15 @@ type deletion struct {
 	fault error
 }
 
-// references returns what to delete, in order.
-func (one *deletion) references() (all []reference.Reference) {
-	if one.plan == nil {
+// referencesOf returns what a plan deletes, in order.
+func (one *deletion) referencesOf(plan *contents.DeletionPlan) (all []reference.Reference) {
+	if plan == nil {
 		return nil
 	}
 	if one.query.Of != contents.OfImages {
 		return []reference.Reference{{Repository: one.repository}}
 	}
-	for _, name := range one.plan.References {
+	for _, name := range plan.References {
 		all = append(all, referenceIn(one.repository, name))
 	}
 	return all
@@ -147,7 +147,7 @@ func (d *deleter) planAll(wishes []wish) (all []*deletion, _ error) {
 		for _, w := range one.wishes {
 			matches[w.pattern] = matches[w.pattern] || one.has(w)
 		}
-		d.noteImmutable(one)
+		d.noteLeftOut(one)
 	}
 	for _, w := range wishes {
 		if w.pattern != "" && !matches[w.pattern] {
@@ -182,11 +182,15 @@ func (d *deleter) queryOf(wishes []wish) contents.DeletionQuery {
 	return query
 }
 
-func (d *deleter) noteImmutable(one *deletion) {
+func (d *deleter) noteLeftOut(one *deletion) {
 	if one.plan == nil {
 		return
 	}
 	for _, tag := range one.plan.Immutable {
 		fmt.Fprintf(d.cmd.ErrOrStderr(), "tag %s:%s is immutable, and stays\n", one.repository, tag)
+	}
+	for _, tag := range one.plan.Pinned {
+		fmt.Fprintf(d.cmd.ErrOrStderr(), "the images of the deleted tag %s:%s stay, since one is pulled by its digest: name the tag itself to delete them\n",
+			one.repository, tag)
 	}
 }

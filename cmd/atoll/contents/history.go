@@ -148,7 +148,7 @@ func newImageRestoreCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "restore IMAGE",
 		Aliases: []string{"undelete", "undo"},
-		Short:   "Bring back a deleted image by its digest, without a tag",
+		Short:   "Bring back a deleted image by its digest, without its own tags",
 		Args:    cobra.ExactArgs(1),
 		Example: "  atoll image restore team/app@5a1c6bd7f3b0",
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -64,7 +64,8 @@ say. With --json, that includes the README and a chart's values.`,
 	return cli.WithJSON(cmd)
 }
 
-// imageOfTag returns the digest that a tag points at. For a deletion for good, a deleted tag stands for its last image.
+// imageOfTag returns the digest that a tag points at. For a deletion for good, a deleted tag stands for its last image if that is
+// deleted too. One that can be pulled may be wanted under another name, so there is then no digest, and the tag's own deletion decides.
 func (d *deleter) imageOfTag(ref reference.Reference) (string, error) {
 	image, err := cli.Run(d.cmd, contents.GetImage, contents.GetImageInput{Repository: ref.Repository, Reference: ref.Tag})
 	if err == nil {
@@ -77,7 +78,12 @@ func (d *deleter) imageOfTag(ref reference.Reference) (string, error) {
 	if historyErr != nil || len(history.Items) == 0 || history.Items[0].Previous == "" {
 		return "", err
 	}
-	return history.Items[0].Previous, nil
+	last := history.Items[0].Previous
+	_, err = cli.Run(d.cmd, contents.GetImage, contents.GetImageInput{Repository: ref.Repository, Reference: last})
+	if api.StatusOf(err) == http.StatusNotFound {
+		return last, nil
+	}
+	return "", err
 }
 
 func newImageDeleteCommand() *cobra.Command {

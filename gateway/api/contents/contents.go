@@ -103,6 +103,7 @@ func (cfg RoutesConfig) Register(a *api.API) {
 	DeleteImage.Handle(g, c.deleteImage)
 	DeleteAndReport.Handle(g, c.deleteAndReport)
 	PlanDeletion.HandlePointer(g, g.Searching(c.planDeletion))
+	RunDeletion.HandlePointer(g, c.runDeletion)
 	ListManifests.Handle(g, c.listManifests)
 	ListUntaggedImages.Handle(g, c.listUntagged)
 	ListDeletedImages.Handle(g, c.listDeleted)

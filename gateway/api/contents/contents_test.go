@@ -35,6 +35,7 @@ func TestRights(t *testing.T) {
 	}
 	asked := map[string]bool{ // These have tests of their own.
 		"/repositories": true, "/search": true, "/name": true, "/usage": true, "/usage/below": true, "/usage/untagged": true, "/deletion/plan": true,
+		"/deletion": true,
 	}
 	for _, test := range []struct {
 		name       string

@@ -45,6 +45,26 @@ func (f ForGood) deletion(repository string) *audit.AuditRecord {
 	return what
 }
 
+// deletionOf is deletion for a tag or digest.
+func (f ForGood) deletionOf(repository, name string) *audit.AuditRecord {
+	what := f.deletion(repository)
+	if reference.ValidTag(name) {
+		what.Tags = []string{name}
+	} else {
+		what.Digest = name
+	}
+	return what
+}
+
+func checkReferences(names ...string) error {
+	for _, name := range names {
+		if !reference.ValidTag(name) && reference.CheckDigest(name) != nil {
+			return api.Invalid("%.140q is neither a tag nor a digest", name)
+		}
+	}
+	return nil
+}
+
 // DeleteTagInput is the input of DeleteTag.
 type DeleteTagInput struct {
 	Repository string `query:"repository" required:"true" maxLength:"255" doc:"The repository's name." example:"team/app"`
@@ -81,7 +101,6 @@ func (c *Contents) deleteImage(ctx context.Context, in *DeleteImageInput) (struc
 type DeleteAndReportInput struct {
 	Repository string `query:"repository" required:"true" maxLength:"255" doc:"The repository's name." example:"team/app"`
 	Reference  string `query:"reference" required:"true" maxLength:"255" doc:"A tag or a digest."`
-	Planned    int64  `query:"planned" doc:"From the answer of planDeletion. Nothing is deleted if that would take a tag or an image that was pushed after the plan."`
 	OnlyIf
 	ForGood
 }
@@ -91,22 +110,56 @@ func (c *Contents) deleteAndReport(ctx context.Context, in *DeleteAndReportInput
 	if err != nil {
 		return DeletionReport{}, err
 	}
-	what := in.deletion(in.Repository)
-	switch {
-	case reference.ValidTag(in.Reference):
-		what.Tags = []string{in.Reference}
-	case reference.CheckDigest(in.Reference) == nil:
-		what.Digest = in.Reference
-	default:
-		return DeletionReport{}, api.Invalid("this is neither a tag nor a digest")
+	if err := checkReferences(in.Reference); err != nil {
+		return DeletionReport{}, err
 	}
-	done, err := c.store.Delete(ctx, metadata.Deletion{
-		Repository: in.Repository, Reference: in.Reference, Forever: in.Forever, Precondition: wanted, PlannedUnixMs: in.Planned,
-	})
-	if err := c.record(ctx, what, explainListed(err)); err != nil {
+	done, err := c.store.Delete(ctx, metadata.Deletion{Repository: in.Repository, Reference: in.Reference, Forever: in.Forever, Precondition: wanted})
+	if err := c.record(ctx, in.deletionOf(in.Repository, in.Reference), explainListed(err)); err != nil {
 		return DeletionReport{}, err
 	}
 	return reportOf(done), nil
+}
+
+// MaxDeletedAtOnce is how many references RunDeletion takes.
+const MaxDeletedAtOnce = 1000
+
+// RunDeletionInput is the input of RunDeletion.
+type RunDeletionInput struct {
+	Repository string `query:"repository" required:"true" maxLength:"255" doc:"The repository's name." example:"team/app"`
+	Body       AgreedDeletion
+}
+
+// AgreedDeletion is a plan that is to be carried out.
+type AgreedDeletion struct {
+	References []string `json:"references" minItems:"1" maxItems:"1000" doc:"From the plan, in its order. Give further ones to further requests."`
+	Forever    bool     `json:"forever,omitempty" doc:"As in the plan's query."`
+	Planned    int64    `json:"planned" doc:"From the plan. Nothing is deleted if that would take a tag or an image that was pushed after it."`
+}
+
+// runDeletion writes one audit record for each reference, as if each had a request of its own.
+func (c *Contents) runDeletion(ctx context.Context, in *RunDeletionInput) (*DeletionPlan, error) {
+	if err := checkReferences(in.Body.References...); err != nil {
+		return nil, err
+	}
+	query := metadata.DeletionQuery{Repository: in.Repository, References: in.Body.References, Forever: in.Body.Forever}
+	done, err := c.store.DeleteAll(ctx, query, in.Body.Planned)
+	results := map[string]error{}
+	for _, name := range query.References {
+		results[name] = err
+	}
+	for _, refused := range done.Refused {
+		results[refused.Reference] = refused.Err
+	}
+	for _, name := range done.References {
+		results[name] = nil
+	}
+	for _, name := range query.References {
+		_ = c.record(ctx, ForGood{query.Forever}.deletionOf(in.Repository, name), results[name]) // It returns that result.
+	}
+	if err != nil {
+		return nil, err
+	}
+	return planOf(done)
 }
 
 // DeleteRepositoryInput is the input of DeleteRepository.

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
@@ -29,21 +28,22 @@ type PlanDeletionInput struct {
 
 // DeletionQuery names what is to be deleted in a repository.
 type DeletionQuery struct {
-	Of         string   `json:"of" enum:"images,repository,history" doc:"The references and patterns, as by deleteAndReport; the whole repository; or its deleted images."`
+	Of         string   `json:"of" enum:"images,repository,history" doc:"The references and patterns, as by runDeletion; the whole repository; or its deleted images."`
 	References []string `json:"references,omitempty" maxItems:"10000" doc:"Tags and digests."`
 	Patterns   []string `json:"patterns,omitempty" maxItems:"100" doc:"Digests, and tags with * and ?, which need not match anything. They leave out immutable tags, and signatures unless they begin with sha256-."`
 	Forever    bool     `json:"forever,omitempty" doc:"As in deleteAndReport. Patterns then match deleted tags too."`
 }
 
-// DeletionPlan is what some deletions would do together.
+// DeletionPlan is what some deletions do together.
 type DeletionPlan struct {
 	DeletionReport
 	MoreTags   bool               `json:"more_tags,omitempty" doc:"The repository has more tags than are listed."`
-	References []string           `json:"references" doc:"What to give to deleteAndReport, in this order."`
+	References []string           `json:"references" doc:"What goes, in this order."`
 	Refused    []RefusedReference `json:"refused" doc:"The references that can't be deleted."`
 	Unmatched  []string           `json:"unmatched" doc:"The patterns that match nothing."`
 	Immutable  []string           `json:"immutable" doc:"The tags that patterns have left out."`
-	Planned    int64              `json:"planned" doc:"For the parameter of deleteAndReport."`
+	Pinned     []string           `json:"pinned" doc:"The deleted tags that patterns have left out, since somebody pulls an image of theirs by its digest."`
+	Planned    int64              `json:"planned" doc:"For runDeletion."`
 }
 
 // RefusedReference is a tag or digest with the error that its deletion would get.
@@ -63,17 +63,12 @@ func (q DeletionQuery) check() error {
 	if named := len(q.References) + len(q.Patterns); (named > 0) != (q.Of == OfImages) {
 		return api.Invalid("a deletion of images needs references or patterns, and any other takes none")
 	}
-	for _, name := range q.References {
-		if !reference.ValidTag(name) && reference.CheckDigest(name) != nil {
-			return api.Invalid("%.140q is neither a tag nor a digest", name)
-		}
-	}
 	for _, pattern := range q.Patterns {
 		if len(pattern) > policy.MaxPatternBytes || pattern == "" || strings.ContainsRune(pattern, 0) {
 			return api.Invalid("%.140q is no pattern: write a tag with * and ?, or a digest", pattern)
 		}
 	}
-	return nil
+	return checkReferences(q.References...)
 }
 
 // planDeletion needs only the permission to pull, since a pattern may match nothing in a repository in which its author can't delete.
@@ -90,9 +85,12 @@ func (c *Contents) planDeletion(ctx context.Context, in *PlanDeletionInput) (*De
 		return nil, err
 	}
 	if denied := c.api.CheckRights(ctx, in.Repository, policy.Delete); denied != nil {
-		allowed := plan.References
-		plan = &metadata.DeletionPlan{Refused: plan.Refused, Unmatched: plan.Unmatched, Immutable: plan.Immutable}
-		for _, name := range allowed {
+		names := plan.References
+		for _, refused := range plan.Refused { // Their own reasons may tell of other repositories.
+			names = append(names, refused.Reference)
+		}
+		plan = &metadata.DeletionPlan{Unmatched: plan.Unmatched}
+		for _, name := range names {
 			plan.Refused = append(plan.Refused, metadata.RefusedReference{Reference: name, Err: denied})
 		}
 	}
@@ -116,10 +114,10 @@ func (c *Contents) planRepositoryDeletion(ctx context.Context, in *PlanDeletionI
 func planOf(plan *metadata.DeletionPlan) (*DeletionPlan, error) {
 	answer := &DeletionPlan{
 		DeletionReport: reportOf(plan), MoreTags: plan.MoreTags, References: orNone(plan.References), Refused: []RefusedReference{},
-		Unmatched: orNone(plan.Unmatched), Immutable: orNone(plan.Immutable), Planned: plan.ClockUnixMs,
+		Unmatched: orNone(plan.Unmatched), Immutable: orNone(plan.Immutable), Pinned: orNone(plan.Pinned), Planned: plan.ClockUnixMs,
 	}
 	for _, refused := range plan.Refused {
-		told := api.ErrorOf(explainListed(refused.Err))
+		told := api.ErrorOf(explain(explainListed(refused.Err)))
 		if told == nil {
 			return nil, refused.Err
 		}
@@ -188,7 +186,7 @@ func (r DeletionReport) OtherTags(named ...string) []string {
 	for _, name := range named {
 		isNamed[name] = true
 	}
-	return slices.DeleteFunc(slices.Sorted(slices.Values(r.Tags)), func(tag string) bool { return isNamed[tag] })
+	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(r.Tags))), func(tag string) bool { return isNamed[tag] })
 }
 
 // Lines tell people of the tags that go beside the named ones, and of what stays.

@@ -24,6 +24,7 @@ func TestPlanOfADeletionKnowsItsCaller(t *testing.T) {
 		{user("ann"), `{"of": "images", "references": ["v1", "none"]}`, "200 [v1] [404]"},
 		{robot("ci"), `{"of": "images", "patterns": ["v*"], "forever": true}`, "200 [v1 v2] []"},
 		{user("bob"), `{"of": "images", "patterns": ["v*"]}`, "200 [] [403 403]"},
+		{user("bob"), `{"of": "images", "references": ["none"]}`, "200 [] [403]"},
 		{user("eve"), `{"of": "images", "references": ["v1"]}`, "403 [] []"},
 		{user("ann"), `{"of": "repository"}`, "200 [v1 v2] []"},
 		{robot("ci"), `{"of": "repository"}`, "403 [] []"},

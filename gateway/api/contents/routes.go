@@ -37,6 +37,9 @@ var (
 	PlanDeletion = api.Op[PlanDeletionInput, DeletionPlan]{ID: "planDeletion", Method: "POST", Path: "/deletion/plan", Needs: api.NeedsRights,
 		On: api.May(policy.Pull, "repository"), Audit: api.NoAudit,
 		Summary: "What your deletions in a repository would take together, what would stay, and which would be refused. It changes nothing."}
+	RunDeletion = api.Op[RunDeletionInput, DeletionPlan]{ID: "runDeletion", Method: "POST", Path: "/deletion", Needs: api.NeedsRights,
+		On: api.May(policy.Delete, "repository"), Audit: audit.EventDelete,
+		Summary: "Delete the tags and images of a plan together, and say what has gone. If it fails after some of them, repeat it."}
 	ListUntaggedImages = api.Op[ListImagesInput, api.List[UntaggedImage]]{ID: "listUntaggedImages", Method: "GET", Path: "/images/untagged",
 		Needs: api.NeedsRights, On: api.May(policy.Pull, "repository"),
 		Summary: "Images that no tag names, no index lists, and no subject keeps. A page may be short, and yet have a next one."}

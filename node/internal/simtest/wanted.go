@@ -16,7 +16,7 @@ import (
 // what they have done, and nothing of how atoll groups manifests. No other step touches their repositories.
 
 var wantingKinds = []kind{
-	{name: "promote a platform, and delete its build", weight: 3, take: (*step).promotePlatform, routes: []string{contents.PlanDeletion.ID}},
+	{name: "promote a platform, and delete its build", weight: 3, take: (*step).promotePlatform, routes: []string{contents.PlanDeletion.ID, contents.RunDeletion.ID}},
 	{name: "pin a platform, and delete a build that lists it", weight: 2, take: (*step).pinPlatform},
 	{name: "pin a build that a rule takes", weight: 2, take: (*step).pinBuild},
 	{name: "pin an image whose tag moves on", weight: 1, take: (*step).pinStable},
@@ -118,9 +118,13 @@ func (s *step) pinPlatform() {
 // clearAway deletes a build for good. The answer must have the tags of the plan, among them those of both platforms.
 func (s *step) clearAway(c registryClient, build string, release *image) {
 	by, reference := caller{c.at, c.login}, s.dice.oneOf(build, release.digest)
-	planned, planErr := s.planDeletion(by, c.repository, reference)
-	report, err := s.world.call(by, contents.DeleteAndReport, contents.DeleteAndReportInput{Repository: c.repository, Reference: reference, Forever: true})
-	if planErr != nil || err != nil || !s.hasNoFault() || c.at.site != s.primary {
+	planned, err := s.planDeletion(by, c.repository, reference)
+	if err != nil {
+		return
+	}
+	agreed := contents.AgreedDeletion{References: []string{reference}, Forever: true, Planned: planned.Planned}
+	report, err := s.world.call(by, contents.RunDeletion, contents.RunDeletionInput{Repository: c.repository, Body: agreed})
+	if err != nil || !s.hasNoFault() || c.at.site != s.primary {
 		return
 	}
 	s.judgeCleared(build, release, planned, report)
@@ -131,7 +135,7 @@ func (s *step) planDeletion(by caller, repository, reference string) (*contents.
 	return s.world.call(by, contents.PlanDeletion, contents.PlanDeletionInput{Repository: repository, Body: query})
 }
 
-func (s *step) judgeCleared(build string, release *image, plan *contents.DeletionPlan, report *contents.DeletionReport) {
+func (s *step) judgeCleared(build string, release *image, plan, report *contents.DeletionPlan) {
 	tags := []string{build}
 	for _, part := range those(release.parts, func(part *image) bool { return part.isPlatform && release.tagsPlatforms }) {
 		tags = append(tags, platformTag(build, part))
