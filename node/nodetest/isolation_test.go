@@ -53,7 +53,8 @@ type probe struct {
 }
 
 func (p probe) reads() bool {
-	return strings.HasPrefix(p.request, "GET ") || strings.HasPrefix(p.request, "HEAD ") || p.request == "POST /why"
+	begins := func(prefix string) bool { return strings.HasPrefix(p.request, prefix) }
+	return begins("GET ") || begins("HEAD ") || begins("POST /deletion/plan?") || p.request == "POST /why"
 }
 
 // readsData reports whether the probe reads from the registry or the API, and is not for operators alone.
