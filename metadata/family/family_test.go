@@ -139,3 +139,12 @@ func TestLaterIndexIsNoJobOfAnEarlierOne(t *testing.T) {
 		t.Errorf("it is merged by %v: %v", found.MergedBy, err)
 	}
 }
+
+func TestAttestationsAreNoPlatforms(t *testing.T) {
+	stated := ReadPlatforms([]byte(`{"manifests": [{"digest": "image", "platform": {"os": "linux", "architecture": "amd64"}}, {"digest": "bare"},
+		{"digest": "provenance", "platform": {"os": "unknown", "architecture": "unknown"}},
+		{"digest": "sbom", "platform": {"os": "linux", "architecture": "unknown"}}]}`))
+	if len(stated) != 1 || len(stated["image"]) != 1 {
+		t.Errorf("the index states %v, want only the platform of its image", stated)
+	}
+}

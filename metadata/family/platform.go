@@ -36,7 +36,7 @@ func ReadPlatforms(content []byte) Platforms {
 	_ = json.Unmarshal(content, &index) // The registry has checked the JSON when it was pushed.
 	stated := Platforms{}
 	for _, entry := range index.Manifests {
-		if entry.Platform.OS != "" && entry.Platform.OS != "unknown" {
+		if entry.Platform.OS != "" && entry.Platform.OS != "unknown" && entry.Platform.Architecture != "unknown" {
 			stated[entry.Digest] = append(stated[entry.Digest], entry.Platform.normal())
 		}
 	}
