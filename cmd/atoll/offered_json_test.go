@@ -18,6 +18,7 @@ import (
 	checkcommand "github.com/atollregistry/atoll/cmd/atoll/internal/check"
 	projectcommands "github.com/atollregistry/atoll/cmd/atoll/internal/projects"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/pull"
+	rulecommands "github.com/atollregistry/atoll/cmd/atoll/internal/rules"
 	"github.com/atollregistry/atoll/cmd/bench"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/addresses"
@@ -242,6 +243,15 @@ func printedJSONs(policyFile string) []printedJSON {
 		{"atoll running reporter remove", nil, running.Reporter{}},
 		{"atoll upstream waiting", []string{}, []upstreams.SightedImage{}},
 		{"atoll upstream withdrawn", []string{}, []upstreams.SightedImage{}},
+		{"atoll gate add", nil, rulecommands.Change{}},
+		{"atoll gate remove", nil, rulecommands.Change{}},
+		{"atoll immutable add", nil, rulecommands.Change{}},
+		{"atoll immutable remove", nil, rulecommands.Change{}},
+		{"atoll retention add", nil, rulecommands.Change{}},
+		{"atoll retention remove", nil, rulecommands.Change{}},
+		{"atoll immutable list", []string{}, []rulecommands.Rule{}},
+		{"atoll retention list", []string{}, []rulecommands.Rule{}},
+		{"atoll why", nil, access.WhyAnswer{}},
 	}
 }
 
