@@ -81,16 +81,6 @@ func (c *commandTx) pruneTag(judge pruneJudge, target *proto.Target) error {
 	return c.dropRunningSignature(judge.GetRepository(), target.GetTag(), target.GetDigest())
 }
 
-// takesWithImage reports whether the command deletes a tag as a member of some image, and not for its own sake.
-func (c *commandTx) takesWithImage(tag string) bool {
-	prune := c.command.GetPrune()
-	if prune == nil || tag == "" {
-		return false
-	}
-	isOfPlatform := func(target *proto.Target) bool { return target.GetTag() == tag && target.GetOfPlatform() }
-	return prune.GetBasis() == nil || slices.ContainsFunc(prune.GetTargets(), isOfPlatform)
-}
-
 // checkBasis refuses what rules have decided that are no longer in force.
 func (c *commandTx) checkBasis(repository string, basis *proto.RetentionBasis) error {
 	settings, err := c.settings()

@@ -3,6 +3,7 @@ package metadata
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"github.com/atollregistry/atoll/proto"
 )
@@ -23,6 +24,16 @@ const (
 
 // detailWithImage marks the deletion of a tag that has gone with its image. It is no cause, since standbys of level 6 know no further ones.
 const detailWithImage = "with the image that it belongs to"
+
+// takesWithImage reports whether the command deletes a tag as a member of some image, and not for its own sake.
+func (c *commandTx) takesWithImage(tag string) bool {
+	prune := c.command.GetPrune()
+	if prune == nil || tag == "" {
+		return false
+	}
+	isOfPlatform := func(target *proto.Target) bool { return target.GetTag() == tag && target.GetOfPlatform() }
+	return prune.GetBasis() == nil || slices.ContainsFunc(prune.GetTargets(), isOfPlatform)
+}
 
 // recordChange records a change. The caller has set its action, names and digests.
 func (c *commandTx) recordChange(what *proto.Change) error {
