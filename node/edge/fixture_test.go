@@ -61,6 +61,7 @@ func (f *fixture) start() {
 	f.process.metrics = newMetrics(&f.process.session)
 	f.ended = make(chan error, 1)
 	f.stop = loop.Start(f.Context(), func(ctx context.Context) { f.ended <- f.process.work(ctx) })
+	f.Cleanup(synctest.Wait) // The cache does not wait for its last look at the disk, which creates its folder again.
 	f.Cleanup(f.stop)
 	synctest.Wait()
 }
