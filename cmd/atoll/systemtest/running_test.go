@@ -63,7 +63,7 @@ func TestRunningImageOutlivesAllRules(t *testing.T) {
 	secret := c.operate("robot", "add", "host", "--push=shop/**")
 	must(t, os.WriteFile(folder+"/secret", []byte(secret), 0o600))
 	must(t, os.WriteFile(folder+"/policy", []byte(`{rules: [{repositories: ["shop/**"], subjects: ["robot:host"], rights: [report]}],
-  retention: [{repositories: [shop/web], keep: {newest: 1}}]}`), 0o600))
+  retention: [{repositories: [shop/web], keep: {newest: 1}, untagged-after: 5s}]}`), 0o600))
 	c.operate("policy", "set", folder+"/policy")
 	c.operate("settings", "set", "usage.uncounted", "robot:host") // So only the report can make an image count as used.
 	c.operate("settings", "set", "inventory", "true")
