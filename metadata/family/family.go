@@ -1,7 +1,7 @@
 // Package family says what belongs to an image. Deletion, undo and retention all ask it.
 //
-// An image is an index with the manifests that it lists, and with the indexes that the jobs of its build have left: those that came
-// before it and list nothing else. That is structure, and no name changes it. Package attachment adds the signatures.
+// An image is an index with the manifests that it lists, and with the indexes that the jobs of its build have left: those that list
+// nothing else, and came before it or have a tag of its platform. Package attachment adds the signatures.
 //
 // A manifest can belong to an index and still be a release of its own, which somebody has published or runs. It then never goes
 // with the index. Two things make it one:
@@ -64,7 +64,7 @@ type Repository interface {
 type Membership struct {
 	// ListedBy are the indexes that list it.
 	ListedBy []string
-	// MergedBy are the later indexes that list all that it lists, as a release does with the index of a job.
+	// MergedBy are the indexes that list all that it lists, as a release does with the index of a job.
 	MergedBy []string
 	// PlatformTags has the tags of its platform, present or former, each with the indexes that it is named after.
 	PlatformTags map[string][]string
@@ -120,13 +120,29 @@ func mergingIndexes(r Repository, job *Manifest) (merging []string, _ error) {
 
 // merges reports whether an index has taken the place of a job's. Of two with the same entries, only one with a name can.
 func merges(index, job *Manifest) bool {
-	if index.Digest == job.Digest || job.Pushed.After(index.Pushed) {
+	if index.Digest == job.Digest {
+		return false
+	}
+	if job.Pushed.After(index.Pushed) && !hasPlatformTagOf(index, job) {
 		return false
 	}
 	if len(index.Parts) <= len(job.Parts) && len(index.Tags)+len(index.FormerTags) == 0 {
 		return false
 	}
 	return !slices.ContainsFunc(job.Parts, func(part string) bool { return !slices.Contains(index.Parts, part) })
+}
+
+// hasPlatformTagOf tells the index of a job from a later selection of platforms. Imports and mirrors copy 1.2 before 1.2-arm64.
+func hasPlatformTagOf(index, job *Manifest) bool {
+	names := index.names()
+	for _, tag := range job.names() {
+		for name, words := range splits(tag) {
+			if slices.Contains(names, name) && spellsAny(words, platformsIn(index, job)) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // sortTags tells the tags of a manifest's platform from its own.

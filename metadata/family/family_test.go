@@ -132,11 +132,13 @@ func TestMembership(t *testing.T) {
 	}
 }
 
-func TestLaterIndexIsNoJobOfAnEarlierOne(t *testing.T) {
+func TestLaterIndexIsAJobOnlyWithThePlatformsTag(t *testing.T) {
 	t.Parallel()
-	all := parseManifests("I 1 +amd64 +arm64; J +amd64")
-	if found, err := MembershipOf(all, all[1]); len(found.MergedBy) > 0 || err != nil {
-		t.Errorf("it is merged by %v: %v", found.MergedBy, err)
+	for later, want := range map[string]string{"J": "[]", "J prod": "[]", "J 1-arm64": "[]", "J 1-amd64": "[I]", "J ~1-amd64": "[I]"} {
+		all := parseManifests("I 1 +amd64 +arm64; " + later + " +amd64")
+		if found, err := MembershipOf(all, all[1]); fmt.Sprint(found.MergedBy) != want || err != nil {
+			t.Errorf("%s is merged by %v, want %s: %v", later, found.MergedBy, want, err)
+		}
 	}
 }
 
