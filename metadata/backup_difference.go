@@ -1,8 +1,10 @@
 package metadata
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/atollregistry/atoll/metadata/internal/state"
@@ -13,7 +15,8 @@ import (
 // their upstreams fill them.
 type Difference struct {
 	// Tags has those that the cluster lacks, and those that point at another manifest there.
-	Tags      []Lacking
+	Tags []Lacking
+	// Manifests are in the order of their pushes instead, by which package family knows the indexes of a build's jobs.
 	Manifests []Lacking
 	// Blobs has only those of unfinished pushes: no manifest has referred to them, and their grace is not over.
 	Blobs []Lacking
@@ -26,6 +29,8 @@ type Lacking struct {
 	Tag, Current string
 	// CurrentUnixMs is when the tag was last pushed in the cluster.
 	CurrentUnixMs int64
+
+	pushedUnixMs int64
 }
 
 // Difference compares the archive with a cluster's state, which is at least as new as the call. Error: ErrUnavailable.
@@ -43,13 +48,15 @@ func (a *Archive) Difference(ctx context.Context, cluster *Store) (*Difference, 
 		})
 	}
 	d, collected := &Difference{}, cluster.Cutoff(cluster.cfg.Now(), cluster.Ages().Grace)
-	return d, errors.Join(
+	err := errors.Join(
 		each(bucketTags, d.compareTag),
 		each(bucketManifests, d.compareManifest),
 		each(bucketLinks, func(there view, repository, digest string, value []byte) error {
 			return d.compareLink(there, repository, digest, value, collected)
 		}),
 	)
+	slices.SortStableFunc(d.Manifests, func(a, b Lacking) int { return cmp.Compare(a.pushedUnixMs, b.pushedUnixMs) })
+	return d, err
 }
 
 func (d *Difference) compareTag(there view, repository, tag string, value []byte) error {
@@ -67,12 +74,17 @@ func (d *Difference) compareTag(there view, repository, tag string, value []byte
 	return err
 }
 
-func (d *Difference) compareManifest(there view, repository, digest string, _ []byte) error {
-	found, err := there.Has(bucketManifests, keyOf(repository, digest))
-	if err == nil && !found {
-		d.Manifests = append(d.Manifests, Lacking{Repository: repository, Digest: digest})
+func (d *Difference) compareManifest(there view, repository, digest string, value []byte) error {
+	var own proto.Manifest
+	key := keyOf(repository, digest)
+	if found, err := there.Has(bucketManifests, key); err != nil || found {
+		return err
 	}
-	return err
+	if err := state.Decode(bucketManifests, key, value, &own); err != nil {
+		return err
+	}
+	d.Manifests = append(d.Manifests, Lacking{Repository: repository, Digest: digest, pushedUnixMs: own.GetCreatedUnixMs()})
+	return nil
 }
 
 // compareLink leaves out a link that has been unreferenced since before collected.

@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -82,14 +83,33 @@ func (r *rescuer) rescueKinds(ctx context.Context, kinds []string, last bool) er
 		belongsInLastPass := record.GetRemoved() && slices.Contains(lastKinds, record.GetKey().GetKind())
 		return r.leavesOut(record) || belongsInLastPass != last
 	}
-	return r.eachStranded(kinds, func(records []*proto.StrandedRecord) error {
-		for some := range slices.Chunk(slices.DeleteFunc(records, waits), rescuedAtOnce) {
-			if err := r.rescueAll(ctx, some); err != nil {
-				return err
-			}
+	for _, kind := range kinds {
+		if err := r.rescueKind(ctx, kind, waits); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+// rescueKind sends manifests in the order of their pushes, by which the primary knows the indexes of a build's jobs from later ones.
+func (r *rescuer) rescueKind(ctx context.Context, kind string, waits func(*proto.StrandedRecord) bool) error {
+	var records []*proto.StrandedRecord
+	err := r.eachStranded([]string{kind}, func(page []*proto.StrandedRecord) error {
+		records = append(records, slices.DeleteFunc(page, waits)...)
 		return nil
 	})
+	if err != nil {
+		return err
+	}
+	if kind == kindManifests {
+		slices.SortStableFunc(records, func(a, b *proto.StrandedRecord) int { return cmp.Compare(a.GetImageUnixMs(), b.GetImageUnixMs()) })
+	}
+	for some := range slices.Chunk(records, rescuedAtOnce) {
+		if err := r.rescueAll(ctx, some); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (r *rescuer) conclude(ctx context.Context) error {

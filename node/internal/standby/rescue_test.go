@@ -78,6 +78,30 @@ func (c *cluster) serves(repository string, image v1.Descriptor) bool {
 	return err == nil
 }
 
+func TestRescueKeepsTheJobsOfABuildWithTheirRelease(t *testing.T) {
+	run(t, func(w *world) {
+		w.pair()
+		var release v1.Descriptor
+		w.failOver(func() {
+			var platforms []v1.Descriptor
+			for _, name := range []string{"amd64", "arm64", "ppc64le", "riscv64", "s390x"} {
+				platforms = append(platforms, w.main.Image("app", name))
+				w.main.Index("app", platforms[len(platforms)-1])
+				time.Sleep(time.Second)
+			}
+			release = w.main.Index("app", platforms...)
+		})
+		w.rescue(w.main, standbys.RescueOptions{})
+		time.Sleep(2 * time.Hour)
+		query := metadata.DeletionQuery{Repository: "app", References: []string{release.Digest.String()}, Patterns: []string{"*"}, Forever: true}
+		plan, err := w.second.Store.PlanDeletion(w.Context(), query)
+		w.second.Must(err)
+		if len(plan.Spared) > 0 || len(plan.Manifests) != 11 {
+			t.Errorf("%d manifests go with the release, want 11, and these stay: %v", len(plan.Manifests), plan.Spared)
+		}
+	})
+}
+
 func TestRescueBringsImagesWithTheirRestrictions(t *testing.T) {
 	for name, before := range map[string]func(*world){"fenced": func(*world) {}, "following": (*world).followByForce, "failed back": (*world).failBack} {
 		t.Run(name, func(t *testing.T) {
