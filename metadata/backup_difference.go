@@ -30,7 +30,9 @@ type Lacking struct {
 	// CurrentUnixMs is when the tag was last pushed in the cluster.
 	CurrentUnixMs int64
 
+	// These order the manifests. Within one millisecond, the index with fewer parts goes first.
 	pushedUnixMs int64
+	parts        int
 }
 
 // Difference compares the archive with a cluster's state, which is at least as new as the call. Error: ErrUnavailable.
@@ -55,7 +57,9 @@ func (a *Archive) Difference(ctx context.Context, cluster *Store) (*Difference, 
 			return d.compareLink(there, repository, digest, value, collected)
 		}),
 	)
-	slices.SortStableFunc(d.Manifests, func(a, b Lacking) int { return cmp.Compare(a.pushedUnixMs, b.pushedUnixMs) })
+	slices.SortStableFunc(d.Manifests, func(a, b Lacking) int {
+		return cmp.Or(cmp.Compare(a.pushedUnixMs, b.pushedUnixMs), cmp.Compare(a.parts, b.parts))
+	})
 	return d, err
 }
 
@@ -83,7 +87,7 @@ func (d *Difference) compareManifest(there view, repository, digest string, valu
 	if err := state.Decode(bucketManifests, key, value, &own); err != nil {
 		return err
 	}
-	d.Manifests = append(d.Manifests, Lacking{Repository: repository, Digest: digest, pushedUnixMs: own.GetCreatedUnixMs()})
+	d.Manifests = append(d.Manifests, Lacking{Repository: repository, Digest: digest, pushedUnixMs: own.GetCreatedUnixMs(), parts: len(own.GetManifests())})
 	return nil
 }
 

@@ -92,6 +92,7 @@ func (r *rescuer) rescueKinds(ctx context.Context, kinds []string, last bool) er
 }
 
 // rescueKind sends manifests in the order of their pushes, by which the primary knows the indexes of a build's jobs from later ones.
+// Within one millisecond, the shorter list goes first.
 func (r *rescuer) rescueKind(ctx context.Context, kind string, waits func(*proto.StrandedRecord) bool) error {
 	var records []*proto.StrandedRecord
 	err := r.eachStranded([]string{kind}, func(page []*proto.StrandedRecord) error {
@@ -102,7 +103,9 @@ func (r *rescuer) rescueKind(ctx context.Context, kind string, waits func(*proto
 		return err
 	}
 	if kind == kindManifests {
-		slices.SortStableFunc(records, func(a, b *proto.StrandedRecord) int { return cmp.Compare(a.GetImageUnixMs(), b.GetImageUnixMs()) })
+		slices.SortStableFunc(records, func(a, b *proto.StrandedRecord) int {
+			return cmp.Or(cmp.Compare(a.GetImageUnixMs(), b.GetImageUnixMs()), cmp.Compare(len(a.GetKeeps()), len(b.GetKeeps())))
+		})
 	}
 	for some := range slices.Chunk(records, rescuedAtOnce) {
 		if err := r.rescueAll(ctx, some); err != nil {

@@ -86,8 +86,8 @@ func TestRescueKeepsTheJobsOfABuildWithTheirRelease(t *testing.T) {
 			var platforms []v1.Descriptor
 			for _, name := range []string{"amd64", "arm64", "ppc64le", "riscv64", "s390x"} {
 				platforms = append(platforms, w.main.Image("app", name))
+				time.Sleep(time.Second) // The last job and the release come in the same millisecond.
 				w.main.Index("app", platforms[len(platforms)-1])
-				time.Sleep(time.Second)
 			}
 			release = w.main.Index("app", platforms...)
 		})
