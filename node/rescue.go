@@ -48,6 +48,7 @@ func (n *Node) rescueWhenReady(ctx context.Context, discard bool, out io.Writer)
 	if err := p.trail.CheckAudit(); err != nil {
 		return err
 	}
+	p.peers.AskAll(ctx) // A quorum can come before the first heartbeats, by which the rescue knows whose shards it can read.
 	work := &rescue.Rescue{
 		Folder: p.folder, Store: p.store, Blobs: p.blobs, Reachable: p.peers.Reachable, Registry: &p.handler, Log: p.component("rescue"), Out: out,
 	}
