@@ -92,6 +92,8 @@ const (
 	Refusal_REFUSAL_FROZEN Refusal = 440
 	// A manifest of the repository needs the blob.
 	Refusal_REFUSAL_BLOB_IN_USE Refusal = 450
+	// The manifest was deleted for good, and no client pushes it.
+	Refusal_REFUSAL_TOMBSTONE Refusal = 480
 )
 
 // Enum value maps for Refusal.
@@ -135,6 +137,7 @@ var (
 		430: "REFUSAL_AWAITED",
 		440: "REFUSAL_FROZEN",
 		450: "REFUSAL_BLOB_IN_USE",
+		480: "REFUSAL_TOMBSTONE",
 	}
 	Refusal_value = map[string]int32{
 		"REFUSAL_UNSPECIFIED":        0,
@@ -175,6 +178,7 @@ var (
 		"REFUSAL_AWAITED":            430,
 		"REFUSAL_FROZEN":             440,
 		"REFUSAL_BLOB_IN_USE":        450,
+		"REFUSAL_TOMBSTONE":          480,
 	}
 )
 
@@ -277,6 +281,8 @@ const (
 	ChangeAction_CHANGE_ACTION_REPORTER_DELETED ChangeAction = 450
 	// The source in subject has withdrawn the image new_digest. From level 6 on.
 	ChangeAction_CHANGE_ACTION_IMAGE_WITHDRAWN ChangeAction = 460
+	// From level 8 on.
+	ChangeAction_CHANGE_ACTION_TOMBSTONES_LIFTED ChangeAction = 480
 )
 
 // Enum value maps for ChangeAction.
@@ -330,6 +336,7 @@ var (
 		441: "CHANGE_ACTION_CLUSTER_UNFROZEN",
 		450: "CHANGE_ACTION_REPORTER_DELETED",
 		460: "CHANGE_ACTION_IMAGE_WITHDRAWN",
+		480: "CHANGE_ACTION_TOMBSTONES_LIFTED",
 	}
 	ChangeAction_value = map[string]int32{
 		"CHANGE_ACTION_UNSPECIFIED":           0,
@@ -380,6 +387,7 @@ var (
 		"CHANGE_ACTION_CLUSTER_UNFROZEN":      441,
 		"CHANGE_ACTION_REPORTER_DELETED":      450,
 		"CHANGE_ACTION_IMAGE_WITHDRAWN":       460,
+		"CHANGE_ACTION_TOMBSTONES_LIFTED":     480,
 	}
 )
 
@@ -499,6 +507,8 @@ type Command struct {
 	FromPrimary bool `protobuf:"varint,325,opt,name=from_primary,json=fromPrimary,proto3" json:"from_primary,omitempty"`
 	// The upload stores a lost blob again from this source, and links it nowhere. From level 6 on.
 	RefillSource string `protobuf:"bytes,420,opt,name=refill_source,json=refillSource,proto3" json:"refill_source,omitempty"`
+	// The command applies files. From level 8 on.
+	FromFiles bool `protobuf:"varint,482,opt,name=from_files,json=fromFiles,proto3" json:"from_files,omitempty"`
 	// The command repeats another site's removal, and is refused if its record has been written since. From level 6 on.
 	Unchanged *Unchanged `protobuf:"bytes,432,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
 	// Types that are valid to be assigned to Body:
@@ -605,6 +615,8 @@ type Command struct {
 	//	*Command_ReportRunning
 	//	*Command_DeleteReporter
 	//	*Command_NoteSightings
+	//	*Command_PutTombstones
+	//	*Command_LiftTombstones
 	Body          isCommand_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -729,6 +741,13 @@ func (x *Command) GetRefillSource() string {
 		return x.RefillSource
 	}
 	return ""
+}
+
+func (x *Command) GetFromFiles() bool {
+	if x != nil {
+		return x.FromFiles
+	}
+	return false
 }
 
 func (x *Command) GetUnchanged() *Unchanged {
@@ -1663,6 +1682,24 @@ func (x *Command) GetNoteSightings() *NoteSightings {
 	return nil
 }
 
+func (x *Command) GetPutTombstones() *PutTombstones {
+	if x != nil {
+		if x, ok := x.Body.(*Command_PutTombstones); ok {
+			return x.PutTombstones
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetLiftTombstones() *LiftTombstones {
+	if x != nil {
+		if x, ok := x.Body.(*Command_LiftTombstones); ok {
+			return x.LiftTombstones
+		}
+	}
+	return nil
+}
+
 type isCommand_Body interface {
 	isCommand_Body()
 }
@@ -2075,6 +2112,14 @@ type Command_NoteSightings struct {
 	NoteSightings *NoteSightings `protobuf:"bytes,460,opt,name=note_sightings,json=noteSightings,proto3,oneof"`
 }
 
+type Command_PutTombstones struct {
+	PutTombstones *PutTombstones `protobuf:"bytes,480,opt,name=put_tombstones,json=putTombstones,proto3,oneof"`
+}
+
+type Command_LiftTombstones struct {
+	LiftTombstones *LiftTombstones `protobuf:"bytes,481,opt,name=lift_tombstones,json=liftTombstones,proto3,oneof"`
+}
+
 func (*Command_InitCluster) isCommand_Body() {}
 
 func (*Command_PutNode) isCommand_Body() {}
@@ -2278,6 +2323,10 @@ func (*Command_ReportRunning) isCommand_Body() {}
 func (*Command_DeleteReporter) isCommand_Body() {}
 
 func (*Command_NoteSightings) isCommand_Body() {}
+
+func (*Command_PutTombstones) isCommand_Body() {}
+
+func (*Command_LiftTombstones) isCommand_Body() {}
 
 // InitCluster gives the cluster its id. It is refused if the cluster has another one.
 type InitCluster struct {
@@ -3208,7 +3257,9 @@ type PutManifest struct {
 	// An import knows how the manifest was used at its source. From level 3 on.
 	SourceUse *SourceUse `protobuf:"bytes,10,opt,name=source_use,json=sourceUse,proto3" json:"source_use,omitempty"`
 	// Refuses the command unless the repository has the manifest. From level 6 on.
-	MustBeKnown   bool `protobuf:"varint,430,opt,name=must_be_known,json=mustBeKnown,proto3" json:"must_be_known,omitempty"`
+	MustBeKnown bool `protobuf:"varint,430,opt,name=must_be_known,json=mustBeKnown,proto3" json:"must_be_known,omitempty"`
+	// An import, a mirror or a restore brings it, so a tombstone refuses it. From level 8 on.
+	Copied        bool `protobuf:"varint,480,opt,name=copied,proto3" json:"copied,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3316,6 +3367,13 @@ func (x *PutManifest) GetSourceUse() *SourceUse {
 func (x *PutManifest) GetMustBeKnown() bool {
 	if x != nil {
 		return x.MustBeKnown
+	}
+	return false
+}
+
+func (x *PutManifest) GetCopied() bool {
+	if x != nil {
+		return x.Copied
 	}
 	return false
 }
@@ -7154,7 +7212,7 @@ const file_command_proto_rawDesc = "" +
 	"gate.proto\x1a\rrunning.proto\x1a\rlisting.proto\x1a\n" +
 	"days.proto\x1a\x0finventory.proto\x1a\fissuer.proto\x1a\n" +
 	"loss.proto\x1a\fmirror.proto\x1a\rproject.proto\x1a\x10provenance.proto\x1a\rrecords.proto\x1a\n" +
-	"seal.proto\x1a\x0esighting.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0estranded.proto\x1a\x0etimeline.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xc46\n" +
+	"seal.proto\x1a\x0esighting.proto\x1a\fsigner.proto\x1a\rstandby.proto\x1a\x0estranded.proto\x1a\x0etimeline.proto\x1a\x0ftombstone.proto\x1a\x0eupstream.proto\x1a\rwebhook.proto\"\xed7\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\fR\trequestId\x12 \n" +
@@ -7172,7 +7230,9 @@ const file_command_proto_rawDesc = "" +
 	"makes_room\x18\x06 \x01(\bR\tmakesRoom\x12\x19\n" +
 	"\adetails\x18\x84\x01 \x03(\tR\adetails\x12\"\n" +
 	"\ffrom_primary\x18\xc5\x02 \x01(\bR\vfromPrimary\x12$\n" +
-	"\rrefill_source\x18\xa4\x03 \x01(\tR\frefillSource\x122\n" +
+	"\rrefill_source\x18\xa4\x03 \x01(\tR\frefillSource\x12\x1e\n" +
+	"\n" +
+	"from_files\x18\xe2\x03 \x01(\bR\tfromFiles\x122\n" +
 	"\tunchanged\x18\xb0\x03 \x01(\v2\x13.atoll.v1.UnchangedR\tunchanged\x12:\n" +
 	"\finit_cluster\x18\n" +
 	" \x01(\v2\x15.atoll.v1.InitClusterH\x00R\vinitCluster\x12.\n" +
@@ -7303,7 +7363,9 @@ const file_command_proto_rawDesc = "" +
 	"addTraffic\x12A\n" +
 	"\x0ereport_running\x18\xc2\x03 \x01(\v2\x17.atoll.v1.ReportRunningH\x00R\rreportRunning\x12D\n" +
 	"\x0fdelete_reporter\x18\xc3\x03 \x01(\v2\x18.atoll.v1.DeleteReporterH\x00R\x0edeleteReporter\x12A\n" +
-	"\x0enote_sightings\x18\xcc\x03 \x01(\v2\x17.atoll.v1.NoteSightingsH\x00R\rnoteSightingsB\x06\n" +
+	"\x0enote_sightings\x18\xcc\x03 \x01(\v2\x17.atoll.v1.NoteSightingsH\x00R\rnoteSightings\x12A\n" +
+	"\x0eput_tombstones\x18\xe0\x03 \x01(\v2\x17.atoll.v1.PutTombstonesH\x00R\rputTombstones\x12D\n" +
+	"\x0flift_tombstones\x18\xe1\x03 \x01(\v2\x18.atoll.v1.LiftTombstonesH\x00R\x0eliftTombstonesB\x06\n" +
 	"\x04bodyJ\x04\b\x14\x10\x15\"\xad\x01\n" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
@@ -7389,7 +7451,7 @@ const file_command_proto_rawDesc = "" +
 	"\amissing\x18\x02 \x01(\bR\amissing\x12\x18\n" +
 	"\adigests\x18\x03 \x03(\tR\adigests\x12\x1f\n" +
 	"\vnot_digests\x18\x04 \x03(\tR\n" +
-	"notDigests\"\xe0\x03\n" +
+	"notDigests\"\xf9\x03\n" +
 	"\vPutManifest\x12\x1e\n" +
 	"\n" +
 	"repository\x18\x01 \x01(\tR\n" +
@@ -7406,7 +7468,8 @@ const file_command_proto_rawDesc = "" +
 	"\n" +
 	"source_use\x18\n" +
 	" \x01(\v2\x13.atoll.v1.SourceUseR\tsourceUse\x12#\n" +
-	"\rmust_be_known\x18\xae\x03 \x01(\bR\vmustBeKnownJ\x04\b\a\x10\b\"W\n" +
+	"\rmust_be_known\x18\xae\x03 \x01(\bR\vmustBeKnown\x12\x17\n" +
+	"\x06copied\x18\xe0\x03 \x01(\bR\x06copiedJ\x04\b\a\x10\b\"W\n" +
 	"\tSourceUse\x12$\n" +
 	"\x0epushed_unix_ms\x18\x01 \x01(\x03R\fpushedUnixMs\x12$\n" +
 	"\x0epulled_unix_ms\x18\x02 \x01(\x03R\fpulledUnixMs\"Y\n" +
@@ -7726,7 +7789,7 @@ const file_command_proto_rawDesc = "" +
 	"\x05trail\x18\x03 \x03(\v2\x10.atoll.v1.ChangeR\x05trail\x125\n" +
 	"\bprogress\x18\x04 \x01(\v2\x19.atoll.v1.StandbyProgressR\bprogress\"&\n" +
 	"\fRenewSession\x12\x16\n" +
-	"\x06sha256\x18\x01 \x01(\fR\x06sha256*\xd6\a\n" +
+	"\x06sha256\x18\x01 \x01(\fR\x06sha256*\xee\a\n" +
 	"\aRefusal\x12\x17\n" +
 	"\x13REFUSAL_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aREFUSAL_REPOSITORY_UNKNOWN\x10\x01\x12\x18\n" +
@@ -7766,7 +7829,8 @@ const file_command_proto_rawDesc = "" +
 	"\x15REFUSAL_PROJECT_LIMIT\x10\xfc\x02\x12\x14\n" +
 	"\x0fREFUSAL_AWAITED\x10\xae\x03\x12\x13\n" +
 	"\x0eREFUSAL_FROZEN\x10\xb8\x03\x12\x18\n" +
-	"\x13REFUSAL_BLOB_IN_USE\x10\xc2\x03*\xaa\r\n" +
+	"\x13REFUSAL_BLOB_IN_USE\x10\xc2\x03\x12\x16\n" +
+	"\x11REFUSAL_TOMBSTONE\x10\xe0\x03*\xd0\r\n" +
 	"\fChangeAction\x12\x1d\n" +
 	"\x19CHANGE_ACTION_UNSPECIFIED\x10\x00\x12$\n" +
 	" CHANGE_ACTION_REPOSITORY_CREATED\x10\x01\x12!\n" +
@@ -7816,7 +7880,8 @@ const file_command_proto_rawDesc = "" +
 	"\x1cCHANGE_ACTION_CLUSTER_FROZEN\x10\xb8\x03\x12#\n" +
 	"\x1eCHANGE_ACTION_CLUSTER_UNFROZEN\x10\xb9\x03\x12#\n" +
 	"\x1eCHANGE_ACTION_REPORTER_DELETED\x10\xc2\x03\x12\"\n" +
-	"\x1dCHANGE_ACTION_IMAGE_WITHDRAWN\x10\xcc\x03*~\n" +
+	"\x1dCHANGE_ACTION_IMAGE_WITHDRAWN\x10\xcc\x03\x12$\n" +
+	"\x1fCHANGE_ACTION_TOMBSTONES_LIFTED\x10\xe0\x03*~\n" +
 	"\vChangeCause\x12\x1c\n" +
 	"\x18CHANGE_CAUSE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14CHANGE_CAUSE_RESTORE\x10\x01\x12\x1a\n" +
@@ -7961,40 +8026,42 @@ var file_command_proto_goTypes = []any{
 	(*ReportRunning)(nil),          // 120: atoll.v1.ReportRunning
 	(*DeleteReporter)(nil),         // 121: atoll.v1.DeleteReporter
 	(*NoteSightings)(nil),          // 122: atoll.v1.NoteSightings
-	(*Policy)(nil),                 // 123: atoll.v1.Policy
-	(*Recovery)(nil),               // 124: atoll.v1.Recovery
-	(*Node)(nil),                   // 125: atoll.v1.Node
-	(NodeState)(0),                 // 126: atoll.v1.NodeState
-	(*Extent)(nil),                 // 127: atoll.v1.Extent
-	(*HashState)(nil),              // 128: atoll.v1.HashState
-	(*Manifest)(nil),               // 129: atoll.v1.Manifest
-	(*TagOrigin)(nil),              // 130: atoll.v1.TagOrigin
-	(*NameCheck)(nil),              // 131: atoll.v1.NameCheck
-	(*Tag)(nil),                    // 132: atoll.v1.Tag
-	(*Settings)(nil),               // 133: atoll.v1.Settings
-	(*ImportedDescription)(nil),    // 134: atoll.v1.ImportedDescription
-	(*ImportedDay)(nil),            // 135: atoll.v1.ImportedDay
-	(*Outage)(nil),                 // 136: atoll.v1.Outage
-	(*Activity)(nil),               // 137: atoll.v1.Activity
-	(*DeletedManifest)(nil),        // 138: atoll.v1.DeletedManifest
-	(*Usage)(nil),                  // 139: atoll.v1.Usage
-	(*SigningKey)(nil),             // 140: atoll.v1.SigningKey
-	(*ShardRef)(nil),               // 141: atoll.v1.ShardRef
-	(Liveness)(0),                  // 142: atoll.v1.Liveness
-	(*Account)(nil),                // 143: atoll.v1.Account
-	(*AccountUse)(nil),             // 144: atoll.v1.AccountUse
-	(*Session)(nil),                // 145: atoll.v1.Session
-	(*LoginRecord)(nil),            // 146: atoll.v1.LoginRecord
-	(*TokenKey)(nil),               // 147: atoll.v1.TokenKey
-	(*ClusterAuthority)(nil),       // 148: atoll.v1.ClusterAuthority
-	(*JoinToken)(nil),              // 149: atoll.v1.JoinToken
-	(*JoinTokenUse)(nil),           // 150: atoll.v1.JoinTokenUse
-	(*RegistryCertificate)(nil),    // 151: atoll.v1.RegistryCertificate
-	(*NewFindings)(nil),            // 152: atoll.v1.NewFindings
-	(*Ruling)(nil),                 // 153: atoll.v1.Ruling
-	(*WebhookAnswer)(nil),          // 154: atoll.v1.WebhookAnswer
-	(*FollowedRecord)(nil),         // 155: atoll.v1.FollowedRecord
-	(*StandbyProgress)(nil),        // 156: atoll.v1.StandbyProgress
+	(*PutTombstones)(nil),          // 123: atoll.v1.PutTombstones
+	(*LiftTombstones)(nil),         // 124: atoll.v1.LiftTombstones
+	(*Policy)(nil),                 // 125: atoll.v1.Policy
+	(*Recovery)(nil),               // 126: atoll.v1.Recovery
+	(*Node)(nil),                   // 127: atoll.v1.Node
+	(NodeState)(0),                 // 128: atoll.v1.NodeState
+	(*Extent)(nil),                 // 129: atoll.v1.Extent
+	(*HashState)(nil),              // 130: atoll.v1.HashState
+	(*Manifest)(nil),               // 131: atoll.v1.Manifest
+	(*TagOrigin)(nil),              // 132: atoll.v1.TagOrigin
+	(*NameCheck)(nil),              // 133: atoll.v1.NameCheck
+	(*Tag)(nil),                    // 134: atoll.v1.Tag
+	(*Settings)(nil),               // 135: atoll.v1.Settings
+	(*ImportedDescription)(nil),    // 136: atoll.v1.ImportedDescription
+	(*ImportedDay)(nil),            // 137: atoll.v1.ImportedDay
+	(*Outage)(nil),                 // 138: atoll.v1.Outage
+	(*Activity)(nil),               // 139: atoll.v1.Activity
+	(*DeletedManifest)(nil),        // 140: atoll.v1.DeletedManifest
+	(*Usage)(nil),                  // 141: atoll.v1.Usage
+	(*SigningKey)(nil),             // 142: atoll.v1.SigningKey
+	(*ShardRef)(nil),               // 143: atoll.v1.ShardRef
+	(Liveness)(0),                  // 144: atoll.v1.Liveness
+	(*Account)(nil),                // 145: atoll.v1.Account
+	(*AccountUse)(nil),             // 146: atoll.v1.AccountUse
+	(*Session)(nil),                // 147: atoll.v1.Session
+	(*LoginRecord)(nil),            // 148: atoll.v1.LoginRecord
+	(*TokenKey)(nil),               // 149: atoll.v1.TokenKey
+	(*ClusterAuthority)(nil),       // 150: atoll.v1.ClusterAuthority
+	(*JoinToken)(nil),              // 151: atoll.v1.JoinToken
+	(*JoinTokenUse)(nil),           // 152: atoll.v1.JoinTokenUse
+	(*RegistryCertificate)(nil),    // 153: atoll.v1.RegistryCertificate
+	(*NewFindings)(nil),            // 154: atoll.v1.NewFindings
+	(*Ruling)(nil),                 // 155: atoll.v1.Ruling
+	(*WebhookAnswer)(nil),          // 156: atoll.v1.WebhookAnswer
+	(*FollowedRecord)(nil),         // 157: atoll.v1.FollowedRecord
+	(*StandbyProgress)(nil),        // 158: atoll.v1.StandbyProgress
 }
 var file_command_proto_depIdxs = []int32{
 	74,  // 0: atoll.v1.Command.client_request:type_name -> atoll.v1.ClientRequest
@@ -8101,84 +8168,86 @@ var file_command_proto_depIdxs = []int32{
 	120, // 101: atoll.v1.Command.report_running:type_name -> atoll.v1.ReportRunning
 	121, // 102: atoll.v1.Command.delete_reporter:type_name -> atoll.v1.DeleteReporter
 	122, // 103: atoll.v1.Command.note_sightings:type_name -> atoll.v1.NoteSightings
-	123, // 104: atoll.v1.InitCluster.policy:type_name -> atoll.v1.Policy
-	124, // 105: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
-	125, // 106: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
-	126, // 107: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
-	127, // 108: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
-	128, // 109: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
-	9,   // 110: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
-	127, // 111: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
-	9,   // 112: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
-	129, // 113: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
-	127, // 114: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
-	16,  // 115: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
-	20,  // 116: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
-	130, // 117: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
-	18,  // 118: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
-	131, // 119: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
-	16,  // 120: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
-	16,  // 121: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
-	16,  // 122: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
-	16,  // 123: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
-	132, // 124: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
-	132, // 125: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
-	27,  // 126: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
-	27,  // 127: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
-	30,  // 128: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
-	36,  // 129: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
-	69,  // 130: atoll.v1.Import.changes:type_name -> atoll.v1.Change
-	38,  // 131: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
-	41,  // 132: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
-	133, // 133: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
-	134, // 134: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
-	135, // 135: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
-	136, // 136: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
-	27,  // 137: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
-	137, // 138: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
-	138, // 139: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
-	39,  // 140: atoll.v1.AwaitNames.add:type_name -> atoll.v1.AwaitedName
-	39,  // 141: atoll.v1.AwaitNames.drop:type_name -> atoll.v1.AwaitedName
-	139, // 142: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
-	140, // 143: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
-	44,  // 144: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
-	127, // 145: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
-	141, // 146: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
-	142, // 147: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
-	133, // 148: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
-	133, // 149: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
-	143, // 150: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
-	143, // 151: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
-	143, // 152: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
-	144, // 153: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
-	123, // 154: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
-	145, // 155: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
-	146, // 156: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
-	147, // 157: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
-	148, // 158: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
-	149, // 159: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
-	150, // 160: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
-	151, // 161: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
-	136, // 162: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
-	0,   // 163: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
-	67,  // 164: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
-	1,   // 165: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
-	2,   // 166: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
-	132, // 167: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
-	152, // 168: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
-	74,  // 169: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
-	153, // 170: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
-	69,  // 171: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
-	154, // 172: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
-	70,  // 173: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
-	155, // 174: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
-	69,  // 175: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
-	156, // 176: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
-	177, // [177:177] is the sub-list for method output_type
-	177, // [177:177] is the sub-list for method input_type
-	177, // [177:177] is the sub-list for extension type_name
-	177, // [177:177] is the sub-list for extension extendee
-	0,   // [0:177] is the sub-list for field type_name
+	123, // 104: atoll.v1.Command.put_tombstones:type_name -> atoll.v1.PutTombstones
+	124, // 105: atoll.v1.Command.lift_tombstones:type_name -> atoll.v1.LiftTombstones
+	125, // 106: atoll.v1.InitCluster.policy:type_name -> atoll.v1.Policy
+	126, // 107: atoll.v1.RecoverCluster.recovery:type_name -> atoll.v1.Recovery
+	127, // 108: atoll.v1.PutNode.node:type_name -> atoll.v1.Node
+	128, // 109: atoll.v1.SetNodeState.state:type_name -> atoll.v1.NodeState
+	129, // 110: atoll.v1.ExtendUpload.extents:type_name -> atoll.v1.Extent
+	130, // 111: atoll.v1.ExtendUpload.hash_states:type_name -> atoll.v1.HashState
+	9,   // 112: atoll.v1.ExtendUpload.begin:type_name -> atoll.v1.UploadBegin
+	129, // 113: atoll.v1.CommitBlob.extents:type_name -> atoll.v1.Extent
+	9,   // 114: atoll.v1.CommitBlob.begin:type_name -> atoll.v1.UploadBegin
+	131, // 115: atoll.v1.PutManifest.manifest:type_name -> atoll.v1.Manifest
+	129, // 116: atoll.v1.PutManifest.extents:type_name -> atoll.v1.Extent
+	16,  // 117: atoll.v1.PutManifest.precondition:type_name -> atoll.v1.Precondition
+	20,  // 118: atoll.v1.PutManifest.tag_import:type_name -> atoll.v1.TagImport
+	132, // 119: atoll.v1.PutManifest.origin:type_name -> atoll.v1.TagOrigin
+	18,  // 120: atoll.v1.PutManifest.source_use:type_name -> atoll.v1.SourceUse
+	133, // 121: atoll.v1.PutNameCheck.check:type_name -> atoll.v1.NameCheck
+	16,  // 122: atoll.v1.DeleteManifest.precondition:type_name -> atoll.v1.Precondition
+	16,  // 123: atoll.v1.DeleteTagsOf.precondition:type_name -> atoll.v1.Precondition
+	16,  // 124: atoll.v1.DeleteTag.precondition:type_name -> atoll.v1.Precondition
+	16,  // 125: atoll.v1.RestoreTag.precondition:type_name -> atoll.v1.Precondition
+	134, // 126: atoll.v1.RestoreTag.earlier:type_name -> atoll.v1.Tag
+	134, // 127: atoll.v1.Target.earlier:type_name -> atoll.v1.Tag
+	27,  // 128: atoll.v1.RestoreMissing.targets:type_name -> atoll.v1.Target
+	27,  // 129: atoll.v1.Prune.targets:type_name -> atoll.v1.Target
+	30,  // 130: atoll.v1.Prune.basis:type_name -> atoll.v1.RetentionBasis
+	36,  // 131: atoll.v1.CountPulls.pulls:type_name -> atoll.v1.PullCount
+	69,  // 132: atoll.v1.Import.changes:type_name -> atoll.v1.Change
+	38,  // 133: atoll.v1.Import.records:type_name -> atoll.v1.ImportedRecord
+	41,  // 134: atoll.v1.Import.usage:type_name -> atoll.v1.ImportedUsage
+	135, // 135: atoll.v1.Import.settings:type_name -> atoll.v1.Settings
+	136, // 136: atoll.v1.Import.descriptions:type_name -> atoll.v1.ImportedDescription
+	137, // 137: atoll.v1.Import.days:type_name -> atoll.v1.ImportedDay
+	138, // 138: atoll.v1.Import.outages:type_name -> atoll.v1.Outage
+	27,  // 139: atoll.v1.ImportedRecord.target:type_name -> atoll.v1.Target
+	139, // 140: atoll.v1.ImportedRecord.activity:type_name -> atoll.v1.Activity
+	140, // 141: atoll.v1.ImportedRecord.deleted:type_name -> atoll.v1.DeletedManifest
+	39,  // 142: atoll.v1.AwaitNames.add:type_name -> atoll.v1.AwaitedName
+	39,  // 143: atoll.v1.AwaitNames.drop:type_name -> atoll.v1.AwaitedName
+	141, // 144: atoll.v1.ImportedUsage.usage:type_name -> atoll.v1.Usage
+	142, // 145: atoll.v1.PutSigningKey.key:type_name -> atoll.v1.SigningKey
+	44,  // 146: atoll.v1.MoveShards.moves:type_name -> atoll.v1.ShardMove
+	129, // 147: atoll.v1.ReplaceExtent.extents:type_name -> atoll.v1.Extent
+	143, // 148: atoll.v1.ReportShards.shards:type_name -> atoll.v1.ShardRef
+	144, // 149: atoll.v1.SetLiveness.liveness:type_name -> atoll.v1.Liveness
+	135, // 150: atoll.v1.PutSettings.settings:type_name -> atoll.v1.Settings
+	135, // 151: atoll.v1.PutSettings.previous:type_name -> atoll.v1.Settings
+	145, // 152: atoll.v1.PutAccount.account:type_name -> atoll.v1.Account
+	145, // 153: atoll.v1.PutAccount.previous:type_name -> atoll.v1.Account
+	145, // 154: atoll.v1.DeleteAccount.previous:type_name -> atoll.v1.Account
+	146, // 155: atoll.v1.RecordAccountUse.uses:type_name -> atoll.v1.AccountUse
+	125, // 156: atoll.v1.PutPolicy.policy:type_name -> atoll.v1.Policy
+	147, // 157: atoll.v1.PutSession.session:type_name -> atoll.v1.Session
+	148, // 158: atoll.v1.PutLogin.login:type_name -> atoll.v1.LoginRecord
+	149, // 159: atoll.v1.PutTokenKey.key:type_name -> atoll.v1.TokenKey
+	150, // 160: atoll.v1.PutAuthority.authority:type_name -> atoll.v1.ClusterAuthority
+	151, // 161: atoll.v1.PutJoinToken.token:type_name -> atoll.v1.JoinToken
+	152, // 162: atoll.v1.RedeemJoinToken.use:type_name -> atoll.v1.JoinTokenUse
+	153, // 163: atoll.v1.PutRegistryCertificate.certificate:type_name -> atoll.v1.RegistryCertificate
+	138, // 164: atoll.v1.Checkpoint.outages:type_name -> atoll.v1.Outage
+	0,   // 165: atoll.v1.Result.refusal:type_name -> atoll.v1.Refusal
+	67,  // 166: atoll.v1.Result.quota:type_name -> atoll.v1.QuotaExcess
+	1,   // 167: atoll.v1.Change.action:type_name -> atoll.v1.ChangeAction
+	2,   // 168: atoll.v1.Change.cause:type_name -> atoll.v1.ChangeCause
+	134, // 169: atoll.v1.Change.old_tag:type_name -> atoll.v1.Tag
+	154, // 170: atoll.v1.Change.findings:type_name -> atoll.v1.NewFindings
+	74,  // 171: atoll.v1.Change.request:type_name -> atoll.v1.ClientRequest
+	155, // 172: atoll.v1.Change.ruling:type_name -> atoll.v1.Ruling
+	69,  // 173: atoll.v1.RefusedEvent.change:type_name -> atoll.v1.Change
+	156, // 174: atoll.v1.RefusedEvent.answer:type_name -> atoll.v1.WebhookAnswer
+	70,  // 175: atoll.v1.SetEventAside.event:type_name -> atoll.v1.RefusedEvent
+	157, // 176: atoll.v1.AdoptRecords.records:type_name -> atoll.v1.FollowedRecord
+	69,  // 177: atoll.v1.AdoptRecords.trail:type_name -> atoll.v1.Change
+	158, // 178: atoll.v1.AdoptRecords.progress:type_name -> atoll.v1.StandbyProgress
+	179, // [179:179] is the sub-list for method output_type
+	179, // [179:179] is the sub-list for method input_type
+	179, // [179:179] is the sub-list for extension type_name
+	179, // [179:179] is the sub-list for extension extendee
+	0,   // [0:179] is the sub-list for field type_name
 }
 
 func init() { file_command_proto_init() }
@@ -8209,6 +8278,7 @@ func file_command_proto_init() {
 	file_standby_proto_init()
 	file_stranded_proto_init()
 	file_timeline_proto_init()
+	file_tombstone_proto_init()
 	file_upstream_proto_init()
 	file_webhook_proto_init()
 	file_command_proto_msgTypes[0].OneofWrappers = []any{
@@ -8314,6 +8384,8 @@ func file_command_proto_init() {
 		(*Command_ReportRunning)(nil),
 		(*Command_DeleteReporter)(nil),
 		(*Command_NoteSightings)(nil),
+		(*Command_PutTombstones)(nil),
+		(*Command_LiftTombstones)(nil),
 	}
 	file_command_proto_msgTypes[23].OneofWrappers = []any{}
 	file_command_proto_msgTypes[44].OneofWrappers = []any{}

@@ -57,10 +57,15 @@ type Mirror struct {
 	// Level 6.
 	MinAge *MinAge `protobuf:"bytes,20,opt,name=min_age,json=minAge,proto3" json:"min_age,omitempty"`
 	// The bandwidth for its blobs; 0 for no limit. Level 7.
-	BytesPerSecond uint64  `protobuf:"varint,21,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
-	Sealed         *Sealed `protobuf:"bytes,500,opt,name=sealed,proto3" json:"sealed,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	BytesPerSecond uint64 `protobuf:"varint,21,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
+	// Command.account of the command that set the URL, or took the mirror over. Apply sets it. Level 8, as is the next.
+	Account string `protobuf:"bytes,22,opt,name=account,proto3" json:"account,omitempty"`
+	// Images of a private project may go to a place that is not private. Without a value, the mirror is from an earlier level, and
+	// treats private projects like any others.
+	PublishesPrivate *bool   `protobuf:"varint,23,opt,name=publishes_private,json=publishesPrivate,proto3,oneof" json:"publishes_private,omitempty"`
+	Sealed           *Sealed `protobuf:"bytes,500,opt,name=sealed,proto3" json:"sealed,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Mirror) Reset() {
@@ -238,6 +243,20 @@ func (x *Mirror) GetBytesPerSecond() uint64 {
 		return x.BytesPerSecond
 	}
 	return 0
+}
+
+func (x *Mirror) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *Mirror) GetPublishesPrivate() bool {
+	if x != nil && x.PublishesPrivate != nil {
+		return *x.PublishesPrivate
+	}
+	return false
 }
 
 func (x *Mirror) GetSealed() *Sealed {
@@ -812,7 +831,7 @@ var File_mirror_proto protoreflect.FileDescriptor
 const file_mirror_proto_rawDesc = "" +
 	"\n" +
 	"\fmirror.proto\x12\batoll.v1\x1a\n" +
-	"seal.proto\x1a\x0esighting.proto\"\xe3\x04\n" +
+	"seal.proto\x1a\x0esighting.proto\"\xc5\x05\n" +
 	"\x06Mirror\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1a\n" +
@@ -835,8 +854,11 @@ const file_mirror_proto_rawDesc = "" +
 	"\tplatforms\x18\x12 \x03(\tR\tplatforms\x12\x14\n" +
 	"\x05strip\x18\x13 \x01(\x05R\x05strip\x12)\n" +
 	"\amin_age\x18\x14 \x01(\v2\x10.atoll.v1.MinAgeR\x06minAge\x12(\n" +
-	"\x10bytes_per_second\x18\x15 \x01(\x04R\x0ebytesPerSecond\x12)\n" +
-	"\x06sealed\x18\xf4\x03 \x01(\v2\x10.atoll.v1.SealedR\x06sealed\"\xa7\x04\n" +
+	"\x10bytes_per_second\x18\x15 \x01(\x04R\x0ebytesPerSecond\x12\x18\n" +
+	"\aaccount\x18\x16 \x01(\tR\aaccount\x120\n" +
+	"\x11publishes_private\x18\x17 \x01(\bH\x00R\x10publishesPrivate\x88\x01\x01\x12)\n" +
+	"\x06sealed\x18\xf4\x03 \x01(\v2\x10.atoll.v1.SealedR\x06sealedB\x14\n" +
+	"\x12_publishes_private\"\xa7\x04\n" +
 	"\x0eMirrorProgress\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12\x1f\n" +
@@ -935,6 +957,7 @@ func file_mirror_proto_init() {
 	}
 	file_seal_proto_init()
 	file_sighting_proto_init()
+	file_mirror_proto_msgTypes[0].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -785,7 +785,7 @@ func (*ExtentRecord_LayerDigest) isExtentRecord_Owner() {}
 type Repository struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	CreatedUnixMs int64                  `protobuf:"varint,1,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
-	// Only in a user's project. From level 3 on.
+	// Only in a user's project, by releases 0.3.0 to 0.7.0.
 	NameCheck     *NameCheck `protobuf:"bytes,2,opt,name=name_check,json=nameCheck,proto3" json:"name_check,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3074,8 +3074,10 @@ type Account struct {
 	Invitation *Invitation `protobuf:"bytes,14,opt,name=invitation,proto3" json:"invitation,omitempty"`
 	// The SHA-256 of the hash with which the password was imported; empty if it was set here. From level 4 on.
 	ImportFingerprint []byte `protobuf:"bytes,20,opt,name=import_fingerprint,json=importFingerprint,proto3" json:"import_fingerprint,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The password was not set by files for apply. Apply sets it. From level 8 on.
+	PasswordByHand bool `protobuf:"varint,21,opt,name=password_by_hand,json=passwordByHand,proto3" json:"password_by_hand,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Account) Reset() {
@@ -3211,6 +3213,13 @@ func (x *Account) GetImportFingerprint() []byte {
 		return x.ImportFingerprint
 	}
 	return nil
+}
+
+func (x *Account) GetPasswordByHand() bool {
+	if x != nil {
+		return x.PasswordByHand
+	}
+	return false
 }
 
 // Invitation is a code with 32 random bytes, of which only the hash is stored.
@@ -3801,9 +3810,11 @@ type PolicyRule struct {
 	// "pull", "push", "delete", "admin"; from level 2 on "operate"; from level 3 on "bypass-gates".
 	Rights []string `protobuf:"bytes,3,rep,name=rights,proto3" json:"rights,omitempty"`
 	// Level 5: the rule gives nothing in private projects.
-	SparePrivate  bool `protobuf:"varint,4,opt,name=spare_private,json=sparePrivate,proto3" json:"spare_private,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	SparePrivate bool `protobuf:"varint,4,opt,name=spare_private,json=sparePrivate,proto3" json:"spare_private,omitempty"`
+	// Level 8: the rule gives nothing in any project.
+	OutsideProjects bool `protobuf:"varint,5,opt,name=outside_projects,json=outsideProjects,proto3" json:"outside_projects,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *PolicyRule) Reset() {
@@ -3860,6 +3871,13 @@ func (x *PolicyRule) GetRights() []string {
 func (x *PolicyRule) GetSparePrivate() bool {
 	if x != nil {
 		return x.SparePrivate
+	}
+	return false
+}
+
+func (x *PolicyRule) GetOutsideProjects() bool {
+	if x != nil {
+		return x.OutsideProjects
 	}
 	return false
 }
@@ -5261,7 +5279,7 @@ const file_records_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x16\n" +
 	"\x06secret\x18\x02 \x01(\fR\x06secret\x12&\n" +
 	"\x0fcreated_unix_ms\x18\x03 \x01(\x03R\rcreatedUnixMs\x12)\n" +
-	"\x06sealed\x18\xf4\x03 \x01(\v2\x10.atoll.v1.SealedR\x06sealed\"\xb0\x04\n" +
+	"\x06sealed\x18\xf4\x03 \x01(\v2\x10.atoll.v1.SealedR\x06sealed\"\xda\x04\n" +
 	"\aAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.atoll.v1.AccountKindR\x04kind\x12\x16\n" +
@@ -5283,7 +5301,8 @@ const file_records_proto_rawDesc = "" +
 	"\n" +
 	"invitation\x18\x0e \x01(\v2\x14.atoll.v1.InvitationR\n" +
 	"invitation\x12-\n" +
-	"\x12import_fingerprint\x18\x14 \x01(\fR\x11importFingerprint\"L\n" +
+	"\x12import_fingerprint\x18\x14 \x01(\fR\x11importFingerprint\x12(\n" +
+	"\x10password_by_hand\x18\x15 \x01(\bR\x0epasswordByHand\"L\n" +
 	"\n" +
 	"Invitation\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12&\n" +
@@ -5336,13 +5355,14 @@ const file_records_proto_rawDesc = "" +
 	"\tretention\x18\x06 \x03(\v2\x17.atoll.v1.RetentionRuleR\tretention\x12'\n" +
 	"\x06quotas\x18\a \x03(\v2\x0f.atoll.v1.QuotaR\x06quotas\x129\n" +
 	"\x19retention_changed_unix_ms\x18\b \x01(\x03R\x16retentionChangedUnixMs\x12%\n" +
-	"\x05gates\x18\xbe\x01 \x03(\v2\x0e.atoll.v1.GateR\x05gates\"\x89\x01\n" +
+	"\x05gates\x18\xbe\x01 \x03(\v2\x0e.atoll.v1.GateR\x05gates\"\xb4\x01\n" +
 	"\n" +
 	"PolicyRule\x12\"\n" +
 	"\frepositories\x18\x01 \x03(\tR\frepositories\x12\x1a\n" +
 	"\bsubjects\x18\x02 \x03(\tR\bsubjects\x12\x16\n" +
 	"\x06rights\x18\x03 \x03(\tR\x06rights\x12#\n" +
-	"\rspare_private\x18\x04 \x01(\bR\fsparePrivate\"\xcd\x01\n" +
+	"\rspare_private\x18\x04 \x01(\bR\fsparePrivate\x12)\n" +
+	"\x10outside_projects\x18\x05 \x01(\bR\x0foutsideProjects\"\xcd\x01\n" +
 	"\x04Gate\x12\"\n" +
 	"\frepositories\x18\x01 \x03(\tR\frepositories\x12\x1b\n" +
 	"\tsigned_by\x18\x02 \x03(\tR\bsignedBy\x12\"\n" +

@@ -104,7 +104,9 @@ type Upstream struct {
 	// The bandwidth for its blobs; 0 for no limit. From level 7 on.
 	BytesPerSecond uint64 `protobuf:"varint,14,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
 	// Its tags are checked only when clients ask. From level 7 on.
-	NoWatch       bool    `protobuf:"varint,15,opt,name=no_watch,json=noWatch,proto3" json:"no_watch,omitempty"`
+	NoWatch bool `protobuf:"varint,15,opt,name=no_watch,json=noWatch,proto3" json:"no_watch,omitempty"`
+	// The login fetches only what anonymous clients can pull too. Without a value, nobody has decided that. From level 8 on.
+	PublicOnly    *bool   `protobuf:"varint,16,opt,name=public_only,json=publicOnly,proto3,oneof" json:"public_only,omitempty"`
 	Sealed        *Sealed `protobuf:"bytes,500,opt,name=sealed,proto3" json:"sealed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -241,6 +243,13 @@ func (x *Upstream) GetBytesPerSecond() uint64 {
 func (x *Upstream) GetNoWatch() bool {
 	if x != nil {
 		return x.NoWatch
+	}
+	return false
+}
+
+func (x *Upstream) GetPublicOnly() bool {
+	if x != nil && x.PublicOnly != nil {
+		return *x.PublicOnly
 	}
 	return false
 }
@@ -762,6 +771,10 @@ type UpstreamHealth struct {
 	// Of the node that watches it: since when some tags are unchecked, and what keeps the watch from them.
 	UncheckedUnixMs int64  `protobuf:"varint,9,opt,name=unchecked_unix_ms,json=uncheckedUnixMs,proto3" json:"unchecked_unix_ms,omitempty"`
 	WatchError      string `protobuf:"bytes,10,opt,name=watch_error,json=watchError,proto3" json:"watch_error,omitempty"`
+	// The last request that has succeeded, and the last refusal of a tag that is cached.
+	DeliveredUnixMs int64  `protobuf:"varint,11,opt,name=delivered_unix_ms,json=deliveredUnixMs,proto3" json:"delivered_unix_ms,omitempty"`
+	RefusedUnixMs   int64  `protobuf:"varint,12,opt,name=refused_unix_ms,json=refusedUnixMs,proto3" json:"refused_unix_ms,omitempty"`
+	Refusal         string `protobuf:"bytes,13,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -866,12 +879,33 @@ func (x *UpstreamHealth) GetWatchError() string {
 	return ""
 }
 
+func (x *UpstreamHealth) GetDeliveredUnixMs() int64 {
+	if x != nil {
+		return x.DeliveredUnixMs
+	}
+	return 0
+}
+
+func (x *UpstreamHealth) GetRefusedUnixMs() int64 {
+	if x != nil {
+		return x.RefusedUnixMs
+	}
+	return 0
+}
+
+func (x *UpstreamHealth) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
 var File_upstream_proto protoreflect.FileDescriptor
 
 const file_upstream_proto_rawDesc = "" +
 	"\n" +
 	"\x0eupstream.proto\x12\batoll.v1\x1a\n" +
-	"seal.proto\x1a\x0esighting.proto\"\xe0\x03\n" +
+	"seal.proto\x1a\x0esighting.proto\"\x96\x04\n" +
 	"\bUpstream\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03url\x18\x02 \x01(\tR\x03url\x12\x12\n" +
@@ -888,8 +922,11 @@ const file_upstream_proto_rawDesc = "" +
 	"\fkeep_running\x18\f \x01(\bR\vkeepRunning\x12)\n" +
 	"\amin_age\x18\r \x01(\v2\x10.atoll.v1.MinAgeR\x06minAge\x12(\n" +
 	"\x10bytes_per_second\x18\x0e \x01(\x04R\x0ebytesPerSecond\x12\x19\n" +
-	"\bno_watch\x18\x0f \x01(\bR\anoWatch\x12)\n" +
-	"\x06sealed\x18\xf4\x03 \x01(\v2\x10.atoll.v1.SealedR\x06sealed\"=\n" +
+	"\bno_watch\x18\x0f \x01(\bR\anoWatch\x12$\n" +
+	"\vpublic_only\x18\x10 \x01(\bH\x00R\n" +
+	"publicOnly\x88\x01\x01\x12)\n" +
+	"\x06sealed\x18\xf4\x03 \x01(\v2\x10.atoll.v1.SealedR\x06sealedB\x0e\n" +
+	"\f_public_only\"=\n" +
 	"\vPutUpstream\x12.\n" +
 	"\bupstream\x18\x01 \x01(\v2\x12.atoll.v1.UpstreamR\bupstream\"$\n" +
 	"\x0eDeleteUpstream\x12\x12\n" +
@@ -931,7 +968,7 @@ const file_upstream_proto_rawDesc = "" +
 	"\x06health\x18\x01 \x03(\v2$.atoll.v1.UpstreamReport.HealthEntryR\x06health\x1aS\n" +
 	"\vHealthEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x04R\x03key\x12.\n" +
-	"\x05value\x18\x02 \x01(\v2\x18.atoll.v1.UpstreamHealthR\x05value:\x028\x01\"\xe6\x02\n" +
+	"\x05value\x18\x02 \x01(\v2\x18.atoll.v1.UpstreamHealthR\x05value:\x028\x01\"\xd4\x03\n" +
 	"\x0eUpstreamHealth\x12(\n" +
 	"\x10answered_unix_ms\x18\x01 \x01(\x03R\x0eansweredUnixMs\x12$\n" +
 	"\x0efailed_unix_ms\x18\x02 \x01(\x03R\ffailedUnixMs\x12\x14\n" +
@@ -944,7 +981,10 @@ const file_upstream_proto_rawDesc = "" +
 	"\x11unchecked_unix_ms\x18\t \x01(\x03R\x0funcheckedUnixMs\x12\x1f\n" +
 	"\vwatch_error\x18\n" +
 	" \x01(\tR\n" +
-	"watchError2\xcb\x01\n" +
+	"watchError\x12*\n" +
+	"\x11delivered_unix_ms\x18\v \x01(\x03R\x0fdeliveredUnixMs\x12&\n" +
+	"\x0frefused_unix_ms\x18\f \x01(\x03R\rrefusedUnixMs\x12\x18\n" +
+	"\arefusal\x18\r \x01(\tR\arefusal2\xcb\x01\n" +
 	"\tUpstreams\x12;\n" +
 	"\x03Ask\x12\x1a.atoll.v1.UpstreamQuestion\x1a\x18.atoll.v1.UpstreamAnswer\x12<\n" +
 	"\x05Fetch\x12\x17.atoll.v1.UpstreamFetch\x1a\x18.atoll.v1.UpstreamAnswer0\x01\x12C\n" +
@@ -1013,6 +1053,7 @@ func file_upstream_proto_init() {
 	}
 	file_seal_proto_init()
 	file_sighting_proto_init()
+	file_upstream_proto_msgTypes[0].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
