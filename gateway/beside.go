@@ -55,7 +55,10 @@ func (g *gateway) serveBeside(ctx context.Context, x *exchange, handler http.Han
 			return refuseBeside(x, &api.Error{Status: http.StatusForbidden, Code: "cross_origin", Message: "a page of another site has asked for this: use the registry's own web UI"})
 		}
 	}
-	ctx, err := g.identify(ctx, x)
+	err := g.awaitLeader(ctx, x)
+	if err == nil {
+		ctx, err = g.identify(ctx, x)
+	}
 	if pages, ok := handler.(outagePages); ok && errors.Is(err, metadata.ErrUnavailable) {
 		pages.ServeNoQuorum(x.w, x.r)
 		return nil

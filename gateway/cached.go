@@ -78,7 +78,7 @@ func (g *gateway) orCached(plain, cached handler) handler {
 
 // doubtShort fails for a short name that a restore or the primary may yet bring. At the default upstream a stranger may have it.
 func (g *gateway) doubtShort(x *exchange) error {
-	if !x.cached.short || !g.cfg.Upstreams.Names().IsDefault(x.repository) {
+	if !x.cached.short || g.namesUpstream(x) || !g.cfg.Upstreams.Names().IsDefault(x.repository) {
 		return nil
 	}
 	if g.cfg.Upstreams.Store.UnfinishedRestore() != nil {
@@ -189,7 +189,7 @@ func (g *gateway) explainShort(ctx context.Context, x *exchange, err error) erro
 
 // pullsCached reports whether a name may stand for a cached repository that the subject may pull.
 func (g *gateway) pullsCached(subject policy.Subject, name string) bool {
-	return !g.neverShort(name) && slices.ContainsFunc(g.cfg.Upstreams.Names().Meanings(name), func(cached string) bool {
+	return slices.ContainsFunc(g.cfg.Upstreams.Names().Meanings(name), func(cached string) bool {
 		return g.auth.Accounts.LocalPolicy().Rights(subject, cached).Has(policy.Pull)
 	})
 }
@@ -202,7 +202,7 @@ func (g *gateway) forgiveLogin(x *exchange, scopes []scope, err error) bool {
 	}
 	names := g.cfg.Upstreams.Names()
 	cached := names.Short(scopes[0].name, "")
-	if cached == "" || names.Prefixed(scopes[0].name) != "" || g.neverShort(scopes[0].name) ||
+	if cached == "" || names.Prefixed(scopes[0].name) != "" || g.inOperatorsProject(scopes[0].name) ||
 		!g.auth.Accounts.LocalPolicy().Rights(policy.Subject{}, cached).Has(policy.Pull) {
 		return false
 	}

@@ -93,6 +93,8 @@ type Config struct {
 	Edges Edges
 	// EdgeCluster returns the name by which edges tell this cluster from others; nil for none.
 	EdgeCluster func() string
+	// AwaitLeader, if set, holds up each client's request while the node has not heard from a leader since its start.
+	AwaitLeader func(context.Context) error
 	// Want is told of a tag or digest that a client lacks with metadata.ErrAwaited; nil for nobody.
 	Want func(ctx context.Context, repository, reference string) error
 	// Usage counts pulls; nil for not.

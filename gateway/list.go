@@ -74,6 +74,7 @@ func (g *gateway) listTags(ctx context.Context, x *exchange) error {
 	}
 	watched, stale := metadata.WatchStale(ctx)
 	tags, more, err := g.metadata.Tags(watched, x.repository, p.after, p.limit())
+	g.tellPrivate(x)
 	if err != nil {
 		return fmt.Errorf("list tags: %w", err)
 	}

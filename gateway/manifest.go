@@ -32,6 +32,7 @@ func (g *gateway) getManifest(ctx context.Context, x *exchange) error {
 		_ = g.cfg.Want(ctx, x.repository, x.reference) // The client asks again.
 	}
 	if err != nil {
+		g.tellTombstone(x)
 		return fmt.Errorf("look up manifest %s: %w", x.reference, g.explainDeleted(x, err))
 	}
 	if err := g.hideBroken(x, manifest); err != nil {
@@ -163,7 +164,6 @@ func (g *gateway) putManifest(ctx context.Context, x *exchange) error {
 	if err := g.metadata.PutManifest(ctx, put); err != nil {
 		return fmt.Errorf("put manifest %s: %w", manifest.Digest, err)
 	}
-	_ = g.checkName(ctx, x) // This records the upstream's answer with a first image. If it fails, the next pull does it.
 	g.warnOfQuotas(x)
 	if manifest.Subject != "" {
 		x.w.Header().Set("OCI-Subject", manifest.Subject)
@@ -264,6 +264,7 @@ type importedTags interface {
 
 // noteImport adds what an import or a mirror says of the manifest and the one tag of a PUT, as far as the cluster can record it.
 func (g *gateway) noteImport(x *exchange, put *proto.PutManifest) (err error) {
+	put.Copied = x.r.Header.Get(headers.Copied) != ""
 	if g.sourceUsesFor(x) != nil {
 		put.SourceUse = headers.SourceUse(x.r.Header)
 	}

@@ -153,11 +153,14 @@ func (g *gateway) dispatch(ctx context.Context, x *exchange) error {
 		x.route, x.methodLabel = route{operation: opPreflight}, x.r.Method
 		return x.reply(http.StatusNoContent)
 	}
-	if x.operation == opEdge {
-		return g.serveEdge(ctx, x)
-	}
 	if beside := g.besides(x.operation); beside != nil {
 		return g.serveBeside(ctx, x, beside)
+	}
+	if err := g.awaitLeader(ctx, x); err != nil {
+		return err
+	}
+	if x.operation == opEdge {
+		return g.serveEdge(ctx, x)
 	}
 	handlers, found := g.handlers[x.operation]
 	if !found {
@@ -195,6 +198,15 @@ func (g *gateway) dispatch(ctx context.Context, x *exchange) error {
 		ctx = g.asAuthor(ctx, x)
 	}
 	return handle(g.withParty(ctx, x), x)
+}
+
+// awaitLeader fails while the node's state may lack any number of revocations. The root and the pages' files tell nothing of that state.
+func (g *gateway) awaitLeader(ctx context.Context, x *exchange) error {
+	isStatic := x.operation == opRoot || x.operation == opPages && strings.Contains(x.r.URL.Path, "/static/") && isReading(x.r.Method)
+	if g.cfg.AwaitLeader == nil || isStatic || isInside(x.r) {
+		return nil
+	}
+	return g.cfg.AwaitLeader(ctx)
 }
 
 // conclude finishes the response. It returns the status for the log, and whether the connection must be cut.

@@ -73,13 +73,14 @@ func (g *gateway) mountBlob(ctx context.Context, x *exchange, digest string) (mo
 // thousands; beyond this the client pushes the blob, which is not stored twice.
 const maxMountSources = 1000
 
-// mountAny links a blob of any repository that the client may read.
+// mountAny links a blob of any repository that the client may read. The client has not named the source, and may have the digest
+// from a stranger's file, so nothing leaves the private projects in this way.
 func (g *gateway) mountAny(ctx context.Context, x *exchange, digest string) (mounted bool, err error) {
 	repositories, _, err := g.metadata.BlobRepositories(ctx, digest, "", maxMountSources)
 	if err != nil {
 		return false, fmt.Errorf("look up repositories of blob %s: %w", digest, err)
 	}
-	i := slices.IndexFunc(repositories, func(from string) bool { return g.mayPull(x, from) })
+	i := slices.IndexFunc(repositories, func(from string) bool { return g.mayPull(x, from) && !g.wouldPublish(from, x.repository) })
 	if i < 0 {
 		return false, nil
 	}

@@ -3,6 +3,7 @@ package metadata
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -129,6 +130,9 @@ func (c *commandTx) putAccount(command *proto.PutAccount) error {
 	if err := c.recordOrigin(current, next, command.GetAccount()); err != nil {
 		return err
 	}
+	if err := c.followAccountChange(current, next); err != nil {
+		return err
+	}
 	if err := c.moveRobot(next.GetName(), current.GetProject(), next.GetProject()); err != nil {
 		return err
 	}
@@ -224,7 +228,7 @@ func (c *commandTx) deleteAccount(command *proto.DeleteAccount) error {
 	if command.GetPrevious() != nil && !pb.Equal(current, command.GetPrevious()) {
 		return refuse(proto.Refusal_REFUSAL_CHANGED, "account %q has changed", command.GetName())
 	}
-	return c.dropAccount(command.GetName(), current.GetProject())
+	return errors.Join(c.dropAccount(command.GetName(), current.GetProject()), c.noteRemoved(current), c.stopWorkOf(subjectWord(current)))
 }
 
 // account returns an account, or ErrAccountUnknown.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -23,6 +24,8 @@ type EndedLogins struct {
 	Generation uint64
 	// Last is the latest time.
 	Last time.Time
+	// Removed says that an account of this name was removed. A line in a password file does not bring that person back.
+	Removed bool
 }
 
 // EndLogins ends all logins of a subject without an account, on all nodes at once, and returns how many sessions were among them.
@@ -52,6 +55,12 @@ func (s *Store) LocalEndedLogins(subject string) (ended EndedLogins, err error) 
 		return ended, nil
 	}
 	err = s.machine.view(func(v view) error {
+		name, _ := policy.FoldName(strings.TrimPrefix(subject, "user:"))
+		removal, err := v.tombstone(AccountTombstone("user:" + name))
+		if err != nil {
+			return err
+		}
+		ended.Removed = removal != nil
 		return v.Scan(bucketSessionsBySubject, span{Prefix: keyOf(endedPrefix+policy.FoldSubject(subject), "")}, func(key, _ []byte) error {
 			created, sum, err := splitTimeKey(key)
 			if err != nil {

@@ -23,6 +23,8 @@ const (
 	NewestLevel uint32 = 8
 	// HoldLevel is the level from which the settings say whether an operator holds back the next one.
 	HoldLevel uint32 = 2
+	// PrivacyLevel is the level from which upstreams, mirrors and rules say what they keep private.
+	PrivacyLevel = 8
 )
 
 // fieldLevels has the levels of fields and enumeration values that are newer than the first release. It leaves out
@@ -48,6 +50,14 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.RenewManifest.downloaded": releasesLevel,
 	"atoll.v1.Target.of_platform":       releasesLevel,
 	"atoll.v1.ForgetTag.digests":        releasesLevel,
+
+	"atoll.v1.Command.from_files":          TombstonesLevel,
+	"atoll.v1.PutManifest.copied":          TombstonesLevel,
+	"atoll.v1.Account.password_by_hand":    TombstonesLevel,
+	"atoll.v1.Mirror.account":              TombstonesLevel,
+	"atoll.v1.Mirror.publishes_private":    PrivacyLevel,
+	"atoll.v1.Upstream.public_only":        PrivacyLevel,
+	"atoll.v1.PolicyRule.outside_projects": PrivacyLevel,
 
 	"atoll.v1.Session.idle_ms":        idleSessionsLevel,
 	"atoll.v1.Session.latest_unix_ms": idleSessionsLevel,
@@ -287,7 +297,7 @@ func (c *commandTx) enterLevel(level uint32) error {
 	if err := c.BeginLevel(level); err != nil {
 		return err
 	}
-	return errors.Join(c.beginBackfills(), c.beginCounting(), c.beginDays())
+	return errors.Join(c.beginBackfills(), c.beginCounting(), c.beginDays(), c.shortenDefaultTTLs())
 }
 
 // checkLevel refuses a command that needs a higher level. Such a command must not get into the log, where it would end

@@ -4,6 +4,8 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/metadata/internal/state"
+	"github.com/atollregistry/atoll/metadata/seal"
+	"github.com/atollregistry/atoll/proto"
 )
 
 // A backup has no key that a restore does not need. Keys are taken out of the slices before these reach a file, since a database keeps
@@ -30,6 +32,24 @@ func censored[R pb.Message](fate BackupFate, part func(record R, encrypted bool)
 		return encode(part(record, encrypted))
 	}
 	return fate
+}
+
+// withoutClearSecrets adds to a fate that secrets for other servers are only in a backup that is encrypted, or if they are sealed.
+func withoutClearSecrets[R seal.Holder](fate BackupFate) BackupFate {
+	return censored(fate, func(record R, encrypted bool) R {
+		if !encrypted {
+			seal.LeaveOut(record)
+		}
+		return record
+	})
+}
+
+// withoutSecretSource is that for the settings, whose source of advisories is a secret only if it may have a token.
+func withoutSecretSource(settings *proto.Settings, encrypted bool) *proto.Settings {
+	if source := settings.GetAdvisoriesSource(); !encrypted && seal.ShownSource(source) != source {
+		seal.LeaveOut(settings)
+	}
+	return settings
 }
 
 type recordName struct{ bucket, key string }

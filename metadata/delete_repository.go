@@ -55,6 +55,11 @@ func (c *commandTx) dropRepository(repository string) error {
 	if err := errors.Join(c.Remove(bucketRepositories, keyOf(repository)), c.unlist(repository), c.deleteDescription(repository)); err != nil {
 		return err
 	}
+	if !c.policy.Cached(repository) && !c.command.GetFromBackup() {
+		if err := c.leaveTombstone(nameTombstone(repository)); err != nil {
+			return err
+		}
+	}
 	c.names = append(c.names, nameChange{repository, false})
 	return c.recordChange(&proto.Change{Action: proto.ChangeAction_CHANGE_ACTION_REPOSITORY_DELETED, Repository: repository})
 }

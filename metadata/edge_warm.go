@@ -21,6 +21,7 @@ func (s *Store) LocalWarmImages(group *proto.EdgeGroup, repositories []string, l
 			images = append(images, image)
 		}
 	}
+	rules := s.LocalPolicy()
 	err = s.machine.view(func(v view) error {
 		for _, image := range group.GetImages() {
 			if _, wanted := slices.BinarySearch(repositories, image.GetRepository()); !wanted || image.GetUntilUnixMs() <= s.cfg.Now().UnixMilli() {
@@ -36,7 +37,7 @@ func (s *Store) LocalWarmImages(group *proto.EdgeGroup, repositories []string, l
 			among, _ := policy.ParseRepositories(rule.GetRepositories()) // Apply has checked both patterns.
 			tags, _ := policy.ParseTags(rule.GetTags())
 			for _, repository := range repositories {
-				if len(images) >= limit || !among.Has(repository) {
+				if len(images) >= limit || !among.Reaches(repository, rules.InPrivateProject(repository)) {
 					continue
 				}
 				if err := v.eachNewestTag(repository, tags, rule.GetNewest(), add); err != nil {

@@ -21,6 +21,8 @@ var (
 	ErrBlobUnknown = errors.New("blob unknown")
 	// ErrBlobInUse: a manifest of the repository needs the blob.
 	ErrBlobInUse = errors.New("an image needs this blob")
+	// ErrTombstone: the manifest was deleted for good, and only a client's push brings it back.
+	ErrTombstone = errors.New("the image stays away")
 	// ErrUploadUnknown: the repository has no such upload, or it expired or was cancelled.
 	ErrUploadUnknown = errors.New("upload unknown")
 	// ErrUploadSize: the upload's size is not the one that the caller expected. The error is an *UploadSizeError.
@@ -201,6 +203,8 @@ func refusalSentinel(refusal proto.Refusal) error {
 		return ErrBlobUnknown
 	case proto.Refusal_REFUSAL_BLOB_IN_USE:
 		return ErrBlobInUse
+	case proto.Refusal_REFUSAL_TOMBSTONE:
+		return ErrTombstone
 	case proto.Refusal_REFUSAL_UPLOAD_UNKNOWN:
 		return ErrUploadUnknown
 	case proto.Refusal_REFUSAL_UPLOAD_FINISHED:

@@ -198,6 +198,7 @@ func (c *commandTx) dropDeleted(repository, digest, reason string) error {
 		c.releaseDeleted(repository, deleted, since),
 		c.dropManifestBytes(repository, deleted.GetManifest()),
 		c.forgetActivity(repository, digest),
+		c.noteGoneForGood(repository, digest),
 		c.recordChange(&proto.Change{Action: proto.ChangeAction_CHANGE_ACTION_HISTORY_DROPPED, Repository: repository, OldDigest: digest, Subject: reason}),
 	)
 }

@@ -48,6 +48,9 @@ func (c *commandTx) putManifest(command *proto.PutManifest) error {
 	if !known && command.GetMustBeKnown() {
 		return refuse(proto.Refusal_REFUSAL_MANIFEST_UNKNOWN, "%s in repository %q", manifest.GetDigest(), repository)
 	}
+	if err := c.checkNotGoneForGood(command); err != nil {
+		return err
+	}
 	changesType := known && old.GetMediaType() != manifest.GetMediaType()
 	if changesType {
 		// Content without a media type of its own can be pushed again as another type, unless it is immutable.
@@ -111,7 +114,7 @@ func (c *commandTx) putManifest(command *proto.PutManifest) error {
 func (c *commandTx) enterManifest(repository string, manifest *proto.Manifest) error {
 	digest := manifest.GetDigest()
 	return errors.Join(c.setUntagged(repository, digest, 0), c.indexDigest(repository, digest), c.countManifest(repository, manifest, 1),
-		c.noteArrival(repository, digest, AwaitedManifest, AwaitedDeleted))
+		c.noteArrival(repository, digest, AwaitedManifest, AwaitedDeleted), c.liftTombstone(ImageTombstone(repository, digest)))
 }
 
 // checkPut refuses a manifest if the command's precondition does not hold.
@@ -330,7 +333,7 @@ func (c *commandTx) dropManifest(repository string, deleted *proto.DeletedManife
 			return err
 		}
 	}
-	return errors.Join(c.dropManifestBytes(repository, manifest), c.forgetActivity(repository, digest))
+	return errors.Join(c.dropManifestBytes(repository, manifest), c.forgetActivity(repository, digest), c.noteGoneForGood(repository, digest))
 }
 
 // dropManifestBytes undoes storeManifest.
@@ -343,8 +346,9 @@ func (c *commandTx) dropManifestBytes(repository string, manifest *proto.Manifes
 
 // PutManifest stores a manifest and points tags at it. Its config and layers must be linked in the repository; so must
 // the manifests that it lists, if put requires that or as checkParts says. Errors: ErrPrecondition, ErrTagImmutable, ErrReferenceUnknown,
-// ErrQuota, ErrHolderUnknown, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
+// ErrQuota, ErrTombstone, ErrHolderUnknown, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutManifest(ctx context.Context, put *proto.PutManifest) error {
+	put.Copied = put.GetCopied() && s.Level() >= TombstonesLevel
 	if err := s.noteExtended(ctx, put); err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ var issuerTable = declareTable(&table[*proto.Issuer]{
 	plural:  "issuers",
 	limit:   MaxIssuers,
 	check:   checkIssuer,
-	backup:  restored("revision"),
+	backup:  withoutClearSecrets[*proto.Issuer](restored("revision")),
 	dump:    "issuers",
 	defines: DefinesIssuer,
 })

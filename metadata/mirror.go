@@ -25,7 +25,7 @@ var mirrorTable = declareTable(&table[*proto.Mirror]{
 	noun:    "mirror",
 	plural:  "mirrors",
 	limit:   MaxMirrors,
-	backup:  restored("id", "revision"),
+	backup:  withoutClearSecrets[*proto.Mirror](restored("id", "revision")),
 	dump:    "mirrors",
 	defines: DefinesMirror,
 	definition: func(s *Store, mirror *proto.Mirror) (pb.Message, error) {
@@ -61,6 +61,9 @@ func (c *commandTx) putMirror(command *proto.PutMirror) error {
 	}
 	next.Id = cmp.Or(old.GetId(), c.At.LogIndex)
 	next.Revision = c.At.LogIndex
+	if next.Account, err = c.mirrorKeeper(old, next); err != nil {
+		return err
+	}
 	if old.GetId() == 0 {
 		progress := &proto.MirrorProgress{Name: next.GetName(), Id: next.GetId(), Source: command.GetSource()}
 		if err := c.put(bucketMirrorProgress, keyOf(next.GetName()), progress); err != nil {
@@ -68,6 +71,19 @@ func (c *commandTx) putMirror(command *proto.PutMirror) error {
 		}
 	}
 	return mirrorTable.put(c, next)
+}
+
+// mirrorKeeper returns the account that answers for a mirror after a change.
+func (c *commandTx) mirrorKeeper(old, next *proto.Mirror) (string, error) {
+	switch {
+	case c.level < TombstonesLevel:
+		return "", nil
+	case old.GetId() == 0: // One from a backup has its own.
+		return cmp.Or(next.GetAccount(), c.account), nil
+	case old.GetUrl() != next.GetUrl(), old.GetAccount() == "": // An earlier release has not recorded one.
+		return c.account, nil
+	}
+	return c.keeperAfter(old.GetAccount(), old.GetPaused() && !next.GetPaused())
 }
 
 func (c *commandTx) deleteMirror(command *proto.DeleteMirror) error {
@@ -123,6 +139,9 @@ func (s *Store) MirrorProgress(mirror *proto.Mirror) (*proto.MirrorProgress, err
 func (s *Store) PutMirror(ctx context.Context, put *proto.PutMirror) error {
 	if mirror := put.GetMirror(); mirror.GetSealed() != nil && (mirror.GetUser() == "" || mirror.GetPasswordFile() != "") {
 		mirror.Sealed = nil // It no longer needs the lost password.
+	}
+	if mirror := put.GetMirror(); mirror != nil && s.Level() < PrivacyLevel {
+		mirror.PublishesPrivate = nil // The status names it once the level has begun.
 	}
 	return s.submit(ctx, put)
 }

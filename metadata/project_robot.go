@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"errors"
 	"math"
 
 	"github.com/atollregistry/atoll/proto"
@@ -60,13 +61,15 @@ func (c *commandTx) deleteRobotsOf(project string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	var subjects []string
 	for _, name := range names {
-		if err := c.dropAccount(name, project); err != nil {
+		subjects = append(subjects, "robot:"+name)
+		if err := errors.Join(c.dropAccount(name, project), c.noteRemovedWithProject(name, project)); err != nil {
 			return nil, err
 		}
 		if err := c.recordGoneWithProject(proto.ChangeAction_CHANGE_ACTION_ACCOUNT_DELETED, name); err != nil {
 			return nil, err
 		}
 	}
-	return names, nil
+	return names, c.stopWorkOf(subjects...)
 }

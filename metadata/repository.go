@@ -23,6 +23,11 @@ func (c *commandTx) ensureRepository(repository string) error {
 	if err := c.list(repository); err != nil {
 		return err
 	}
+	if !c.command.GetFromBackup() { // A restore creates a deleted repository for a moment, to fill its history.
+		if err := c.liftTombstone(nameTombstone(repository)); err != nil {
+			return err
+		}
+	}
 	c.names = append(c.names, nameChange{repository, true})
 	return c.recordChange(&proto.Change{Action: proto.ChangeAction_CHANGE_ACTION_REPOSITORY_CREATED, Repository: repository})
 }

@@ -218,11 +218,14 @@ func (s *Store) removeRule(ctx context.Context, b bucket, name string) error {
 	return fmt.Errorf("%w: a rescue removes no record of the kind %q", ErrInvalid, b)
 }
 
-// removeAccount first ends its roles, which a later account of that name would get.
+// removeAccount first ends its roles and rules, which a later account of that name would get.
 func (s *Store) removeAccount(ctx context.Context, name string) error {
 	account, err := s.Account(ctx, name)
 	if err == nil {
 		_, err = s.EndMemberships(ctx, account)
+	}
+	if err == nil {
+		_, err = (&Store{storeCore: s.storeCore}).EndRules(ctx, subjectWord(account)) // Only the account has to be unchanged.
 	}
 	if err != nil {
 		return err

@@ -98,8 +98,9 @@ var (
 	keyDaysSince  = declareRawKey("days-since", daysLevel, restored())
 	keyRecoveries = declareKey("recoveries", OldestLevel, &proto.Recoveries{}, leftOut(ofLog), NotDumped)
 	keyAuthority  = declareKey("authority", OldestLevel, &proto.ClusterAuthority{}, neverBackedUp, NotDumped)
-	keySettings   = declareKey("settings", OldestLevel, &proto.Settings{}, restored("restore", "retention_paused"), "settings")
-	keyPolicy     = declareKey("policy", OldestLevel, &proto.Policy{},
+	keySettings   = declareKey("settings", OldestLevel, &proto.Settings{},
+		censored(restored("restore", "retention_paused"), withoutSecretSource), "settings")
+	keyPolicy = declareKey("policy", OldestLevel, &proto.Policy{},
 		restored("revision", "updated_unix_ms", "retention_changed_unix_ms"), "policy")
 	keyRegistryCertificate = declareKey("registry-certificate", OldestLevel, &proto.RegistryCertificate{},
 		censored(leftOut("only an encrypted backup has its CA"), registryCAOf), NotDumped)

@@ -9,10 +9,10 @@ import (
 
 // writeOrigin says where the writes of a Store come from. It is zero for those of clients and operators.
 type writeOrigin struct {
-	backup, primary bool
-	upstream        *proto.Upstream
-	refillSource    string
-	unchanged       *proto.Unchanged
+	backup, primary, files bool
+	upstream               *proto.Upstream
+	refillSource           string
+	unchanged              *proto.Unchanged
 }
 
 // AsRestore returns a Store whose writes restore a backup. They are no events, and no quota refuses them.
@@ -22,6 +22,9 @@ func (s *Store) AsRestore() *Store { return &Store{s.storeCore, writeOrigin{back
 func (s *Store) AsStandby() *Store {
 	return &Store{s.storeCore, writeOrigin{backup: true, primary: true}}
 }
+
+// AsFiles returns a Store whose writes apply files. They bring back no account or secret that a person has taken away.
+func (s *Store) AsFiles() *Store { return &Store{s.storeCore, writeOrigin{files: true}} }
 
 // AsCacheOf returns a Store whose writes were fetched from this revision of an upstream, which is also their account.
 func (s *Store) AsCacheOf(upstream *proto.Upstream) *Store {
@@ -39,6 +42,7 @@ func (s *Store) stampOrigin(ctx context.Context, command *proto.Command, level u
 	command.FromPrimary = s.origin.primary || deprecated.fromPrimary
 	command.RefillSource = s.origin.refillSource
 	command.Unchanged = s.origin.unchanged
+	command.FromFiles = s.origin.files && level >= TombstonesLevel
 	if level >= changesLevel {
 		command.ClientRequest = ClientRequestOf(ctx)
 		command.Account = AccountOf(ctx)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	pb "google.golang.org/protobuf/proto"
 
@@ -21,6 +22,10 @@ const (
 	upstreamsLevel = 2
 	// MaxUpstreams bounds their number: every pull looks through them.
 	MaxUpstreams = 64
+	// DefaultTTL is how long a cached tag is served without a check, unless its upstream says otherwise.
+	DefaultTTL = 10 * time.Second
+	// freshTagsLevel is the level from which that is the default. Below, it was earlierDefaultTTL.
+	freshTagsLevel, earlierDefaultTTL = 8, time.Hour
 )
 
 var upstreamTable = declareTable(&table[*proto.Upstream]{
@@ -29,9 +34,16 @@ var upstreamTable = declareTable(&table[*proto.Upstream]{
 	noun:    "upstream",
 	plural:  "upstreams",
 	limit:   MaxUpstreams,
-	backup:  restored("revision"),
+	backup:  withoutClearSecrets[*proto.Upstream](restored("revision")),
 	dump:    "upstreams",
 	defines: DefinesUpstream,
+	definition: func(s *Store, upstream *proto.Upstream) (pb.Message, error) {
+		upstream = pb.CloneOf(upstream)
+		if s.Level() < freshTagsLevel {
+			shortenDefaultTTL(upstream)
+		}
+		return upstream, nil
+	},
 })
 
 func init() {
@@ -73,6 +85,28 @@ func (c *commandTx) putUpstream(command *proto.PutUpstream) error {
 	}
 	next.Revision = c.At.LogIndex
 	return errors.Join(upstreamTable.put(c, next), c.adoptUpstreams())
+}
+
+// shortenDefaultTTLs gives upstreams the new default when its level begins. A standby gets its primary's records.
+func (c *commandTx) shortenDefaultTTLs() error {
+	if c.level != freshTagsLevel || !isPrimary(c.site) {
+		return nil
+	}
+	all, err := c.view.recordsIn[*proto.Upstream](upstreamTable.bucket, span{})
+	for _, upstream := range all {
+		if err == nil && shortenDefaultTTL(upstream) {
+			upstream.Revision = c.At.LogIndex
+			err = upstreamTable.put(c, upstream)
+		}
+	}
+	return err
+}
+
+func shortenDefaultTTL(upstream *proto.Upstream) (changed bool) {
+	if changed = upstream.GetTtlMs() == earlierDefaultTTL.Milliseconds(); changed {
+		upstream.TtlMs = DefaultTTL.Milliseconds()
+	}
+	return changed
 }
 
 func (c *commandTx) checkPrefixFree(name string) error {
@@ -148,6 +182,13 @@ func (s *Store) LocalUpstream(name string) *proto.Upstream {
 func (s *Store) PutUpstream(ctx context.Context, upstream *proto.Upstream) error {
 	if upstream.GetSealed() != nil && (upstream.GetUser() == "" || upstream.GetPasswordFile() != "") {
 		upstream.Sealed = nil // It no longer needs the lost password.
+	}
+	if s.Level() < PrivacyLevel && upstream.GetPublicOnly() {
+		return fmt.Errorf("%w: until the upgrade is final, a login fetches private images too: "+
+			"name what it may fetch with --repositories, or wait for 'atoll upgrade'", ErrLevel)
+	}
+	if s.Level() < PrivacyLevel {
+		upstream.PublicOnly = nil // It acts the same without a value.
 	}
 	return s.submit(ctx, &proto.PutUpstream{Upstream: upstream})
 }

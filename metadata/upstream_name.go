@@ -6,12 +6,14 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// A repository of a user's project records whether the default upstream has its name, so that pulls need not ask.
+// A name without an upstream's prefix becomes the cluster's once: by an operator's project, or by its first push, before which the
+// default upstream is asked. When its repository is deleted, a tombstone keeps it the cluster's.
 
 func init() {
 	declareCommand((*commandTx).putNameCheck, commandKind{level: ProjectsLevel, atStandby: true})
 }
 
+// putNameCheck is in the logs of releases up to 0.7.0.
 func (c *commandTx) putNameCheck(command *proto.PutNameCheck) error {
 	repository, check := command.GetRepository(), command.GetCheck()
 	if !isName(repository) || check.GetUpstreamUrl() == "" {
@@ -28,28 +30,62 @@ func (c *commandTx) putNameCheck(command *proto.PutNameCheck) error {
 	return c.put(bucketRepositories, keyOf(repository), &record)
 }
 
-// PutNameCheck records what the default upstream has said about a repository's name. Errors: ErrRepositoryUnknown, ErrInvalid, ErrLevel,
-// ErrUnavailable, ErrOutcomeUnknown.
-func (s *Store) PutNameCheck(ctx context.Context, repository string, check *proto.NameCheck) error {
-	return s.submit(ctx, &proto.PutNameCheck{Repository: repository, Check: check})
+// NameClaim says why a name is the cluster's.
+type NameClaim int
+
+// The claims to a name.
+const (
+	// Unclaimed names are the default upstream's.
+	Unclaimed NameClaim = iota
+	ClaimedByProject
+	ClaimedByPush
+	ClaimedByTombstone
+)
+
+// NameClaim says whose a name is. Only Unclaimed asks other nodes, as CatchUpForContent does. Error: ErrUnavailable.
+func (s *Store) NameClaim(ctx context.Context, name string) (claim NameClaim, err error) {
+	look := func(v view) (err error) {
+		claim, err = s.nameClaim(v, name)
+		return err
+	}
+	if err = s.machine.view(look); err == nil && claim == Unclaimed {
+		err = s.readContent(ctx, look)
+	}
+	return claim, err
+}
+
+func (s *Store) nameClaim(v view, name string) (NameClaim, error) {
+	project := s.LocalPolicy().Project(name)
+	if project != nil && !project.SelfService {
+		return ClaimedByProject, nil
+	}
+	record, err := v.findRecord[*proto.Repository](bucketRepositories, keyOf(name))
+	switch {
+	case err != nil:
+		return Unclaimed, err
+	case project != nil && record.GetNameCheck().GetTaken(): // An earlier release has found that the upstream has it, and refused it since.
+		return Unclaimed, nil
+	case record != nil:
+		return ClaimedByPush, nil
+	}
+	if deleted, err := v.tombstone(nameTombstone(name)); deleted == nil {
+		return Unclaimed, err
+	}
+	return ClaimedByTombstone, nil
 }
 
 // NameUse says what is stored under the name of a repository.
 type NameUse struct {
 	// Exists is true from the first blob on, and HasImages while there is a manifest.
 	Exists, HasImages bool
-	// Check is the last one that was recorded, or nil.
-	Check *proto.NameCheck
 }
 
 // LocalNameUse looks a repository up in this node's state. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) LocalNameUse(repository string) (use NameUse, err error) {
 	err = s.machine.view(func(v view) error {
-		var record proto.Repository
-		if use.Exists, err = v.Record(bucketRepositories, keyOf(repository), &record); err != nil || !use.Exists {
+		if use.Exists, err = v.Has(bucketRepositories, keyOf(repository)); err != nil || !use.Exists {
 			return err
 		}
-		use.Check = record.GetNameCheck()
 		use.HasImages, err = v.HasPrefix(bucketManifestAges, keyOf(repository, ""))
 		return err
 	})

@@ -1,37 +1,45 @@
 package metadata
 
 import (
-	"errors"
 	"testing"
+	"time"
 
 	"github.com/atollregistry/atoll/proto"
 )
 
-func TestNameCheck(t *testing.T) {
-	s, log := openStore(t, StoreConfig{})
-	ctx, check := t.Context(), &proto.NameCheck{UpstreamUrl: "https://hub.example.net", Taken: true}
-	want := func(want, got error) NameUse {
-		t.Helper()
-		use, err := s.LocalNameUse("acme/app")
-		if !errors.Is(got, want) || err != nil {
-			t.Fatalf("got %v, want %v; the look-up has %v", got, want, err)
-		}
-		checkInvariants(t, log.machine)
-		return use
+func (k *keeper) wantClaim(name string, want NameClaim) {
+	k.t.Helper()
+	if got, err := k.NameClaim(k.t.Context(), name); got != want || err != nil {
+		k.t.Errorf("the claim to %s is %d, want %d: %v", name, got, want, err)
 	}
-	want(ErrLevel, s.PutNameCheck(ctx, "acme/app", check))
-	want(nil, s.InitCluster(ctx, "the-cluster"))
-	joinNodes(t, s, "a")
-	want(ErrRepositoryUnknown, s.PutNameCheck(ctx, "acme/app", check))
-	pushBlob(t, s, "acme/app", "layer", "a")
-	if use := want(ErrInvalid, s.PutNameCheck(ctx, "acme/app", nil)); use != (NameUse{Exists: true}) {
-		t.Errorf("with a blob: %+v", use)
+}
+
+func TestNameStaysTheClustersUntilItIsReleased(t *testing.T) {
+	t.Parallel()
+	k, ctx := openKeeper(t, NewestLevel), t.Context()
+	k.wantClaim("team/app", Unclaimed)
+	k.image("team/app", "one", "1")
+	k.wantClaim("team/app", ClaimedByPush)
+	k.wantClaim("team/other", Unclaimed)
+	noError(t, k.DeleteForever(ctx, "team/app", "", nil))
+	k.pass(400 * day)
+	k.wantClaim("team/app", ClaimedByTombstone)
+	noError(t, k.LiftTombstones(ctx, "team/app", []*proto.Tombstone{nameTombstone("team/app")}))
+	k.wantClaim("team/app", Unclaimed)
+	noError(t, k.submit(ctx, &proto.PutProject{Project: &proto.Project{Name: "team", Visibility: proto.Visibility_VISIBILITY_PRIVATE}}))
+	k.wantClaim("team/other", ClaimedByProject)
+	checkInvariants(t, k.local.machine)
+}
+
+func TestDefaultTTLIsShortenedWithItsLevel(t *testing.T) {
+	t.Parallel()
+	k, ctx := openKeeper(t, freshTagsLevel-1), t.Context()
+	for name, ttl := range map[string]time.Duration{"usual": time.Hour, "chosen": 2 * time.Hour} {
+		noError(t, k.PutUpstream(ctx, &proto.Upstream{Name: name, Url: "https://" + name, Repositories: []string{"**"}, TtlMs: ttl.Milliseconds()}))
 	}
-	want(nil, s.PutManifest(ctx, &proto.PutManifest{Repository: "acme/app", Manifest: manifestOf("image")}))
-	if use := want(nil, s.PutNameCheck(ctx, "acme/app", check)); !use.HasImages || !use.Check.GetTaken() || use.Check.GetCheckedUnixMs() == 0 {
-		t.Errorf("with an image and a check: %+v", use)
-	}
-	if use := want(nil, s.DeleteRepository(ctx, "acme/app")); use != (NameUse{}) {
-		t.Errorf("after the deletion: %+v", use)
+	noError(t, k.submit(ctx, &proto.RaiseLevel{Level: freshTagsLevel, Members: []string{"n1", "n2"}}))
+	usual, chosen := k.LocalUpstream("usual").GetTtlMs(), k.LocalUpstream("chosen").GetTtlMs()
+	if usual != DefaultTTL.Milliseconds() || chosen != (2*time.Hour).Milliseconds() {
+		t.Errorf("the TTLs are %d and %d ms", usual, chosen)
 	}
 }

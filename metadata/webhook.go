@@ -24,7 +24,7 @@ var webhookTable = declareTable(&table[*proto.Webhook]{
 	bucket:  "webhooks",
 	level:   webhooksLevel,
 	noun:    "webhook",
-	backup:  restored("id", "revision"),
+	backup:  withoutClearSecrets[*proto.Webhook](restored("id", "revision")),
 	dump:    "webhooks",
 	defines: DefinesWebhook,
 })
@@ -56,7 +56,9 @@ func (c *commandTx) putWebhook(command *proto.PutWebhook) error {
 		return err
 	}
 	next.Id = old.GetId()
-	next.Account = old.GetAccount()
+	if next.Account, err = c.keeperAfter(old.GetAccount(), old.GetPaused() && !next.GetPaused()); err != nil {
+		return err
+	}
 	next.RetryIndex = old.GetRetryIndex()
 	next.Revision = c.At.LogIndex
 	inClear := next.GetSealed() == nil && old.GetSealed() == nil

@@ -48,6 +48,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		standbyCapability(c, refiller, p.issuer, &p.upgrades.Standbys),
 		clientPathCapability(c, p.prober),
 		freezeCapability(c),
+		tombstoneCapability(c),
 		retentionCapability,
 		runningCapability(c, upstreams, gatekeeper),
 		shareCapability(c, &p.pressure),

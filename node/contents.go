@@ -17,7 +17,7 @@ func contentCapability(
 	return capability{routes: func(a *api.API) {
 		copies.Config{Registry: &c.handler, Admit: keeper.CheckCopy, Store: c.store}.Register(a)
 		contents.RoutesConfig{
-			Store: c.store, Blobs: c.blobs, Log: c.trail.Audit, Admit: cache.Admit,
+			Store: c.store, Blobs: c.blobs, Log: c.trail.Audit, Admit: cache.CheckName,
 			Verifier: verifications{verifier}, Inventory: layers, Gates: keeper, Refuser: keeper, Findings: finder,
 		}.Register(a)
 	}}

@@ -33,12 +33,15 @@ func edgeCapability(c *core, refiller *refill.Refiller, keeper *gatekeeper.Keepe
 		rpc:        func(server *grpc.Server) { atoll.RegisterEdgesServer(server, hub.Service()) },
 		gateway:    func(cfg *gateway.Config) { cfg.Edges, cfg.EdgeCluster = hub, hub.Cluster },
 		endStreams: hub.End,
-		routes:     func(a *api.API) { edges.Register(a, c.store, hub, &c.trail) },
-		metrics:    []prometheus.Collector{scrape.Func(hub.Export)},
-		problems:   hub.Problems,
-		work:       hub.Run,
-		lead:       []func(context.Context){hub.Lead},
-		restorers:  map[string]restorer{metadata.DefinesEdges: restoreWith(c.store, restoreEdgeGroup)},
+		routes: func(a *api.API) {
+			a.Laggards.Edges = hub.Away
+			edges.Register(a, c.store, hub, &c.trail)
+		},
+		metrics:   []prometheus.Collector{scrape.Func(hub.Export)},
+		problems:  hub.Problems,
+		work:      hub.Run,
+		lead:      []func(context.Context){hub.Lead},
+		restorers: map[string]restorer{metadata.DefinesEdges: restoreWith(c.store, restoreEdgeGroup)},
 	}
 }
 

@@ -77,6 +77,8 @@ func (p *parts) openGateway(seam func(http.Handler) http.Handler) (err error) {
 	p.operations = p.newOperations()
 	p.ready.budgetHold = p.operations.BudgetHold
 	p.operations.API = &apiConfig
+	a.Laggards.Nodes = p.nodesBehind
+	p.operations.Unconfirmed = a.Unconfirmed
 	if p.capabilities, err = p.openCapabilities(a, public); err != nil {
 		return err
 	}
@@ -87,7 +89,7 @@ func (p *parts) openGateway(seam func(http.Handler) http.Handler) (err error) {
 		pages.Login = web.LoginPage{Banner: p.cfg.Auth.Banner, NoPasswords: auth.NoPasswords}
 	}
 	cfg := gateway.Config{
-		API: a, Pages: pages, Usage: p.store, Want: p.store.Want, Logger: logger, Metrics: p.metrics,
+		API: a, Pages: pages, Usage: p.store, Want: p.store.Want, AwaitLeader: p.awaitLeader, Logger: logger, Metrics: p.metrics,
 		MaxConcurrentUploads: p.cfg.Limits.Uploads, MaxConcurrentPulls: p.cfg.Limits.Pulls, Places: &p.places,
 		Homes:   homes{p.self.Id, p.peers.Nodes, p.members, p.takesRedirects, p.blobs.AtHand, p.blobs.Keeps, p.peers.Conn, p.cfg.Registry.RedirectAcrossZones},
 		Backlog: &p.backlog, Redirect: gateway.RedirectMode(p.cfg.Registry.Redirect),

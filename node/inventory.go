@@ -39,7 +39,10 @@ func openInventory(c *core, child layerReader) (*inventory.Inventory, capability
 	metrics := inventory.NewMetrics(c.store)
 	log := c.component("inventory")
 	joined := capability{
-		routes:  func(a *api.API) { packages.Register(a, layers, c.store, &c.trail, upgrade.Release()) },
+		routes: func(a *api.API) {
+			layers.SeesPlaces = a.SeesPlaces
+			packages.Register(a, layers, c.store, &c.trail, upgrade.Release())
+		},
 		metrics: []prometheus.Collector{metrics},
 		problems: func(context.Context) (problems, notes []string, err error) {
 			notes, err = layers.Notes(c.now())

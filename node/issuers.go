@@ -2,11 +2,13 @@ package node
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/issuers"
+	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/issuerkeys"
 	"github.com/atollregistry/atoll/node/internal/scrape"
@@ -28,6 +30,14 @@ func issuerCapability(c *core, keeper *issuerkeys.Keeper) capability {
 	return capability{
 		routes:  func(a *api.API) { issuers.Register(api.Group{API: a, Trail: &c.trail}, c.store, keeper) },
 		metrics: []prometheus.Collector{scrape.Func(keeper.Scrape)},
+		problems: func(context.Context) (problems, notes []string, err error) {
+			for _, issuer := range c.store.LocalIssuers() {
+				if claim := login.ClaimToRequire(issuer.GetUrl()); claim != "" && len(issuer.GetRequired()) == 0 {
+					notes = append(notes, fmt.Sprintf("issuer %s gives tokens to anybody: run 'atoll issuer change %[1]s --require %s'", issuer.GetName(), claim))
+				}
+			}
+			return nil, notes, nil
+		},
 		work: func(ctx context.Context) error {
 			c.whilePrimary(keeper.Run)(ctx)
 			return nil

@@ -297,6 +297,7 @@ type raftNetwork struct {
 func (p *parts) openServices(n *Node) (err error) {
 	p.fullness = &fullness{taken: p.places.Taken, refusal: p.auditFault, elsewhere: func() bool { return p.peers.HavePlaces() }}
 	p.ready = &readiness{readIndex: p.replica.ReadIndex, lag: p.replica.Lag, crowded: p.fullness.crowded, witness: p.cfg.Witness, halted: p.machine.Halted}
+	p.ready.servesStale = p.cfg.Reads == settings.ReadsAvailable
 	p.peers = peers.New(p.self.Id, p.pool, p.members, p.component("peers"))
 	p.peers.OwnHeartbeat, p.peers.OwnInfo, p.peers.Lineage, p.peers.OnAnswer = p.heartbeat, p.ownInfo, p.lineage, p.hear
 	p.openHealth(n.dial)

@@ -27,7 +27,7 @@ func projectCapability(c *core, keeper *gatekeeper.Keeper, operations *operator.
 		},
 		metrics: []prometheus.Collector{scrape.Func(finder.Export)},
 		problems: func(context.Context) (problems, notes []string, err error) {
-			return nil, append(c.store.LocalPolicy().PrivacyNotes(), finder.Notes()...), nil
+			return nil, append(c.store.LocalPolicy().PrivacyNotes(c.store.Level() >= metadata.PrivacyLevel), finder.Notes()...), nil
 		},
 		restorers: map[string]restorer{metadata.DefinesProject: restoreWith(c.store, restoreProject)},
 	}

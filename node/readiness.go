@@ -47,9 +47,13 @@ type readiness struct {
 	budgetHold func(context.Context) operator.BudgetHold
 	// witness is set on a node that serves no clients. It is ready while it is a member with a quorum.
 	witness bool
+	// servesStale is set on a node whose operator prefers old answers to none.
+	servesStale bool
 
 	joined  atomic.Bool
 	closing atomic.Bool
+	// heard says that a client's request has had a quorum, perhaps before lastRead.
+	heard atomic.Bool
 	// lastRead is when a linearizable read last succeeded; nil for never. Its monotonic reading
 	// makes it independent of changes to the clock.
 	lastRead atomic.Pointer[time.Time]
@@ -139,7 +143,15 @@ func (r *readiness) forPulls() error {
 	if r.witness {
 		return errors.New("a witness serves no clients")
 	}
-	return r.forReads()
+	if err := r.forReads(); err != nil || r.hasHeard() {
+		return err
+	}
+	return fmt.Errorf("%w yet", operator.ErrNoMajority)
+}
+
+// hasHeard reports whether the node may answer from its own state. One that has halted did so at an entry that a leader has committed.
+func (r *readiness) hasHeard() bool {
+	return r.servesStale || r.heard.Load() || r.lastRead.Load() != nil || r.halted != nil && r.halted() != nil
 }
 
 // forWrites returns an error if the node can't serve everything.

@@ -139,9 +139,10 @@ func TestAPrivateProjectNamesItsOutlets(t *testing.T) {
 	endpoint := httptest.NewServer(http.NotFoundHandler())
 	defer endpoint.Close()
 	s.atoll("project add team --visibility internal")
-	s.atoll("webhook add chat " + endpoint.URL)
+	s.atoll("webhook add all " + endpoint.URL)
+	s.atoll("webhook add chat --repositories team/** " + endpoint.URL)
 	s.atoll("mirror add out --repositories team/** --to " + endpoint.URL)
 	mirror := "mirror out sends images to " + endpoint.URL
 	s.atoll("project change team --visibility private --json", mirror, "still get its events (chat)")
-	s.atoll("access team/**", mirror, "webhook chat sends events to "+endpoint.URL)
+	s.atoll("access team/**", mirror, "webhook chat sends events to "+endpoint.URL, "!webhook all")
 }

@@ -257,8 +257,8 @@ func checkAnnouncements(s *advised) {
 	s.await("all so far is announced", func() bool { return !s.status().Announcing })
 	const events = "events --action vulnerabilities_found"
 	s.atoll(events, "!CVE-2026-0004", "!secret")
-	s.atoll("webhook add asked " + endpoint.URL + "/asked --actions vulnerability")
-	s.atoll("webhook add plain " + endpoint.URL + "/plain")
+	s.atoll("webhook add asked " + endpoint.URL + "/asked --repositories team/** --actions vulnerability")
+	s.atoll("webhook add plain " + endpoint.URL + "/plain --repositories team/**")
 
 	s.atoll("advisories load " + s.export("CVE-2026-0005", "3.0.99-1", "medium"))
 	leader := s.Leader()

@@ -50,7 +50,8 @@ func TestApplyGivesAndTakesNoAccessSilently(t *testing.T) {
 		s.atoll("user invite ann")
 		s.atoll("user list", "invited")
 		s.apply("users: {ann: {disabled: true}}", "", "1 change made", "!work again")
-		s.apply("users: {ann: }", "--prune", "enabled (was disabled)", "!disabled none", "secrets work again: ann", "1 change made")
+		s.apply("users: {ann: }", "--prune", "stay disabled: ann", "!change made")
+		s.apply("users: {ann: {disabled: false}}", "", "enabled (was disabled)", "!disabled none", "1 change made")
 		s.atoll("user list", "no-password", "!invited")
 	})
 	check("a pruned account is nobody's member", func(s *site) {
@@ -103,5 +104,5 @@ robots:
 `
 
 func mirrorFile(from *site) string {
-	return "---\nmirrors: {main: {from: '" + from.Members[0].URL() + "', user: copier, password: {file: new}, repositories: ['**'], on-change: true}}\n"
+	return "---\nmirrors: {main: {from: '" + from.Members[0].URL() + "', user: copier, password: {file: new}, repositories: ['payments/**'], on-change: true}}\n"
 }

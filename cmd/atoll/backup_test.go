@@ -136,8 +136,8 @@ func TestUnfinishedRestore(t *testing.T) {
 		s := old.emptySite(func(cfg *node.Config) { cfg.Auth.EverybodyOperates = true })
 		s.refused("restore --from "+dir, "atoll cluster restore abandon")
 		s.has("the page", s.http(http.StatusOK, http.MethodGet, "/ui/cluster", ""), "Abandon the restore")
-		s.has("a pull", s.http(http.StatusServiceUnavailable, http.MethodGet, "/v2/team/app/manifests/latest?ns=docker.io", ""), "being restored", "Retry-After")
-		s.http(http.StatusServiceUnavailable, http.MethodGet, "/v2/team/app/manifests/latest", "")
+		s.has("a pull", s.http(http.StatusServiceUnavailable, http.MethodGet, "/v2/team/app/manifests/latest", ""), "being restored", "Retry-After")
+		s.http(http.StatusOK, http.MethodGet, "/v2/library/base/manifests/latest?ns=docker.io", "")
 		s.http(http.StatusOK, http.MethodGet, "/v2/docker.io/library/base/manifests/latest", "")
 		s.http(http.StatusNotFound, http.MethodHead, "/v2/team/new/blobs/"+sum("{}"), "")
 		s.build("team/new", "v1", "{}", "")
@@ -146,7 +146,7 @@ func TestUnfinishedRestore(t *testing.T) {
 		return s
 	}
 	resumed, abandoned := unfinished(), unfinished()
-	if asked := hub.Count("team/"); asked > 0 {
+	if asked := hub.Count("team/app"); asked > 0 {
 		t.Errorf("the upstream was asked for our names %d times", asked)
 	}
 	if err := os.Rename(lost+".away", lost); err != nil {
@@ -189,6 +189,9 @@ func TestRestoreBesideOwnSettings(t *testing.T) {
 	s.refused("restore --from "+dir, "hub/app would be a cached one here")
 	s.atoll("status", "!unfinished")
 	s.atoll("upstream remove hub")
+	s.policy(`rules: [{subjects: [anonymous], repositories: ["hub/**"], rights: [pull]}]`)
+	s.refused("restore --from "+dir, "lets anonymous clients pull in hub/**")
 	s.policy(`rules: [{subjects: [authenticated], repositories: ["hub/**"], rights: [push]}]`)
-	s.has("warnings", fmt.Sprint(s.printed[node.RestoreSummary]("restore --from "+dir).Warnings), "lets user:ann pull, push in hub/**", "!anonymous")
+	s.has("warnings", fmt.Sprint(s.printed[node.RestoreSummary]("restore --from "+dir).Warnings), "user:ann comes back disabled", "pull, push in hub/**")
+	s.atoll("user list", "ann disabled")
 }

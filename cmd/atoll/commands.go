@@ -29,6 +29,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/sealkeys"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/signers"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/standbys"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/tombstones"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/topics"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/trust"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/uploads"
@@ -132,10 +133,10 @@ func clusterSection(short *shortNames) cli.Section {
 	short.into(whole, cluster.NewRepairCommand, cluster.NewRebalanceCommand, cluster.NewScrubCommand, cluster.NewVerifyCommand)
 	whole.AddCommand(cluster.NewRefillCommand(), freeze.NewFreezeCommand(), freeze.NewUnfreezeCommand())
 	short.into(whole, cluster.NewAuthorityCommand, cluster.NewCertsCommand, access.NewKeysCommand)
-	whole.AddCommand(sealkeys.NewCommand())
+	whole.AddCommand(sealkeys.NewCommand(), tombstones.NewCommand())
 	short.into(whole, cluster.NewRestoreCommand, newRecoverCommand, cluster.NewContinueCommand, refuse.NewCommand)
 	short.into(whole, cluster.NewTaskCommand, debug.NewCommand, benchmark.NewCommand)
-	cli.Divide(whole, "Daily work", "settings dump apply address gc task")
+	cli.Divide(whole, "Daily work", "settings dump apply address gc task tombstone")
 	cli.Divide(whole, "Check and tune", "verify scrub repair rebalance bench debug")
 	cli.Divide(whole, "Keys and certificates", "ca certs keys seal")
 	cli.Divide(whole, "After a disaster (read 'atoll help recover' first)", "freeze unfreeze refill restore recover continue refuse")

@@ -82,7 +82,7 @@ func TestSomebodyLeaves(t *testing.T) {
 	s.atoll("user groups lea --add admins")
 	s.callAs(logins["lea"], 200, "POST", "/webhooks", `{"name": "chat", "url": "`+endpoint.URL+`", "repositories": ["none/**"]}`)
 	s.atoll("user remove lea --dry-run --disable-robots", "would be removed", "pay+admin would be disabled", "pay+leaf would be disabled", "robot:pay+middle",
-		"chat sending user:lea", "pay user:lea owner would be removed", "docs group:leads owner stays", "left without an owner: docs, pay;",
+		"chat paused user:lea", "pay user:lea owner would be removed", "docs group:leads owner stays", "left without an owner: docs, pay;",
 		"!shop+", "!backup", "!unknown")
 	page := func(status int, method, path, form string) string {
 		return s.http(status, method, "/ui/"+path, form, "Content-Type", "application/x-www-form-urlencoded", "Authorization", logins["root"])

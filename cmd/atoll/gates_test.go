@@ -379,7 +379,7 @@ func TestGatesBetweenRegistries(t *testing.T) {
 
 	cache := origin.another()
 	cache.atoll("signer add release --key " + filepath.Join(origin.dir, "cosign.pub"))
-	cache.atoll("upstream add origin.invalid " + origin.Members[0].URL() + " --user kubelet --password-file " + origin.file(origin.secrets["kubelet"]))
+	cache.atoll("upstream add origin.invalid " + origin.Members[0].URL() + " --repositories ** --user kubelet --password-file " + origin.file(origin.secrets["kubelet"]))
 	cache.policy("rules: []\n" + signedGate("origin.invalid/**", "enforce") + "- {repositories: [own], signed-by: [release], mode: enforce}")
 	cache.has("first pull", cache.http(403, "GET", "/v2/origin.invalid/team/app/manifests/unsigned", ""), notSigned)
 	cache.http(403, "HEAD", "/v2/origin.invalid/team/app/manifests/unsigned", "")

@@ -74,7 +74,7 @@ func TestAnUpstreamsPasswordEnds(t *testing.T) {
 	if err := os.WriteFile(password, []byte("s3cret"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s.atoll("upstream add far --ttl 0 --user ann --password-file " + password + " " + address)
+	s.atoll("upstream add far --ttl 0 --repositories ** --user ann --password-file " + password + " " + address)
 	s.http(http.StatusOK, http.MethodGet, "/v2/far/app/manifests/v1", "")
 	s.http(http.StatusNotFound, http.MethodGet, "/v2/far/typo/manifests/v1", "")
 	s.atoll("status", "!upstream far")

@@ -298,6 +298,7 @@ func TestHarborsProjectIsMadeAgain(t *testing.T) {
 	makeAgain()
 	m.atoll("delete payments/api --forever")
 	m.atoll("project remove payments")
+	m.atoll("cluster tombstone lift payments/** --kind image")
 	m.mend("project payments: atoll lacks it")
 }
 

@@ -99,7 +99,7 @@ func pullLazily(s *site, waysTo func(path string) []remoteLayer) {
 		next(w, q)
 	})
 	files := folderOf(t, "ca", hub.CA, "password", "s3cret")
-	s.atoll("upstream add hub.invalid " + hub.URL + " --user ann --password-file " + files + "/password --ca " + files + "/ca")
+	s.atoll("upstream add hub.invalid " + hub.URL + " --repositories app --user ann --password-file " + files + "/password --ca " + files + "/ca")
 
 	ways := waysTo("/v2/hub.invalid/app/blobs/" + blob)
 	for i, way := range ways {

@@ -140,7 +140,7 @@ func TestLogoutHasTheIssuerAskAgain(t *testing.T) {
 	s.has("after it", arrival(browser.Get(begin)), issuer.URL, "prompt=login")
 }
 
-func TestRemovalWarnsOfThePasswordFile(t *testing.T) {
+func TestRemovedUserStaysOutDespiteThePasswordFile(t *testing.T) {
 	users := filepath.Join(t.TempDir(), "users")
 	hash, err := bcrypt.GenerateFromPassword([]byte("old"), bcrypt.MinCost)
 	if err == nil {
@@ -150,15 +150,13 @@ func TestRemovalWarnsOfThePasswordFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := startSite(t, 1, func(cfg *node.Config) { cfg.Auth.Enabled, cfg.Auth.Htpasswd = true, users })
-	root := s.printed[node.AccountAnswer]("user add root --group admins").Secret
-	for _, line := range []string{"user add ann", "user add bob", "robot add ci"} {
+	token := s.bearerOf("Ann", "old")
+	for _, line := range []string{"user add ann", "robot add ci", "user remove ann", "robot remove ci"} {
 		s.atoll(line)
 	}
-	s.has("the page", s.http(http.StatusOK, http.MethodPost, "/ui/accounts", "do=remove&name=ann",
-		"Content-Type", "application/x-www-form-urlencoded", "Authorization", basicLogin("root", root)), "has a line for Ann, whose password now works again")
-	for name, kind := range map[string]string{"bob": "user", "ci": "robot"} { // A robot hides nobody.
-		if answer, err := node.RemoveAccount(t.Context(), s.Members[0].Config.Home(), kind, name); err != nil || len(answer.Warnings) > 0 {
-			t.Errorf("%s: %+v, %v", name, answer, err)
-		}
-	}
+	s.http(http.StatusUnauthorized, http.MethodGet, "/v2/", "", "Authorization", basicLogin("Ann", "old"))
+	s.http(http.StatusUnauthorized, http.MethodGet, "/v2/", "", token...)
+	s.http(http.StatusOK, http.MethodGet, "/v2/", "", "Authorization", basicLogin("ci", "old")) // A robot hides nobody.
+	s.atoll("cluster tombstone lift user:ann")
+	s.http(http.StatusOK, http.MethodGet, "/v2/", "", "Authorization", basicLogin("Ann", "old"))
 }

@@ -182,6 +182,7 @@ func TestMirrorOfAClusterWithUpstreams(t *testing.T) {
 	east.refused("mirror run in", "1 fault")
 	east.atoll("mirror remove in")
 	east.atoll("repository list", "!hub.invalid")
+	west.atoll("project add team --visibility public")
 	east.atoll("mirror add out --repositories ** --delete --to " + west.Members[0].URL())
 	east.atoll("mirror run out")
 	west.awaitImage("team/app", "v1", own)

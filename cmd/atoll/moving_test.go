@@ -44,9 +44,9 @@ func moveBesideUpstream(s *site) {
 	s.atoll("upstream add hub.example " + r.URL + " --default")
 	s.http(http.StatusOK, http.MethodGet, "/v2/hub.example/library/base/manifests/pulled", "")
 	for line, says := range map[string]string{
-		"export hub.example/library/base --to " + s.t.TempDir():     "exported 1 tag ",
-		"export hub.example/library/signed:1 --to " + s.t.TempDir(): "exported 2 tags",
-		"import --repositories library/base:other " + r.URL:         "imported 1 tag and 1 manifest",
+		"export hub.example/library/base --to " + s.t.TempDir():           "exported 1 tag ",
+		"export hub.example/library/signed:1 --to " + s.t.TempDir():       "exported 2 tags",
+		"import --prefix own/ --repositories library/base:other " + r.URL: "imported 1 tag and 1 manifest",
 	} {
 		out, err := runCommand(s.t, append(strings.Fields(line), "--server="+s.Members[0].URL())...)
 		s.has(line, fmt.Sprint(out, err), says)

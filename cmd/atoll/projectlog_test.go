@@ -48,7 +48,7 @@ func TestLogTellsWhatChanged(t *testing.T) {
 	must("", "robot remove pay+ci"+lea)
 
 	owners := []string{"+ user:lea as owner", "+ group:qa as reader", "+ tags v* are immutable in pay/**", "created as robot:pay+ci; + may push in pay/**; + secret ", "disabled", "account_deleted"}
-	operators := []string{"- authenticated may pull in **", "created as user:lea; new password; + group leads", "user:former", "user:other"}
+	operators := []string{"- authenticated, group:developers may pull in **", "created as user:lea; new password; + group leads", "user:former", "user:other"}
 	all, own, filtered := must("", "log"+operator), must("", "log"+lea), must("", "log --project=pay"+lea)
 	for _, line := range owners {
 		if !strings.Contains(all, line) || !strings.Contains(filtered, line) {

@@ -88,7 +88,7 @@ func loginFlags(t *testing.T, ca string) string {
 // readsFrom caches, imports and mirrors the release in a registry's repository team/app, each below a name of its own.
 func (s *site) readsFrom(address, login, name string, r release) {
 	s.t.Helper()
-	s.atoll("upstream add " + name + " " + address + login)
+	s.atoll("upstream add " + name + " --repositories ** " + address + login)
 	s.atoll("upstream check "+name+" team/app:v1", "TLS ok", "login ok accepted for ann", "blob ok", "the image has")
 	s.servesRelease(name+"/team/app", r)
 	s.http(404, "GET", "/v2/"+name+"/team/app/manifests/typo", "")
@@ -259,7 +259,7 @@ func TestPasswordsThatAreRenewed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	add := "upstream add ecr " + other.URL + " --ttl 0 --user AWS --node-password-file "
+	add := "upstream add ecr " + other.URL + " --ttl 0 --repositories ** --user AWS --node-password-file "
 	s.refused(add+"ecr", "node n1 can't read the password: its password-folder has no file ecr")
 	for _, path := range []string{"../n1/node.json", "/etc/hostname", "..", `a\b`} {
 		s.refused(add+path, "and no path")
@@ -311,7 +311,7 @@ func TestChecksNameTheStepThatFails(t *testing.T) {
 		"typo": "https://no..name", "down": gone.URL, "site": site.URL, "untrusted": other.URL, "plain": strings.Replace(other.URL, "https", "http", 1),
 		"wrong": other.URL + strings.Replace(login, "ann", "bob", 1), "right": other.URL + login, "portal": portal.URL,
 	} {
-		s.atoll("upstream add " + name + " " + settings)
+		s.atoll("upstream add " + name + " --repositories ** " + settings)
 	}
 	fails("typo", "DNS", "no..name")
 	fails("down", "connection", gone.Listener.Addr().String())

@@ -67,6 +67,7 @@ func remoteCommands() []remoteCommand {
 		{command: "image list", args: "app --untagged"}, {command: "image restore", args: "app@sha256:" + strings.Repeat("0", 64), refused: "history"},
 		{command: "usage", args: "app"}, {command: "log", args: "--since 1h"}, {command: "delete", args: "{host}/a*:t* --forever"}, {command: "gc", args: "--skip-grace"},
 		{command: "delete", args: "127.0.0.1:1/app:one", refused: "is not the registry that this command asks"},
+		{command: "cluster tombstone list"}, {command: "cluster tombstone lift", args: "user:nobody", refused: "has no tombstone"},
 		{command: "retention plan"}, {command: "retention pause"}, {command: "retention resume"}, {command: "retention run"},
 		{command: "retention add", args: "ci/** --keep-newest 9"}, {command: "retention list"}, {command: "retention remove", args: "ci/**"},
 		{command: "immutable add", args: "ci/** --tags v*"}, {command: "immutable list"}, {command: "immutable remove", args: "ci/**"},

@@ -44,11 +44,11 @@ func TestRestoreOfOneProject(t *testing.T) {
 	next, restore := s.another(), "restore --project pay --from "+folder
 	next.push("other/app", "v1")
 	next.refused("restore --project play --from "+folder, "it has pay")
-	next.has("the import", next.warnings("import --dry-run "+folder), "project pay is private", "is banned", "gates for pay/gated")
+	next.has("the import", next.warnings("import --dry-run --publish-private "+folder), "is banned", "gates for pay/gated")
 	next.atoll("project add pay --visibility public")
 	next.refused(restore, "it is public")
 	next.atoll("project remove pay")
-	next.has("the restore", next.warnings(restore), "signer release", "robot:pay+ci", "retention is now paused")
+	next.has("the restore", next.warnings(restore), "signer release", "retention is now paused")
 	next.atoll("signer add release --key " + (&gatedSite{site: next}).file(key.PEM))
 	next.atoll("project show pay", "private", "group:payroll")
 	next.atoll("robot list", "pay+ci")
@@ -62,13 +62,16 @@ func TestRestoreOfOneProject(t *testing.T) {
 		t.Errorf("an import into the private project warns: %s", warnings)
 	}
 
-	// In its own cluster, what was deleted comes back, and what was decided since stays.
+	// In its own cluster, what was deleted for good comes back only if that is asked for, and what was decided since stays.
 	s.atoll("delete pay/app:v1 --forever")
 	s.atoll("robot remove pay+ci")
 	moved := s.push("pay/app", "v2")
 	s.atoll("project change pay --visibility public")
 	s.refused(restore, "the project is public now")
 	s.atoll("project change pay --visibility private")
+	s.has("the restore", s.warnings(restore), "deleted for good stay away")
+	s.http(404, "GET", "/v2/pay/app/manifests/v1", "")
+	s.atoll("cluster tombstone lift pay/** --kind image")
 	s.atoll(restore, "1 manifest and 1 tag", "kept 1 tag")
 	s.has("the restore", s.warnings(restore), "robot:pay+ci is left out")
 	s.serves("pay/app", "v1", first)

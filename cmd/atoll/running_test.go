@@ -131,7 +131,7 @@ func TestReporterHoldsAndLearnsOnlyItsOwn(t *testing.T) {
 	s.atoll(s.reportOf("HOST/shop/app:v1 web", "HOST/pay/app:v1 vault", "quay.io/tool vault") + " --silent-after 1s")
 	s.has("under another's name", report("HOST/shop/app:v1"), "belongs to another account")
 	s.as("_oidc", shopPod(prod))
-	s.has("the list", s.http(200, "GET", "/api/v1/running", ""), "web", "!vault")
+	s.has("the list", s.http(200, "GET", "/api/v1/running", ""), "shop/app", "!web", "!vault")
 	s.has("the other registries", s.http(200, "GET", "/api/v1/running?show=elsewhere", ""), "!vault")
 	s.http(403, "GET", "/api/v1/running?repository=pay/app", "")
 	s.http(404, "DELETE", "/api/v1/reporters/prod", "")

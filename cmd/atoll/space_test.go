@@ -251,13 +251,14 @@ func TestRetentionFreesDisks(t *testing.T) {
 	s := startSite(t, 3)
 	var releases, platforms []string
 	for _, tag := range []string{"v1", "b1", "b2", "b3"} {
-		platform := s.push("ci/app", "platform")
-		s.http(201, "PUT", "/v2/ci/app/manifests/"+tag, index(platform))
-		release := nodetest.Digest([]byte(index(platform)))
+		platform := s.push("ci/app", tag+"-amd64")
+		forAmd64 := strings.Replace(index(platform), `"size":1`, `"size":1,"platform":{"os":"linux","architecture":"amd64"}`, 1)
+		s.http(201, "PUT", "/v2/ci/app/manifests/"+tag, forAmd64)
+		s.http(202, "DELETE", "/v2/ci/app/manifests/"+tag+"-amd64", "")
+		release := nodetest.Digest([]byte(forAmd64))
 		s.push("ci/app", strings.Replace(release, ":", "-", 1)+".sig")
 		releases, platforms = append(releases, release), append(platforms, platform)
 	}
-	s.atoll("delete ci/app:platform")
 	s.policy(`{rules: [], retention: [{repositories: ["ci/**"], keep: {newest: 1, tags: ["v*"]}}]}`, "atoll retention plan")
 	s.await("most clocks have passed the last push", func() bool { out, _ := s.try("retention plan"); return strings.Contains(out, "tag b2") })
 	s.atoll("retention plan", "tag b1 rule 1: not kept", "goes with "+releases[2][:19], "4 tags and 6 images", "!tag v1", "!tag b3")

@@ -127,7 +127,7 @@ func startTheft(t *testing.T) *theft {
 	x := &theft{site: &site{Cluster: cluster, t: t}, client: t.TempDir()}
 	x.apply("{users: {ann: {groups: [admins], password: {file: old}}}, robots: {ci: {groups: [admins], secret: {file: old}}}}", "", "2 changes made")
 	secret := folderOf(t, "secret", oldSecret) + "/secret"
-	x.atoll("upstream add docker.io " + other.URL + " --user ann --password-file " + secret)
+	x.atoll("upstream add docker.io " + other.URL + " --default=false --user ann --password-file " + secret)
 	x.atoll("mirror add west --repositories west --from " + other.URL + " --user ann --password-file " + secret)
 	x.atoll("webhook add deploy " + other.URL + " --secret-file " + secret)
 	x.atoll("edge token --group gpu")

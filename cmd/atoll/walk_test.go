@@ -67,7 +67,7 @@ var takesUnknown = []string{
 	// These are new names or texts.
 	"cluster freeze 1", "why 1", "copy 2", "issuer change --audience", "project remove --confirm", "repository describe 2", "running report 1", "standby token --name",
 	// These are searches, also for what is gone.
-	"edge remove 1", "find --package", "repository list 1", "search 1",
+	"cluster tombstone list 1", "edge remove 1", "find --package", "repository list 1", "search 1",
 	// These rules also apply to later repositories.
 	"edge group set --open", "robot rights --admin", "robot rights --delete", "robot rights --pull", "robot rights --push",
 	"signer change --repositories", "upstream change --repositories", "webhook change --repositories",

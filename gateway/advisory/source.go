@@ -19,8 +19,6 @@ const (
 	// DefaultMaxAge is the age from which a feed counts as old.
 	DefaultMaxAge = 7 * 24 * time.Hour
 
-	// publicExport is where OSV offers its export to everybody.
-	publicExport = "https://storage.googleapis.com/osv-vulnerabilities"
 	// maxSourceBytes bounds a source, which the state keeps.
 	maxSourceBytes = 1024
 )
@@ -70,12 +68,4 @@ func (s Source) String() string {
 		return s.Repository + "@" + s.Reference
 	}
 	return s.Repository + ":" + s.Reference
-}
-
-// ShownSource returns what people and logs get of a source. The path of a URL may have a token.
-func ShownSource(text string) string {
-	if !strings.Contains(text, "://") || text == publicExport {
-		return text
-	}
-	return seal.ShownURL(text)
 }

@@ -42,6 +42,9 @@ type Config struct {
 
 // API is a set of routes.
 type API struct {
+	// Laggards are set before the first request.
+	Laggards Laggards
+
 	cfg    Config
 	mux    *http.ServeMux
 	huma   huma.API

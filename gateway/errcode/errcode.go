@@ -133,6 +133,7 @@ var replies = []Reply{
 	{Err: metadata.ErrPrecondition, Status: http.StatusPreconditionFailed, Code: Denied, Message: "precondition failed"},
 	// Not 409, which some clients take for a push in progress.
 	{Err: metadata.ErrFeedInUse, Status: http.StatusForbidden, Code: Denied, Message: "this is part of the feed of advisories that is in use: load another one first, or run 'atoll security advisories unload'"},
+	{Err: metadata.ErrTombstone, Status: http.StatusForbidden, Code: Denied, Message: "the image was deleted for good: see 'atoll cluster tombstone list'"},
 	{Err: metadata.ErrTagImmutable, Status: http.StatusForbidden, Code: Denied, Message: "the tag is immutable"},
 	{Err: metadata.ErrStandby, Status: http.StatusForbidden, Code: Denied, Message: "this cluster is not the primary: push there"},
 	{Err: metadata.ErrFrozen, Status: http.StatusForbidden, Code: Denied, Message: metadata.ErrFrozen.Error()},

@@ -22,7 +22,12 @@ const (
 	// known. A GET or HEAD that has it, with any value, gets the tag's own time back.
 	Pushed = "X-Atoll-Pushed"
 	// Copied comes with that answer. It is true if an import or a mirror has set the tag, and false if somebody else has.
+	// On a PUT it says that an import or a mirror brings the manifest, so that a tombstone refuses it.
 	Copied = "X-Atoll-Copied"
+	// Tombstone comes with a 404 for a digest, if the request has Pushed. It says why the manifest is to stay away.
+	Tombstone = "X-Atoll-Tombstone"
+	// Private says whether the repository is in a private project. A request for tags that has it, with any value, gets it back.
+	Private = "X-Atoll-Private"
 	// MaxEarlier bounds the list of Earlier. Proxies take header lines of 8 KiB.
 	MaxEarlier = 100
 )

@@ -422,10 +422,14 @@ func (a *Logins) checkHtpasswd(subject policy.Subject, generation uint64) error 
 		return fmt.Errorf("look up account: %w", err)
 	}
 	hash := a.Htpasswd.hash(subject.Name)
-	if account != nil && !isRobot(account) || hash == nil {
+	ended, err := a.ended(subject)
+	if err != nil {
+		return err
+	}
+	if account != nil && !isRobot(account) || hash == nil || ended.Removed || ended.Generation != generation^generationOf(hash) {
 		return fmt.Errorf("%w: %w", ErrUnauthenticated, ErrTokenRevoked)
 	}
-	return a.checkEnded(subject, generation^generationOf(hash))
+	return nil
 }
 
 // account returns an enabled account; nil if there is none.

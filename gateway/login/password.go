@@ -100,15 +100,16 @@ func (a *Logins) logInUser(ctx context.Context, try *Attempt, account *proto.Acc
 			return a.logInPerson(ctx, try, name, password)
 		}
 	}
+	isRemoved := false
 	if account == nil && hash != nil {
 		who.Subject.Name, who.Method = name, MethodHtpasswd
 		ended, err := a.ended(who.Subject)
 		if err != nil {
 			return Identity{}, err
 		}
-		who.Generation = generationOf(hash) ^ ended.Generation
+		who.Generation, isRemoved = generationOf(hash)^ended.Generation, ended.Removed
 	}
-	exists := len(hash) > 0 && !account.GetDisabled()
+	exists := len(hash) > 0 && !account.GetDisabled() && !isRemoved
 	if exists && a.Hasher.known(name, hash, password) {
 		return who, nil
 	}

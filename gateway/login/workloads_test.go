@@ -84,11 +84,11 @@ func TestTokensOfWorkloads(t *testing.T) {
 		{lax, claims{"project_path": "a/b", "ref": "main", "ref_type": "tag"}, "[lax:a/b lax:a lax:a/b:tags]"},
 		{lax, claims{"project_path": "a/b", "ref": "main", "ref_type": "branch", "pipeline_source": "merge_request_event"}, "[lax:a/b lax:a]"},
 		{lax, claims{"project_path": "a", "environment": "prod", "environment_action": "start", "environment_protected": "true"}, "[lax:a lax:a:environment:prod]"},
-		{lax, claims{"project_path": "a", "environment": "prod", "environment_action": "start", "ref_protected": "true"}, "[lax:a lax:a:environment:prod]"},
+		{lax, claims{"project_path": "a", "environment": "prod", "environment_action": "start", "ref_protected": "true"}, "[lax:a lax:a:protected lax:a:environment:prod]"},
 		{lax, claims{"project_path": "a", "environment": "prod", "environment_action": "verify", "environment_protected": "true"}, "[lax:a]"},
 		{lax, claims{"project_path": "a", "environment": "prod", "environment_action": "start", "environment_protected": "false"}, "[lax:a]"},
 		{lax, claims{"project_path": "a", "ref": "main", "ref_type": "branch", "pipeline_source": "parent_pipeline"}, "[lax:a]"},
-		{lax, claims{"project_path": "a", "ref": "main", "ref_type": "branch", "pipeline_source": "parent_pipeline", "ref_protected": "true"}, "[lax:a lax:a:branch:main]"},
+		{lax, claims{"project_path": "a", "ref": "main", "ref_type": "branch", "pipeline_source": "parent_pipeline", "ref_protected": "true"}, "[lax:a lax:a:branch:main lax:a:protected]"},
 		{gitlab, claims{"project_path": "a/b/c"}, "its claim ref.protected"},
 	} {
 		all := claims{"iss": "https://issuer", "aud": "registry", "sub": "system:serviceaccount:shop:web", "iat": 9000, "exp": 11000}

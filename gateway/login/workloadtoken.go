@@ -172,8 +172,8 @@ func GroupsOfPod(store *metadata.Store, subject string) ([]string, error) {
 	return nil, fmt.Errorf("%s names no pod: a pod is user:%[2]s:NAMESPACE:SERVICEACCOUNT, in group:%[2]s:NAMESPACE", subject, issuer)
 }
 
-// pipelineNames makes a group of a pipeline's repository, of each path above it, and of the job's branch, its being for a tag, and its
-// environment. These come from fixed claims, since the form of sub depends on the repository's age and settings.
+// pipelineNames makes a group of a pipeline's repository, of each path above it, and of the job's branch, its being for a tag or a
+// protected ref, and its environment. These come from fixed claims, since the form of sub depends on the repository's age and settings.
 func (t *workloadToken) pipelineNames(pathClaim, ref, environment string, byMember bool) (name string, groups []string, err error) {
 	name, path := t.claim("sub"), t.claim(pathClaim)
 	if name == "" || path == "" || len(path) > maxPathBytes {
@@ -189,6 +189,9 @@ func (t *workloadToken) pipelineNames(pathClaim, ref, environment string, byMemb
 		groups = append(groups, path+":branch:"+branch)
 	} else if strings.HasPrefix(ref, "refs/tags/") {
 		groups = append(groups, path+":tags")
+	}
+	if t.claim("ref_protected") == "true" {
+		groups = append(groups, path+":protected")
 	}
 	if environment != "" {
 		groups = append(groups, path+":environment:"+environment)

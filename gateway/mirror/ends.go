@@ -24,7 +24,18 @@ type ends struct {
 	other *outbound.Client
 }
 
+// CheckPassword fails if a backup has left out a mirror's password, or no seal key opens it.
+func CheckPassword(mirror *proto.Mirror) error {
+	if mirror.GetSealed() == nil || mirror.GetUser() == "" || mirror.GetPassword()+mirror.GetPasswordFile() != "" {
+		return nil
+	}
+	return fmt.Errorf("its password was not in the backup, or is lost with its seal key: run 'atoll mirror change %s --password-file FILE'", mirror.GetName())
+}
+
 func (m *Mirrors) clientOf(mirror *proto.Mirror) (*outbound.Client, error) {
+	if err := CheckPassword(mirror); err != nil {
+		return nil, err
+	}
 	role := outbound.Source
 	if mirror.GetPushes() {
 		role = outbound.Target

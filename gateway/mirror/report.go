@@ -20,6 +20,20 @@ func IsEmpty(p *proto.MirrorProgress) bool {
 	return p.GetLast() != nil && p.GetFailures() == 0 && p.GetLast().GetTags()+p.GetLast().GetTagsUnchanged() == 0
 }
 
+// isUndecided reports whether an earlier release has stored a mirror, and nobody has said since what it does with private projects.
+func isUndecided(mirror *proto.Mirror) bool { return mirror.PublishesPrivate == nil }
+
+// mayOpenPrivate reports whether such a mirror can read a private project. With a login at its source, it always may.
+func mayOpenPrivate(store *metadata.Store, mirror *proto.Mirror) bool {
+	switch {
+	case !isUndecided(mirror) || store.Level() < metadata.PrivacyLevel:
+		return false
+	case mirror.GetPushes():
+		return store.LocalPolicy().EntersPrivate(mirror.GetRepositories())
+	}
+	return mirror.GetUser() != ""
+}
+
 // Problems says which mirrors need somebody's attention, and what to do. The notes are about those that are paused, empty or late.
 func Problems(store *metadata.Store, now time.Time) (problems, notes []string, err error) {
 	for _, mirror := range store.LocalMirrors() {
@@ -28,6 +42,10 @@ func Problems(store *metadata.Store, now time.Time) (problems, notes []string, e
 			return nil, nil, err
 		}
 		name := mirror.GetName()
+		if mayOpenPrivate(store, mirror) {
+			notes = append(notes, fmt.Sprintf("mirror %s would copy a private project like any other, and its copy may be open: "+
+				"'atoll mirror change %[1]s --publish-private=false' keeps that private", name))
+		}
 		switch failing := now.Sub(time.UnixMilli(p.GetFailingSinceUnixMs())); {
 		case Rests(store, mirror):
 		case mirror.GetPaused():

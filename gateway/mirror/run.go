@@ -13,6 +13,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/transfer"
+	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -182,7 +183,12 @@ func (r *runner) copyAll(ctx context.Context, e *ends, lacking gone) (deleted []
 }
 
 func (r *runner) copyOptions(whyKeep func(context.Context, transfer.Move) (string, error)) transfer.Options {
-	return transfer.Options{KeepAge: true, AskSource: r.mirror.GetPushes(), Platforms: r.mirror.GetPlatforms(), WhyKeep: whyKeep}
+	options := transfer.Options{KeepAge: true, AskSource: r.mirror.GetPushes(), Platforms: r.mirror.GetPlatforms(), WhyKeep: whyKeep}
+	options.PublishPrivate = r.mirror.GetPublishesPrivate() || isUndecided(r.mirror)
+	if !isUndecided(r.mirror) {
+		options.ReachesPrivate = func(repository string) bool { return policy.AnyReaches(r.mirror.GetRepositories(), repository, true) }
+	}
+	return options
 }
 
 // targetOf returns what a run writes its selections to.

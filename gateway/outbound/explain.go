@@ -36,6 +36,8 @@ func Status(err error) int {
 		return http.StatusNotFound
 	case errors.Is(err, auth.ErrBasicCredentialNotFound):
 		return http.StatusUnauthorized
+	case errors.Is(err, ErrNotPublic):
+		return http.StatusForbidden
 	}
 	return 0
 }
@@ -61,6 +63,9 @@ func presentable(text string) string {
 }
 
 func explain(err error) (cause, advice string) {
+	if errors.Is(err, ErrNotPublic) {
+		return ErrNotPublic.Error(), "an operator can name private ones with 'atoll upstream change --repositories'"
+	}
 	if other, ok := errors.AsType[*hostError](err); ok {
 		if status := Status(other.err); status != 0 && !other.keepsStatus {
 			return fmt.Sprintf("%s: %d %s", other.host, status, http.StatusText(status)), "check that no firewall or proxy blocks that host"

@@ -63,6 +63,8 @@ type Config struct {
 	User, Password string
 	// ReadPassword, if set, takes the place of Password. It is called whenever the password is sent.
 	ReadPassword func() (string, error)
+	// PublicOnly keeps the login from repositories that an anonymous client can't read.
+	PublicOnly bool
 	// TokenService, if set, is the only URL that gets the password, whatever the registry's challenges ask for.
 	TokenService string
 	// CA has certificates in PEM, which are trusted beside the system's: blobs often come from another host.
@@ -96,6 +98,7 @@ type Client struct {
 	login     *login
 	transport *transport
 	bandwidth *Bandwidth
+	public    *publicCheck
 	// hasReferrers says that the registry has answered the referrers API, so that a refusal of it is meant as one.
 	hasReferrers atomic.Bool
 	// deniesReferrers says that it has answered that API with 401 or 403 instead.
@@ -152,7 +155,11 @@ func New(cfg Config) (*Client, error) {
 	if password == nil {
 		password = func() (string, error) { return cfg.Password, nil }
 	}
-	return &Client{base: base, role: cfg.Role, transport: t, bandwidth: cfg.Bandwidth, login: &login{
+	public, err := newPublicCheck(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return &Client{base: base, role: cfg.Role, transport: t, bandwidth: cfg.Bandwidth, public: public, login: &login{
 		base: base, network: network, transport: t, retrying: &retry.Transport{Base: sending, Policy: func() retry.Policy { return policy }},
 		agent: cmp.Or(cfg.Agent, Agent), user: cfg.User, password: password, sparesLogins: cfg.Role == Upstream, tokenService: cfg.TokenService,
 	}}, nil
@@ -232,6 +239,9 @@ func (c *Client) Do(r *http.Request) (*http.Response, error) {
 		r = r.Clone(r.Context())
 		r.URL.Path = c.base.Path + r.URL.Path
 	}
+	if answer, err := c.public.check(r, c.routeOf(r)); answer != nil || err != nil {
+		return answer, err
+	}
 	r = r.WithContext(r.Context())
 	r.Body = c.bandwidth.Limit(r.Context(), r.Body)
 	response, err := c.send(r)
@@ -287,4 +297,9 @@ func (c *Client) SendsPassword() bool { return c.login.basic.Load() }
 func (c *Client) IsHarbor() bool { return c.login.harbor.Load() }
 
 // Close closes the connections that are not in use.
-func (c *Client) Close() { c.transport.next.CloseIdleConnections() }
+func (c *Client) Close() {
+	c.transport.next.CloseIdleConnections()
+	if c.public != nil {
+		c.public.anonymous.Close()
+	}
+}

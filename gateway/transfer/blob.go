@@ -58,7 +58,7 @@ func (r *repository) addBlob(ctx context.Context, blob Blob, optional bool) erro
 	// To name the digest of somebody else's layer must not be enough to have it mounted. Only files may lack a layer that
 	// they need, as those do that were exported since an earlier one.
 	confirm := optional || r.files == nil && !r.SameRegistry && (blob.From != "" || blob.Anywhere)
-	mounts := blob.From != "" || r.DryRun && r.Mounts != nil && r.Mounts(ctx, blob.Digest)
+	mounts := blob.From != "" || r.DryRun && r.Mounts != nil && r.Mounts(ctx, r.To, blob.Digest)
 	if confirm || blob.Size == 0 || r.DryRun && !mounts { // Old tools leave sizes out.
 		size, err := r.reads.ask(ctx, r.source.BlobSize, r.From, blob.Digest)
 		blob.Size = cmp.Or(blob.Size, size)

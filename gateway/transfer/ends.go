@@ -28,6 +28,8 @@ var (
 	ErrBanned = Errorf(ErrNotAdmitted, "banned")
 	// ErrExcluded says that a source leaves a tag or a manifest out on purpose, which is no fault.
 	ErrExcluded = errors.New("excluded")
+	// ErrTombstone comes with ErrMissing for a manifest that was deleted for good.
+	ErrTombstone = errors.New("deleted for good")
 	// ErrBroken says that an end will do nothing more, which ends the copy.
 	ErrBroken = errors.New("broken")
 )
@@ -148,4 +150,6 @@ type Tagging struct {
 	Pushed time.Time
 	// Use is about the manifest, with or without a tag; zero if the source does not tell.
 	Use Use
+	// Copied has the target refuse a manifest that was deleted there for good.
+	Copied bool
 }

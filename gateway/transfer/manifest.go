@@ -62,7 +62,7 @@ func (r *repository) prepare(ctx context.Context, digest string, there Head, dep
 	}
 	return r.nodes.do(digest, func() (_ *node, err error) {
 		if there.Digest != digest {
-			if there, err = r.atTarget(ctx, digest); err != nil {
+			if there, err = r.askTarget(ctx, digest); err != nil {
 				return nil, err
 			}
 		}
@@ -160,7 +160,7 @@ func (r *repository) put(ctx context.Context, n *node, as Tagging) error {
 				return err
 			}
 		}
-		as.Use = r.uses[n.digest]
+		as.Use, as.Copied = r.uses[n.digest], !r.BringsBack
 		err := r.writes.do(ctx, func() error { return r.target.PutManifest(ctx, r.To, n.manifest, as) })
 		if errors.Is(err, ErrRejected) && n.lacking > 0 {
 			return fmt.Errorf("the target refuses the incomplete index, of whose manifests %d were not copied; atoll never rewrites an index, "+

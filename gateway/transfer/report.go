@@ -38,8 +38,8 @@ const (
 	Unsupported Kind = "unsupported"
 	// Partial: the source has only some of an index's manifests, and so has the target now.
 	Partial Kind = "partial"
-	// Excluded: the index has none of Options.Platforms, a gate refuses what is attached to an image, or the source holds it back.
-	// It is left out.
+	// Excluded: the index has none of Options.Platforms, a gate refuses what is attached to an image, the source holds it back, it is
+	// private, or it was deleted for good at the target. It is left out.
 	Excluded Kind = "excluded"
 	// Kept: somebody has pushed the tag to the target, or Options.WhyKeep has another reason, and it stays.
 	Kept Kind = "kept"

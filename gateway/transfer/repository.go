@@ -20,7 +20,7 @@ type repository struct {
 	all []string
 	// uses has what a UseSource knows, by digest.
 	uses map[string]Use
-	// fresh says that the target lacked the whole repository, which spares asking for each thing in it.
+	// fresh says that the target lacked the whole repository, which spares asking for its tags and blobs.
 	fresh bool
 
 	blobs, roots  once[struct{}]
@@ -95,6 +95,9 @@ func (j job) wait() {
 func (r *repository) plan(ctx context.Context) (jobs []job, err error) {
 	if !reference.ValidRepository(r.To) {
 		return nil, fmt.Errorf("%q: %w", r.To, reference.CheckRepository(r.To))
+	}
+	if err := r.checkPrivacy(ctx); err != nil {
+		return nil, err
 	}
 	if err := r.readUses(ctx); err != nil && !errors.Is(err, ErrMissing) {
 		return nil, fmt.Errorf("list images: %w", err)

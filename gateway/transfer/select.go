@@ -56,6 +56,32 @@ func (p pattern) mayMatch(ctx context.Context, source Source, names []string) bo
 // Select returns the selections for patterns like team/app, team/**, team/app:v1.* and team/app@DIGEST; for none, of all
 // repositories. At the target their names begin with prefix. Only a star in a repository's name needs the source's catalog.
 func Select(ctx context.Context, source Source, texts []string, prefix string) ([]Selection, error) {
+	return selectWith(ctx, source, texts, prefix, func(_ string, matching []pattern) ([]pattern, error) { return matching, nil })
+}
+
+// SelectReached is Select for an export, where only a pattern that names a private project reaches into it. The findings are about the
+// repositories that are left out.
+func SelectReached(ctx context.Context, source Source, texts []string) (_ []Selection, leftOut []Finding, _ error) {
+	selections, err := selectWith(ctx, source, texts, "", func(name string, matching []pattern) ([]pattern, error) {
+		reaching := slices.DeleteFunc(slices.Clone(matching), func(p pattern) bool { return !p.repositories.Reaches(name, true) })
+		if len(reaching) == len(matching) {
+			return matching, nil
+		}
+		switch private, err := isPrivate(ctx, &patience{stop: func(error) {}}, source, name); {
+		case errors.Is(err, ErrUntold), err == nil && !private:
+			return matching, nil
+		case err != nil:
+			return nil, fmt.Errorf("ask whether %s is private: %w", name, err)
+		case len(reaching) == 0:
+			leftOut = append(leftOut, Finding{Excluded, name, leftOutAsPrivate(name)})
+		}
+		return reaching, nil
+	})
+	return selections, leftOut, err
+}
+
+// selectWith has narrow choose among the patterns that match each repository.
+func selectWith(ctx context.Context, source Source, texts []string, prefix string, narrow func(string, []pattern) ([]pattern, error)) ([]Selection, error) {
 	if prefix != "" {
 		if prefix = strings.TrimSuffix(prefix, "/") + "/"; !reference.ValidRepository(prefix + "x") {
 			return nil, fmt.Errorf("no repository can begin with %q: give a prefix like old/", prefix)
@@ -89,7 +115,10 @@ func Select(ctx context.Context, source Source, texts []string, prefix string) (
 	}
 	var selections []Selection
 	for _, name := range names {
-		matching := slices.DeleteFunc(slices.Clone(patterns), func(p pattern) bool { return !p.repositories.Has(name) })
+		matching, err := narrow(name, slices.DeleteFunc(slices.Clone(patterns), func(p pattern) bool { return !p.repositories.Has(name) }))
+		if err != nil {
+			return nil, err
+		}
 		if len(matching) > 0 {
 			selections = append(selections, selection(name, prefix+name, matching))
 		}

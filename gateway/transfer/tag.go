@@ -77,7 +77,10 @@ func (r *repository) atTarget(ctx context.Context, name string) (Head, error) {
 
 func (r *repository) askTarget(ctx context.Context, name string) (Head, error) {
 	head, err := r.writes.ask(ctx, r.target.Resolve, r.To, name)
-	if errors.Is(err, ErrMissing) {
+	switch {
+	case errors.Is(err, ErrTombstone) && !r.BringsBack:
+		return Head{}, Errorf(ErrExcluded, "is left out: %v", err)
+	case errors.Is(err, ErrMissing):
 		return Head{}, nil
 	}
 	return head, err

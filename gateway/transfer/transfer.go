@@ -71,8 +71,14 @@ type Options struct {
 	AskSource bool
 	// SkipBanned leaves out the banned images of tags that were not named one by one.
 	SkipBanned bool
+	// BringsBack also copies what was deleted for good at the target. SameRegistry implies it.
+	BringsBack bool
+	// PublishPrivate also copies from a private project to a place that the target says is in none. SameRegistry implies it.
+	PublishPrivate bool
+	// ReachesPrivate, if set, says whether a repository of the source is meant even if it is in a private project.
+	ReachesPrivate func(repository string) bool
 	// Mounts, if set, tells a dry run whether the target would find a blob in another repository.
-	Mounts func(ctx context.Context, digest string) bool
+	Mounts func(ctx context.Context, repository, digest string) bool
 	// Platforms, if set, limits which manifests of an index are copied. The index itself stays as it is.
 	Platforms Platforms
 	// Parallel is how many repositories, images and blobs are worked on at a time, each.
@@ -108,6 +114,7 @@ func Copy(ctx context.Context, source Source, target Target, selections []Select
 	parallel := cmp.Or(max(options.Parallel, 0), DefaultParallel)
 	c := &copier{Options: options, source: source, target: target, imagePlaces: make(places, parallel), blobPlaces: make(places, parallel)}
 	c.reads, c.writes = patience{pause: c.RetryPause, stop: stop}, patience{pause: c.RetryPause, stop: stop}
+	c.BringsBack = c.BringsBack || c.SameRegistry
 	c.files, _ = source.(Files)
 	c.blobHomes, _ = lru.New[string, string](maxKnownBlobs) // fails only without a size
 	c.kinds, c.report.Repositories = map[Kind]int{}, len(selections)

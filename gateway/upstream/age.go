@@ -39,7 +39,8 @@ func (a atUpstream) Resolve(ctx context.Context, name string) (string, error) {
 
 // isDeletedAtHub reports whether Docker Hub has denied a repository, as it does one that was deleted.
 func (s *source) isDeletedAtHub(err error) bool {
-	return hostOf(s.Upstream) == hubHost && outbound.Status(err) == http.StatusUnauthorized && judge(err) == "denied"
+	isDenied := outbound.Status(err) == http.StatusUnauthorized && judge(err) == "denied" || errors.Is(err, outbound.ErrNotPublic)
+	return hostOf(s.Upstream) == hubHost && isDenied
 }
 
 func (a atUpstream) Read(ctx context.Context, digest string) (*proto.Manifest, error) {
@@ -71,6 +72,9 @@ func (a atUpstream) At(seen *proto.Sighting) sighting.Registry {
 // sighted returns the repository of a client's question. served says that the upstream has sent its tag before.
 func (u *Upstreams) sighted(q question, served bool) sighting.Repository {
 	observe := func(kind string, err error) error {
+		if served {
+			q.noteRefusal(err)
+		}
 		if served && q.isLoginRefused(err) {
 			err = errors.Join(err, errLoginEnded)
 		}

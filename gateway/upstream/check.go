@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -44,5 +45,5 @@ func Check(upstream *proto.Upstream, guard *outbound.Guard) error {
 		}
 	}
 	_, err := outbound.New(clientConfig(upstream, guard, outbound.PasswordFolder{}))
-	return err
+	return cmp.Or(checkPassword(upstream), err)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/atollregistry/atoll/gateway/diagnosis"
 	"github.com/atollregistry/atoll/gateway/outbound"
@@ -25,11 +26,26 @@ func (u *Upstreams) Diagnose(ctx context.Context, upstream *proto.Upstream, imag
 		return nil, fmt.Errorf("%s is not among the repositories that are fetched from upstream %s: check another image, or add it", name, upstream.GetName())
 	}
 	client, err := outbound.New(clientConfig(upstream, u.Guard, u.Passwords))
-	if err != nil {
+	if err := cmp.Or(checkPassword(upstream), err); err != nil {
 		return nil, err
 	}
 	defer client.Close()
 	trial := diagnosis.Begin(ctx, client, u.Passwords.Describe(upstream.GetUser(), upstream.GetPasswordFile()), u.Passwords.Node)
 	trial.Pull(ctx, name, cmp.Or(digest, tag, "latest"))
 	return trial.End(), nil
+}
+
+// probeTimeout bounds how long adding an upstream waits for it.
+const probeTimeout = 3 * time.Second
+
+// HasNothingPublic reports whether an upstream asks every client for a password. One that does not answer may have something.
+func (u *Upstreams) HasNothingPublic(ctx context.Context, upstream *proto.Upstream) bool {
+	client, err := outbound.New(clientConfig(&proto.Upstream{Url: upstream.GetUrl(), Ca: upstream.GetCa()}, u.Guard, u.Passwords))
+	if err != nil {
+		return false
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	return outbound.HasNothingPublic(client.Registry().Ping(ctx))
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/gateway/refusal"
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -33,7 +35,9 @@ func (u *Upstreams) observe(s *source, kind string, err error) error {
 	u.metrics.requests.WithLabelValues(s.GetName(), kind, result).Inc()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.delivered = s.delivered || err == nil
+	if err == nil {
+		s.health.DeliveredUnixMs = max(now, s.health.GetRefusedUnixMs()+1)
+	}
 	switch result {
 	case "ok", "missing":
 		s.health.AnsweredUnixMs = max(now, s.health.GetFailedUnixMs()+1)
@@ -62,13 +66,24 @@ func (s *source) explain(err error) string {
 		text += " (at " + host + ")"
 	}
 	switch status := outbound.Status(err); {
-	case s.delivered:
+	case s.health.GetDeliveredUnixMs() > 0:
 	case status == http.StatusBadRequest && strings.HasPrefix(s.GetUrl(), "http:"):
 		return text + ": if it uses TLS, begin its URL with https://"
 	case status == http.StatusNotFound && !strings.HasSuffix(s.client.URL(), hostOf(s.Upstream)):
 		return text + ": if the path in its URL is a project, leave that out, and name it in the image"
 	}
 	return text
+}
+
+// noteRefusal notes a 4xx other than 429 for a tag that the upstream has served before. Each is about one image, but all may get one.
+func (s *source) noteRefusal(err error) {
+	if status := outbound.Status(err); status/100 != 4 || status == http.StatusTooManyRequests {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.health.RefusedUnixMs = max(time.Now().UnixMilli(), s.health.GetDeliveredUnixMs()+1)
+	s.health.Refusal = s.explain(err)
 }
 
 // errLoginEnded marks the refusal of a tag that the upstream has served before, which can't be a client's typo.
@@ -78,7 +93,7 @@ var errLoginEnded = errors.New("the login is no longer accepted")
 // is about the repository: Docker Hub answers 401 for one that was deleted.
 func (s *source) isLoginRefused(err error) bool {
 	status := outbound.Status(err)
-	return s.client.SendsPassword() && (status == http.StatusUnauthorized || status == http.StatusForbidden)
+	return s.client.SendsPassword() && !errors.Is(err, outbound.ErrNotPublic) && (status == http.StatusUnauthorized || status == http.StatusForbidden)
 }
 
 // judge names the result of a request. A repository that is denied may be a client's typo; a token that is denied is not.
@@ -174,6 +189,10 @@ func merge(into, h *proto.UpstreamHealth) {
 		into.UncheckedUnixMs, into.WatchError = h.GetUncheckedUnixMs(), h.GetWatchError()
 	}
 	into.AnsweredUnixMs, into.FailedUnixMs = max(into.GetAnsweredUnixMs(), h.GetAnsweredUnixMs()), max(into.GetFailedUnixMs(), h.GetFailedUnixMs())
+	into.DeliveredUnixMs = max(into.GetDeliveredUnixMs(), h.GetDeliveredUnixMs())
+	if h.GetRefusedUnixMs() > into.GetRefusedUnixMs() {
+		into.Refusal, into.RefusedUnixMs = h.GetRefusal(), h.GetRefusedUnixMs()
+	}
 	if h.GetErrorUnixMs() > into.GetErrorUnixMs() {
 		into.Error, into.ErrorUnixMs = h.GetError(), h.GetErrorUnixMs()
 	}
@@ -189,14 +208,31 @@ func (u *Upstreams) Problems(ctx context.Context) (problems, notes []string) {
 		switch h := r.Health; {
 		case r.GetRemoving():
 			notes = append(notes, fmt.Sprintf("upstream %s is partly removed: 'atoll upstream remove %[1]s' finishes that", r.GetName()))
+		case checkPassword(r.Upstream) != nil:
+			problems = append(problems, fmt.Sprintf("upstream %s fetches nothing, since %v", r.GetName(), checkPassword(r.Upstream)))
 		case isFailing(h) && h.GetFailedUnixMs() > lately:
 			problems = append(problems, fmt.Sprintf("upstream %s fails, so only what is cached can be pulled: %s", r.GetName(), h.GetError()))
 		case r.State() == "denied" && h.GetErrorUnixMs() > lately:
 			notes = append(notes, fmt.Sprintf("upstream %s has denied every request: %s", r.GetName(), h.GetError()))
+		case h.GetRefusedUnixMs() > max(h.GetDeliveredUnixMs(), lately):
+			notes = append(notes, fmt.Sprintf("upstream %s has refused a tag that is cached, and has sent nothing since: %s; 'atoll upstream check' tries each step",
+				r.GetName(), h.GetRefusal()))
 		case h.GetRemaining() < h.GetLimit()/10 && h.GetLimitUnixMs() > lately:
 			notes = append(notes, fmt.Sprintf("upstream %s allows %d more of %d pulls: a login there may raise the limit", r.GetName(), h.GetRemaining(), h.GetLimit()))
 		}
 		notes = append(notes, r.watchNotes()...)
+		if r.hasUndecidedLogin() && u.Store.Level() >= metadata.PrivacyLevel {
+			notes = append(notes, fmt.Sprintf("upstream %s serves all private images of its login to whoever may pull %[1]s/**: "+
+				"'atoll upstream change %[1]s --public-only' stops that, and --public-only=false keeps it", r.GetName()))
+		}
 	}
-	return problems, notes
+	if u == nil {
+		return nil, nil
+	}
+	return problems, append(notes, NameNotes(u.Store)...)
+}
+
+// hasUndecidedLogin reports whether an earlier release has stored a login for all repositories.
+func (r Report) hasUndecidedLogin() bool {
+	return r.GetUser() != "" && r.PublicOnly == nil && slices.Contains(r.GetRepositories(), "**")
 }

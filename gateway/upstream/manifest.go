@@ -161,6 +161,9 @@ func (u *Upstreams) moveTag(ctx context.Context, q question, here *proto.Manifes
 }
 
 func (u *Upstreams) fetchManifest(ctx context.Context, q question) (*proto.UpstreamAnswer, error) {
+	if isGone, err := u.Store.IsGoneForGood(q.repository, q.reference); err != nil || isGone {
+		return nil, cmp.Or[error](err, fail(http.StatusNotFound, metadata.ExplainTombstone(q.repository, q.reference)))
+	}
 	manifest, err := u.readRipe(ctx, q)
 	if err != nil {
 		return nil, err

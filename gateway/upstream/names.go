@@ -63,21 +63,30 @@ func (n Names) Prefixed(name string) string {
 	return ""
 }
 
-// Short returns the cached repository for a name without a prefix; empty if there is none. ns is the registry that the client takes
-// this one for, if it says so. The default upstream stands for Docker Hub and no other: the same name is another image elsewhere.
-func (n Names) Short(name, ns string) string {
+// Named returns the upstream that a client means by ns, the registry that it takes this one for; nil if there is none. The default
+// upstream stands for Docker Hub and no other: the same name is another image elsewhere.
+func (n Names) Named(ns string) *proto.Upstream {
 	for _, fits := range []func(*proto.Upstream) bool{
 		func(u *proto.Upstream) bool { return u.GetName() == ns },
 		func(u *proto.Upstream) bool { return strings.EqualFold(hostOf(u), ns) || ns == Hub && isHub(u) },
 		func(u *proto.Upstream) bool { return u.GetDefault() && (ns == "" || ns == Hub) },
 	} {
 		if i := slices.IndexFunc(n, fits); i >= 0 {
-			remote := remoteName(n[i], name)
-			if cached := n[i].GetName() + "/" + remote; allows(n[i], remote) && reference.ValidRepository(cached) {
-				return cached
-			}
-			break
+			return n[i]
 		}
+	}
+	return nil
+}
+
+// Short returns the cached repository for a name without a prefix; empty if there is none. ns is that of Named, or empty.
+func (n Names) Short(name, ns string) string {
+	upstream := n.Named(ns)
+	if upstream == nil {
+		return ""
+	}
+	remote := remoteName(upstream, name)
+	if cached := upstream.GetName() + "/" + remote; allows(upstream, remote) && reference.ValidRepository(cached) {
+		return cached
 	}
 	return ""
 }
@@ -101,7 +110,7 @@ func (n Names) Meanings(name string) (cached []string) {
 // remoteName adds what Docker Hub's clients add.
 func remoteName(upstream *proto.Upstream, name string) string {
 	if !strings.Contains(name, "/") && isHub(upstream) {
-		return "library/" + name
+		return OfficialImages + "/" + name
 	}
 	return name
 }

@@ -2,6 +2,7 @@ package upstream
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"strings"
 	"sync"
@@ -29,17 +30,25 @@ type source struct {
 	// flights are the questions under way.
 	flights map[route]*loop.Flights[question, *proto.UpstreamAnswer]
 
-	mu        sync.Mutex
-	health    proto.UpstreamHealth
-	delivered bool
+	mu     sync.Mutex
+	health proto.UpstreamHealth
 }
 
 // clientConfig has no request repeated after a failure: the clients of the registry do that, and would wait meanwhile.
 func clientConfig(u *proto.Upstream, guard *outbound.Guard, passwords outbound.PasswordFolder) outbound.Config {
 	return outbound.Config{
 		URL: u.GetUrl(), Role: outbound.Upstream, User: u.GetUser(), Password: u.GetPassword(), ReadPassword: passwords.File(u.GetPasswordFile()),
-		CA: u.GetCa(), Guard: guard, Stall: stallTimeout, Agent: "atoll-cache",
+		PublicOnly: u.GetPublicOnly(), CA: u.GetCa(), Guard: guard, Stall: stallTimeout, Agent: "atoll-cache",
 	}
+}
+
+// checkPassword fails if a backup has left out an upstream's password, or no seal key opens it.
+func checkPassword(u *proto.Upstream) error {
+	if u.GetSealed() == nil || u.GetUser() == "" || u.GetPassword()+u.GetPasswordFile() != "" {
+		return nil
+	}
+	return fmt.Errorf("its password was not in the backup, or is lost with its seal key: "+
+		"an operator runs 'atoll upstream change %s --password-file FILE'", u.GetName())
 }
 
 func nameOf(repository string) string {
@@ -73,6 +82,9 @@ func (u *Upstreams) sourceNamed(name string) (*source, error) {
 			old.client.Close()
 			delete(u.sources, name)
 		}
+	}
+	if err := checkPassword(upstream); err != nil {
+		return nil, fail(0, err.Error())
 	}
 	cfg := clientConfig(upstream, u.Guard, u.Passwords)
 	cfg.Paces = u.Paces

@@ -86,7 +86,7 @@ func Open(cfg Config) (*Upstreams, error) {
 		sources: map[string]*source{}, transfers: map[transferKey]*transfer{}, background: loop.NewBackground(),
 		places: share.NewPool("transfers from upstreams", maxTransfers), rangePlaces: share.NewPool("ranges from upstreams", maxRanges),
 	}
-	u.nameChecks = &loop.Flights[question, bool]{Background: u.background, Timeout: 2 * checkTimeout, Name: "checks of names", Max: maxNameChecks, Busy: u.refuseBusy}
+	u.nameChecks = &loop.Flights[question, bool]{Background: u.background, Timeout: answerTimeout, Name: "checks of names", Max: maxNameChecks, Busy: u.refuseBusy}
 	u.following = &loop.Flights[blobName, any]{Background: u.background, Timeout: transferTimeout, Name: "moved tags", Max: maxTransfers / 4, Busy: u.refuseBusy}
 	u.claims = &loop.Flights[string, any]{Background: u.background, Timeout: reportTimeout}
 	u.storing = limit.New(maxStoring, transferTimeout, errBusy, limit.Metrics{InUse: u.metrics.storing, Refused: u.metrics.refused})

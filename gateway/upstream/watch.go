@@ -27,6 +27,8 @@ const (
 	// The pause between two rounds is the TTL within these bounds. A minimum age has roundsPerAge at least.
 	minRoundPause, maxRoundPause = time.Minute, 6 * time.Hour
 	roundsPerAge                 = 10
+	// defaultRoundPause takes the place of the default TTL, which is meant for tags that somebody pulls.
+	defaultRoundPause = time.Hour
 	// requestPause follows each request of a round.
 	requestPause = 100 * time.Millisecond
 	// Without a minimum age, tags are watched for watchedFor after their last use, with dailyRequests and a burst beyond those.
@@ -96,6 +98,9 @@ func (u *Upstreams) watch(ctx context.Context, upstream *proto.Upstream) {
 	w := &watcher{Upstreams: u, from: from, budget: rate.NewLimiter(rate.Every(24*time.Hour/dailyRequests), burstRequests)}
 	minAge := time.Duration(upstream.GetMinAge().GetMs()) * time.Millisecond
 	pause := min(max(from.ttl(), minRoundPause), maxRoundPause)
+	if from.ttl() == metadata.DefaultTTL {
+		pause = defaultRoundPause
+	}
 	if minAge > 0 {
 		pause = min(pause, max(minAge/roundsPerAge, time.Second))
 		w.budget.SetLimit(rate.Inf)

@@ -10,6 +10,7 @@ func (p *Pages) startImport(w http.ResponseWriter, r *http.Request) error {
 		"from": formText(r, "url"), "user": formText(r, "user"), "password": r.PostFormValue("password"), "ca": formText(r, "ca"),
 		"platforms":    formWords(r, "platforms"),
 		"repositories": formWords(r, "repositories"), "prefix": formText(r, "prefix"), "overwrite": formText(r, "overwrite") != "",
+		"publish_private": formText(r, "publish-private") != "",
 	}
 	err := p.ask(r, http.MethodPost, "/tasks/import", asked, nil)
 	return backUnless(w, err, "tasks", "import")

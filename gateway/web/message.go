@@ -16,7 +16,7 @@ var pagesOfCommands = map[string]string{
 	"cluster repair": "cluster", "cluster scrub": "cluster", "cluster restore abandon": "cluster", "cluster freeze": "cluster", "cluster unfreeze": "cluster",
 	"cluster gc": "garbage", "cluster gc --compact": "cluster", "cluster verify": "tasks", "cluster refill": "tasks", "cluster refill --from": "",
 	"cluster task": "tasks", "cluster settings": "settings", "cluster keys list": "keys", "cluster seal status": "keys",
-	"upgrade": "upgrade", "upgrade check": "",
+	"cluster tombstone": "tombstones", "upgrade": "upgrade", "upgrade check": "",
 	"retention": "retention", "repository usage": "usage", "repository upload": "uploads", "project": "projects", "policy": "policy", "policy check": "check",
 	"user": "accounts", "robot": "robots", "issuer": "issuers", "gate": "gates", "security signer": "signers", "security inventory": "inventory",
 	"security advisories": "advisories", "mirror": "mirrors", "webhook": "webhooks", "upstream": "upstreams",

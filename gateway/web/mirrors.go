@@ -28,6 +28,7 @@ func mirrorSettings(r *http.Request) mirrors.MirrorSettings {
 		NodePasswordFile: formText(r, "node-password-file"), Platforms: formWords(r, "platforms"),
 		Repositories: formWords(r, "repositories"), Tags: formWords(r, "tags"), Every: formText(r, "every"), BandwidthLimit: formText(r, "limit"),
 		Delete: new(formText(r, "delete") != ""), OnChange: new(formText(r, "on-change") != ""), AgeSettings: typedAge(r),
+		PublishPrivate: new(formText(r, "publish-private") != ""),
 	}
 }
 

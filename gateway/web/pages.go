@@ -32,6 +32,7 @@ func (p *Pages) addPages() {
 	p.withForms("edges", p.showEdges, p.changeEdges)
 	p.withForms("standbys", p.showStandbys, p.changeStandbys)
 	p.withForms("tokens", p.showTokens, p.changeTokens)
+	p.withForms("tombstones", p.showTombstones, p.liftTombstones)
 	p.withForms("me", p.showOwn, p.changeOwn)
 	p.withForms("upstreams", p.showUpstreams, p.changeUpstreams)
 	for _, a := range []accountsPage{{p, "accounts", "user"}, {p, "robots", "robot"}} {
@@ -69,6 +70,7 @@ var menuSections = []menuSection{
 		{"advisories", "Advisories", toOperators},
 		{"inventory", "Inventory", toOperators},
 		{"keys", "Keys", toOperators},
+		{"tombstones", "Tombstones", toOperators},
 	}},
 	{"cluster", "Cluster", []tab{
 		{"cluster", "Nodes", toOperators}, {"edges", "Edges", toOperators}, {"standbys", "Standbys", toOperators},
@@ -138,6 +140,7 @@ var helpTopics = map[string]string{
 	"standbys":           "standby",
 	"tasks":              "backup#verify",
 	"tokens":             "operations#add-a-node",
+	"tombstones":         "undo#tombstones",
 	"upgrade":            "upgrade",
 	"running":            "running",
 	"uploads":            "limits#unfinished-uploads",
@@ -180,8 +183,8 @@ var done = map[string]string{
 	"upstream-save": "Upstream saved.", "upstream-remove": "Upstream removed.",
 	"restore": "Restored.", "history": "History emptied.", "retention": "Retention started.", "setting": "Setting saved on all nodes.",
 	"verify": "Verification started.", "refill": "Refill started.", "task": "Task ended.", "upload-cancel": "Done. These uploads are left.",
-	"reporter-remove": "Reporter removed.",
-	"hold":            "Upgrade held: the cluster stays at its level.", "resume": "Upgrade resumed.", "finish": "The next level has begun.",
+	"reporter-remove": "Reporter removed.", "tombstone-lift": "Tombstone lifted.",
+	"hold": "Upgrade held: the cluster stays at its level.", "resume": "Upgrade resumed.", "finish": "The next level has begun.",
 	"describe": "Description saved.", "tag": "Tag deleted.", "image": "Image deleted.", "repository": "Repository deleted.",
 	"logins": "All logins of this user have ended.", "disabled": "Account disabled.",
 }

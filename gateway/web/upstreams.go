@@ -32,7 +32,7 @@ func (p *Pages) showUpstreamsWith(w http.ResponseWriter, r *http.Request, fault 
 	s, do := typedUpstream(r), r.PostFormValue("do")
 	typed := upstreamForm{upstreams.Upstream{
 		Name: s.Name, URL: s.URL, User: s.User, NodePasswordFile: s.NodePasswordFile, TTL: s.TTL, Repositories: s.Repositories, Default: *s.Default,
-		KeepRunning: *s.KeepRunning, AgeSettings: s.AgeSettings, NoWatch: *s.NoWatch, BandwidthLimit: s.BandwidthLimit,
+		KeepRunning: *s.KeepRunning, AgeSettings: s.AgeSettings, NoWatch: *s.NoWatch, PublicOnly: !servesPrivate(r), BandwidthLimit: s.BandwidthLimit,
 	}, s.CA, true}
 	if do == "add" && fault != nil {
 		page.New = typed
@@ -48,12 +48,15 @@ func (p *Pages) showUpstreamsWith(w http.ResponseWriter, r *http.Request, fault 
 	p.showUnless(w, r, err, "upstreams", view{Title: "Upstreams", Section: "registries", Page: page}, fault)
 }
 
+func servesPrivate(r *http.Request) bool { return formText(r, "private") != "" }
+
 func typedUpstream(r *http.Request) upstreams.NewUpstream {
 	text := func(field string) string { return formText(r, field) }
 	return upstreams.NewUpstream{
 		Name: text("name"),
 		URL:  text("url"), User: text("user"), Password: text("password"), NoLogin: text("user") == "", CA: text("ca"), NoCA: text("no-ca") != "", TTL: text("ttl"),
 		Repositories: formWords(r, "repositories"), Default: new(text("default") == "on"), NodePasswordFile: text("node-password-file"),
+		PublicOnly:  new(!servesPrivate(r)),
 		KeepRunning: new(text("keep-running") != ""), AgeSettings: typedAge(r), NoWatch: new(text("no-watch") != ""), BandwidthLimit: text("limit"),
 	}
 }
@@ -72,6 +75,9 @@ func (p *Pages) changeUpstreams(w http.ResponseWriter, r *http.Request) error {
 		check := upstreams.CheckUpstream.Request(upstreams.CheckUpstreamInput{Name: typed.Name, Image: formText(r, "image")})
 		return p.showDiagnosis(w, r, "upstream "+typed.Name, check, "upstreams")
 	case "save":
+		if servesPrivate(r) && formText(r, "was-private") != "" {
+			typed.PublicOnly = nil // Saving other fields decides nothing about that.
+		}
 		in := upstreams.ChangeUpstreamInput{Name: typed.Name, Body: typed.UpstreamSettings}
 		err = p.call(r, upstreams.ChangeUpstream, in, &saved)
 	case "remove":

@@ -98,7 +98,7 @@ func Check(hook *proto.Webhook, guard outbound.Guard) error {
 		}
 	}
 	for _, action := range []string{metadata.TopicSigner, metadata.TopicProblem} {
-		if slices.Contains(hook.GetActions(), action) && !filterOf(hook).hasAll("**") {
+		if slices.Contains(hook.GetActions(), action) && !policy.AnyReaches(hook.GetRepositories(), "**", false) {
 			return fmt.Errorf("the action %s is about the whole cluster: give the webhook the repositories **, or leave that action out", action)
 		}
 	}
@@ -147,11 +147,15 @@ func checkHeaders(headers map[string]string) error {
 // minApprovedSecret is the shortest key of HMAC that FIPS 140-3 approves. With a shorter one, crypto/hmac may panic.
 const minApprovedSecret = 14
 
+// LacksURL reports whether a backup has left out a webhook's URL, or no seal key opens it.
+func LacksURL(hook *proto.Webhook) bool { return hook.GetUrl() == "" && hook.GetSealed() != nil }
+
 // checkSecrets says why this node can't use those of a webhook that was once sound.
 func checkSecrets(hook *proto.Webhook) error {
 	switch secret := hook.GetSecret(); {
-	case hook.GetUrl() == "" && hook.GetSealed() != nil:
-		return errors.New("its URL, headers and secret are lost with their seal key: give them again")
+	case LacksURL(hook):
+		return errors.New("its URL, headers and secret were not in the backup, or are lost with their seal key: " +
+			"give them again with 'atoll webhook change --url', and --header and --secret-file if it had those")
 	case fips140.Enforced() && secret != "" && len(secret) < minApprovedSecret:
 		return fmt.Errorf("its secret is too short for GODEBUG=fips140=only: give one of %d characters or more", minApprovedSecret)
 	}

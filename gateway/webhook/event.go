@@ -58,10 +58,12 @@ func actionOf(change *proto.Change) string {
 type filter struct {
 	repositories []policy.Repositories
 	actions      []string
+	// rules returns the cluster's current policy, which says what is private.
+	rules func() *policy.Compiled
 }
 
-func filterOf(hook *proto.Webhook) filter {
-	f := filter{actions: hook.GetActions()}
+func (w *Webhooks) filterOf(hook *proto.Webhook) filter {
+	f := filter{actions: hook.GetActions(), rules: w.Store.LocalPolicy}
 	for _, pattern := range hook.GetRepositories() {
 		if repositories, err := policy.ParseRepositories(pattern); err == nil { // Check lets no other in
 			f.repositories = append(f.repositories, repositories)
@@ -70,19 +72,19 @@ func filterOf(hook *proto.Webhook) filter {
 	return f
 }
 
-func (f filter) has(repository string) bool {
-	return slices.ContainsFunc(f.repositories, func(r policy.Repositories) bool { return r.Has(repository) })
-}
+func (f filter) has(repository string) bool { return repository != "" && f.reaches(repository, false) }
 
-// hasAll is has for a pattern. A ban may tell of any of its repositories, so it is not enough to have some of them.
-func (f filter) hasAll(pattern string) bool {
-	return slices.ContainsFunc(f.repositories, func(r policy.Repositories) bool { return r.HasAll(pattern) })
+// reaches also takes a pattern. A ban may tell of any of its repositories, so it is not enough to have some of them.
+func (f filter) reaches(scope string, wasPrivate bool) bool {
+	isPrivate := wasPrivate || f.rules().InPrivateProject(scope)
+	return slices.ContainsFunc(f.repositories, func(r policy.Repositories) bool { return r.Reaches(scope, isPrivate) })
 }
 
 func (f filter) wants(change *proto.Change) bool {
 	action := actionOf(change)
 	tagged := action == actionPush && change.GetTag() != ""
-	return (slices.Contains(f.actions, action) || tagged && slices.Contains(f.actions, actionTag)) && f.hasAll(metadata.ChangeScope(change))
+	isChosen := slices.Contains(f.actions, action) || tagged && slices.Contains(f.actions, actionTag)
+	return isChosen && f.reaches(metadata.ChangeScope(change), change.GetInPrivateProject())
 }
 
 // event is what a webhook is told, in any format.

@@ -95,7 +95,7 @@ func (w *Webhooks) SendPulls(ctx context.Context) error {
 		if hook.GetProject() != "" {
 			room = maxWaitingProjectPulls
 		}
-		q := &pullQueue{name: hook.GetName(), filter: filterOf(hook), waiting: make(chan event, room)}
+		q := &pullQueue{name: hook.GetName(), filter: w.filterOf(hook), waiting: make(chan event, room)}
 		defer w.pulls.add(hook.GetProject(), q)()
 		c := w.newClient(hook)
 		defer c.close()

@@ -44,7 +44,7 @@ func (w *Webhooks) Report(hook *proto.Webhook, limit int) (r Report, err error) 
 	for _, e := range events {
 		r.Refused = append(r.Refused, e.GetAnswer())
 	}
-	f := filterOf(hook)
+	f := w.filterOf(hook)
 	// Who manages the webhook now may have no rights in repositories that it named before.
 	foreign := func(a *proto.WebhookAnswer) bool { return a.GetRepository() != "" && !f.has(a.GetRepository()) }
 	r.Answers, r.Refused = slices.DeleteFunc(r.Answers, foreign), slices.DeleteFunc(r.Refused, foreign)

@@ -33,7 +33,7 @@ type sender struct {
 
 // send works for a webhook until ctx ends.
 func (l *leader) send(ctx context.Context, hook *proto.Webhook) {
-	s := &sender{leader: l, hook: hook, filter: filterOf(hook), client: l.newClient(hook), log: l.Log.With().Str("webhook", hook.GetName()).Logger()}
+	s := &sender{leader: l, hook: hook, filter: l.filterOf(hook), client: l.newClient(hook), log: l.Log.With().Str("webhook", hook.GetName()).Logger()}
 	defer s.client.close()
 	for {
 		err := s.run(ctx)

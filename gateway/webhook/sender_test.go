@@ -107,7 +107,7 @@ func TestRefusalWithoutQuorum(t *testing.T) {
 	e := f.add(&proto.Webhook{Name: "ci"})
 	f.push("app", "v1")
 	l := &leader{Webhooks: f.Webhooks, progress: map[uint64]*proto.WebhookProgress{}}
-	s := &sender{leader: l, hook: e.hook(), filter: filterOf(e.hook()), client: f.newClient(e.hook())}
+	s := &sender{leader: l, hook: e.hook(), filter: l.filterOf(e.hook()), client: f.newClient(e.hook())}
 	ended := make(chan error)
 	go func() { ended <- s.run(t.Context()) }()
 	e.expect(400, slices.Repeat([]string{"push app:v1"}, maxRefusals-1)...)

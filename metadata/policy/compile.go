@@ -54,6 +54,8 @@ type compiledRule struct {
 	bypasses      bool
 	reports       bool
 	sparesPrivate bool
+	// outsideProjects says that it gives nothing in any project.
+	outsideProjects bool
 }
 
 // Compile prepares a policy. It must have passed Check: invalid parts of it give no rights. The caller must not change it afterwards.
@@ -76,7 +78,10 @@ func Compile(p *proto.Policy) *Compiled {
 }
 
 func compileRule(number int, rule *proto.PolicyRule) compiledRule {
-	compiled := compiledRule{number: number, repositories: compileRepositories(rule.GetRepositories()), sparesPrivate: rule.GetSparePrivate()}
+	compiled := compiledRule{
+		number: number, repositories: compileRepositories(rule.GetRepositories()),
+		sparesPrivate: rule.GetSparePrivate(), outsideProjects: rule.GetOutsideProjects(),
+	}
 	for _, name := range rule.GetRights() {
 		if right, err := rightOf(name); err == nil {
 			compiled.rights |= right
@@ -113,7 +118,7 @@ func (c *Compiled) Rights(who Subject, repository string) (rights Rights) {
 	rights = c.projectRights(who, project) | c.projectRobotRights(who, repository)
 	c.principals(who, func(p principal, rules []compiledRule) bool {
 		for i := range rules {
-			if project.isPrivate() && !rules[i].reachesPrivate(p) {
+			if !rules[i].countsIn(project, p) {
 				continue
 			}
 			if !rights.Has(rules[i].rights) && matchesAny(rules[i].repositories, repository) != noPattern {
@@ -257,10 +262,10 @@ type Grant struct {
 
 // Explain returns the grants that add up to Rights, by rule.
 func (c *Compiled) Explain(who Subject, repository string) (grants []Grant) {
-	private := c.Project(repository).isPrivate()
+	project := c.Project(repository)
 	c.principals(who, func(p principal, rules []compiledRule) bool {
 		for _, rule := range rules {
-			if private && !rule.reachesPrivate(p) {
+			if !rule.countsIn(project, p) {
 				continue
 			}
 			if i := matchesAny(rule.repositories, repository); i != noPattern {

@@ -1,7 +1,5 @@
 package policy
 
-import "slices"
-
 // Tags are those that match a pattern of the same kind as in rules, such as v* or semver:stable.
 type Tags struct{ pattern tagPattern }
 
@@ -14,18 +12,9 @@ func ParseTags(text string) (Tags, error) {
 // Has reports whether a tag is one of them.
 func (t Tags) Has(tag string) bool { return t.pattern.matches(tag) }
 
-// Opening returns those of the patterns that a group of edges opens which count in a repository's project. Only a pattern that
-// names a private project reaches into it.
-func (c *Compiled) Opening(patterns []string, repository string) []string {
-	if !c.InPrivateProject(repository) {
-		return patterns
-	}
-	return slices.DeleteFunc(slices.Clone(patterns), func(pattern string) bool { return !InProject(pattern, ProjectName(repository)) })
-}
-
 // Opens reports whether a group of edges with these patterns opens a repository to everybody.
 func (c *Compiled) Opens(patterns []string, repository string) bool {
-	return slices.ContainsFunc(compileRepositories(c.Opening(patterns, repository)), func(p repositoryPattern) bool { return p.matches(repository) })
+	return AnyReaches(patterns, repository, c.InPrivateProject(repository))
 }
 
 // IsAmong reports whether one of some users, robots and groups, as ParseMember takes them, stands for the subject.

@@ -20,6 +20,7 @@ func Format(p *proto.Policy) []byte {
 			keyRights, listNode(rule.GetRights()),
 		)
 		addValue(node, rule.GetSparePrivate(), keySparePrivate, "true")
+		addValue(node, rule.GetOutsideProjects(), keyOutsideProjects, "true")
 		rules.Content = append(rules.Content, node)
 	}
 	for _, tags := range p.GetImmutable() {
@@ -130,7 +131,9 @@ func Diff(old, next *proto.Policy) string {
 func describeRules(p *proto.Policy) (lines []string) {
 	for _, rule := range p.GetRules() {
 		line := fmt.Sprintf("%s may %s in %s", joinSorted(rule.GetSubjects()), joinSorted(rule.GetRights()), joinSorted(rule.GetRepositories()))
-		if rule.GetSparePrivate() {
+		if rule.GetOutsideProjects() {
+			line += ", except in projects"
+		} else if rule.GetSparePrivate() {
 			line += ", except in private projects"
 		}
 		lines = append(lines, line)

@@ -122,11 +122,11 @@ func (c *Compiled) AllGates() []Gate {
 
 // BypassesGates reports whether the subject has the right RightBypass in a repository. Rules for everybody, logged in or not, don't give it.
 func (c *Compiled) BypassesGates(who Subject, repository string) (bypasses bool) {
-	private := c.Project(repository).isPrivate()
+	project := c.Project(repository)
 	c.principals(who, func(p principal, rules []compiledRule) bool {
 		if p.kind != principalAnonymous {
 			bypasses = slices.ContainsFunc(rules, func(rule compiledRule) bool {
-				return rule.bypasses && (!private || rule.reachesPrivate(p)) && matchesAny(rule.repositories, repository) != noPattern
+				return rule.bypasses && rule.countsIn(project, p) && matchesAny(rule.repositories, repository) != noPattern
 			})
 		}
 		return !bypasses

@@ -6,8 +6,9 @@ import "slices"
 type Manager struct {
 	policy *Compiled
 	who    Subject
-	// where are the repositories in which rules give the manager each right. named are those that count in private projects, too.
-	where, named map[Rights][]repositoryPattern
+	// where are the repositories in which rules give the manager each right. shared are those that count in internal and public
+	// projects too, and named those that count in all projects.
+	where, shared, named map[Rights][]repositoryPattern
 }
 
 // bypassKey stands for RightBypass in a Manager's maps, since Rights has no bit for it.
@@ -16,7 +17,8 @@ const bypassKey Rights = 0
 // Manager returns what the subject may manage by the rules of this policy. Roles don't count: owners manage what belongs to their
 // project (Compiled.Owns).
 func (c *Compiled) Manager(who Subject) *Manager {
-	m := &Manager{policy: c, who: who, where: map[Rights][]repositoryPattern{}, named: map[Rights][]repositoryPattern{}}
+	m := &Manager{policy: c, who: who}
+	m.where, m.shared, m.named = map[Rights][]repositoryPattern{}, map[Rights][]repositoryPattern{}, map[Rights][]repositoryPattern{}
 	c.principals(who, func(p principal, rules []compiledRule) bool {
 		for i := range rules {
 			for _, known := range rightNames {
@@ -35,6 +37,9 @@ func (c *Compiled) Manager(who Subject) *Manager {
 
 func (m *Manager) grant(right Rights, to principal, rule *compiledRule) {
 	m.where[right] = append(m.where[right], rule.repositories...)
+	if !rule.outsideProjects {
+		m.shared[right] = append(m.shared[right], rule.repositories...)
+	}
 	if rule.reachesPrivate(to) {
 		m.named[right] = append(m.named[right], rule.repositories...)
 	}
@@ -42,7 +47,13 @@ func (m *Manager) grant(right Rights, to principal, rule *compiledRule) {
 
 // has reports whether the manager has a right in all repositories that a pattern can match.
 func (m *Manager) has(right Rights, pattern *repositoryPattern) bool {
-	return covers(m.where[right], pattern) && (!m.policy.entersPrivate(pattern) || covers(m.named[right], pattern))
+	switch {
+	case !covers(m.where[right], pattern):
+		return false
+	case m.policy.entersPrivate(pattern):
+		return covers(m.named[right], pattern)
+	}
+	return covers(m.shared[right], pattern) || !m.policy.entersProject(pattern, anyProject)
 }
 
 // Manages reports whether the manager may manage a robot: whoever gets its secret can do what it can. Whoever owns a project manages its
@@ -73,8 +84,8 @@ func (m *Manager) everyRuleOf(robot Subject, holds func(*compiledRule, principal
 
 // hasAllOf reports whether the manager has every permission that a rule gives to a principal.
 func (m *Manager) hasAllOf(rule *compiledRule, to principal) bool {
-	if rule.sparesPrivate { // The manager needs nothing in private projects either.
-		m = m.policy.WithProjects(Projects{}).Manager(m.who)
+	if rule.sparesPrivate || rule.outsideProjects { // The manager needs nothing in the projects that the rule spares.
+		m = m.policy.asSeenBy(rule, to).Manager(m.who)
 	}
 	return m.hasPrivilegesOf(rule, to) && m.lacks(rule.rights, rule.repositories) == ""
 }
@@ -147,12 +158,12 @@ func (c *Compiled) Gain(who Subject, earlier *Compiled) (gain string) {
 	if c.Audits(who) && !earlier.Audits(who) && !earlier.Operates(who) {
 		return "audit the cluster"
 	}
-	named, broad := earlier.Manager(who), earlier.WithProjects(Projects{}).Manager(who)
+	had := earlier.Manager(who)
 	c.principals(who, func(p principal, rules []compiledRule) bool {
 		for i := 0; i < len(rules) && gain == ""; i++ {
-			before := named
-			if !rules[i].reachesPrivate(p) { // Such a rule gives nothing in private projects, so nothing is gained there.
-				before = broad
+			before := had
+			if had.lacks(rules[i].rights, rules[i].repositories) != "" || rules[i].bypasses { // Nothing is gained where the rule does not count.
+				before = earlier.asSeenBy(&rules[i], p).Manager(who)
 			}
 			if pattern := before.lacksBypass(&rules[i], p); pattern != "" {
 				gain = RightBypass + " in " + pattern

@@ -15,8 +15,8 @@ type Match struct {
 	Repositories []string
 	// Rights are those that the rule gives, including the ones they imply.
 	Rights Rights
-	// SparesPrivate says that the rule has spare-private.
-	SparesPrivate bool
+	// SparesPrivate says that the rule has spare-private, and OutsideProjects that it has outside-projects.
+	SparesPrivate, OutsideProjects bool
 }
 
 // Matches returns the rules that apply to the subject in whatever repository, in the order of the policy.
@@ -28,7 +28,7 @@ func (c *Compiled) Matches(who Subject) (matches []Match) {
 				continue
 			}
 			seen[rule.number] = true
-			match := Match{Rule: rule.number, Subject: p.String(), Rights: rule.rights, SparesPrivate: rule.sparesPrivate}
+			match := Match{Rule: rule.number, Subject: p.String(), Rights: rule.rights, SparesPrivate: rule.sparesPrivate, OutsideProjects: rule.outsideProjects}
 			if rule.operates && p.kind != principalAnonymous {
 				match.Rights |= Operate
 			}

@@ -21,6 +21,8 @@ const (
 	keyRights       = "rights"
 	keySparePrivate = "spare-private"
 	keyTags         = "tags"
+
+	keyOutsideProjects = "outside-projects"
 )
 
 // Parse reads a policy in YAML. The error lists everything that is wrong, with line numbers. The returned policy
@@ -83,12 +85,13 @@ func (r *reader) document(root *yaml.Node, p *proto.Policy) {
 	r.checkCount(lineOf(fields[keyRules]), "rules", len(rules))
 	for _, node := range rules {
 		keys := []string{keyRepositories, keySubjects, keyRights}
-		rule := r.mapping(node, "a rule", keys, append(keys, keySparePrivate)...)
+		rule := r.mapping(node, "a rule", keys, append(keys, keySparePrivate, keyOutsideProjects)...)
 		p.Rules = append(p.Rules, &proto.PolicyRule{
-			Repositories: r.list(rule, keyRepositories, checkRepositories),
-			Subjects:     r.list(rule, keySubjects, checkSubject),
-			Rights:       r.list(rule, keyRights, checkRight),
-			SparePrivate: r.yes(rule, keySparePrivate),
+			Repositories:    r.list(rule, keyRepositories, checkRepositories),
+			Subjects:        r.list(rule, keySubjects, checkSubject),
+			Rights:          r.list(rule, keyRights, checkRight),
+			SparePrivate:    r.yes(rule, keySparePrivate),
+			OutsideProjects: r.yes(rule, keyOutsideProjects),
 		})
 	}
 	r.protections(fields, p)

@@ -32,7 +32,7 @@ owner: me
 	}
 	expected := []string{
 		`line 13: unknown key "owner" in the policy: its keys are rules, immutable, retention, quotas, gates`,
-		`line 3: unknown key "subject" in a rule: its keys are repositories, subjects, rights, spare-private`,
+		`line 3: unknown key "subject" in a rule: its keys are repositories, subjects, rights, spare-private, outside-projects`,
 		`line 2: a rule has no subjects`,
 		`line 2: pattern "team-[ab]/**": classes, alternatives and negation are not supported, write one pattern for each`,
 		`line 4: unknown right "write": the rights are pull, push, delete, admin, operate, audit, report and bypass-gates`,
@@ -41,7 +41,7 @@ owner: me
 		`line 6: subject "group:" has no name after the colon`,
 		`line 7: rights is empty: name at least one, or remove the rule`,
 		`line 8: duplicate key rights, first in line 8`,
-		`line 9: a rule is a single value, but must be a mapping with the keys repositories, subjects, rights, spare-private`,
+		`line 9: a rule is a single value, but must be a mapping with the keys repositories, subjects, rights, spare-private, outside-projects`,
 		`line 12: an entry of tags is empty, but must be a text`,
 		`line 12: an entry of tags is a list, but must be a text`,
 	}

@@ -137,10 +137,23 @@ func (c *Compiled) Project(repository string) *Project {
 // InPrivateProject reports whether a repository belongs to a private project.
 func (c *Compiled) InPrivateProject(repository string) bool { return c.Project(repository).isPrivate() }
 
+// WouldPublish reports whether a copy would take something from a private project to a repository that is in none.
+func (c *Compiled) WouldPublish(from, to string) bool {
+	return c.InPrivateProject(from) && !c.InPrivateProject(to)
+}
+
 // Visibility returns the one that is in force for a project.
 func (c *Compiled) Visibility(p *Project) proto.Visibility {
 	if c.publicForbidden {
 		return min(p.visibility, proto.Visibility_VISIBILITY_INTERNAL)
 	}
 	return p.visibility
+}
+
+// IsInsider reports whether the subject is a member or a robot of a repository's project, or administers the repository.
+func (c *Compiled) IsInsider(who Subject, repository string) bool {
+	if p := c.Project(repository); p != nil && (who.Project == p.Name || p.Role(who) != proto.Role_ROLE_UNSPECIFIED) {
+		return true
+	}
+	return c.Rights(who, repository).Has(Admin)
 }

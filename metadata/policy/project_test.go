@@ -338,14 +338,15 @@ func TestRuleSparesPrivateProjects(t *testing.T) {
 	scanning := c.WithRules(mustParse(t, `rules: [{repositories: ["**"], subjects: ["user:sam"], rights: [bypass-gates], spare-private: true}]`))
 	for claim, holds := range map[string]bool{
 		"it gives nothing there":  c.Rights(sam, "pay/api") == 0 && len(c.Explain(sam, "pay/api")) == 0,
-		"it counts elsewhere":     c.Rights(sam, "base/go").Has(Push) && c.Rights(sam, "app").Has(Push),
+		"it counts elsewhere":     c.Rights(sam, "base/go") == Pull && c.Rights(sam, "app").Has(Push),
+		"robots read open ones":   c.Rights(Subject{Kind: Robot, Name: "ci", Groups: []string{"developers"}}, "base/go") == Pull,
 		"lists hide the project":  len(c.Readable(sam, []string{"pay/api"})) == 0 && !c.Known(sam)(c.Project("pay")),
 		"only admins reach it":    len(c.Reaching("pay")) == 1 && c.Rights(user("ann", "admins"), "pay/api") == All,
 		"checks explain it":       len(c.ClosedTo(sam, c.Matches(sam)[1])) == 1,
 		"it lifts no gate there":  !scanning.BypassesGates(sam, "pay/api") && scanning.BypassesGates(sam, "base/go"),
 		"its removal is a gain":   old.Gain(sam, c) != "" && c.Gain(sam, c) == "" && Diff(Default(), Initial()) != "",
-		"older clusters are told": old.Rights(sam, "pay/api").Has(Push) && len(old.PrivacyNotes()) == 1,
-		"others are not":          len(c.PrivacyNotes())+len(Compile(Default()).PrivacyNotes()) == 0,
+		"older clusters are told": old.Rights(sam, "pay/api").Has(Push) && len(old.PrivacyNotes(true)) == 1,
+		"others are not":          len(c.PrivacyNotes(true))+len(Compile(Default()).PrivacyNotes(true)) == 0,
 	} {
 		if !holds {
 			t.Errorf("not true: %s", claim)

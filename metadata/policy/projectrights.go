@@ -8,8 +8,9 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// Rights add up: those by the policy, by a project's members and visibility, and a robot's own. There are two exceptions.
+// Rights add up: those by the policy, by a project's members and visibility, and a robot's own. There are three exceptions.
 //
+//   - Rules with outside-projects give nothing in any project.
 //   - Rules for everybody (principal.isBroad) don't reach into a private project, and neither do those with spare-private.
 //   - Outside its project, a robot's own rules let it pull what every user may pull at that moment, and nothing else. So it loses
 //     what another team makes private.
@@ -147,7 +148,7 @@ func (c *Compiled) Known(who Subject) func(*Project) bool {
 	}
 	manager := c.Manager(who)
 	return func(p *Project) bool {
-		patterns := manager.where[Pull]
+		patterns := manager.shared[Pull]
 		if p.isPrivate() {
 			patterns = manager.named[Pull]
 		}
@@ -160,7 +161,25 @@ func (c *Compiled) Known(who Subject) func(*Project) bool {
 func (p principal) isBroad() bool { return strings.Trim(p.name, "*:/") == "" }
 
 // reachesPrivate reports whether what the rule gives to one of its subjects counts in private projects.
-func (r *compiledRule) reachesPrivate(to principal) bool { return !r.sparesPrivate && !to.isBroad() }
+func (r *compiledRule) reachesPrivate(to principal) bool {
+	return !r.outsideProjects && !r.sparesPrivate && !to.isBroad()
+}
+
+// countsIn reports whether what the rule gives to one of its subjects counts in a project, which is nil for none.
+func (r *compiledRule) countsIn(p *Project, to principal) bool {
+	if p.isPrivate() {
+		return r.reachesPrivate(to)
+	}
+	return p == nil || !r.outsideProjects
+}
+
+// asSeenBy returns the policy with only those projects in which a rule counts for one of its subjects.
+func (c *Compiled) asSeenBy(rule *compiledRule, to principal) *Compiled {
+	if rule.reachesPrivate(to) {
+		return c
+	}
+	return c.WithProjects(NewProjects(slices.DeleteFunc(c.projects.Sorted(), func(p *Project) bool { return !rule.countsIn(p, to) })))
+}
 
 // enters reports whether the pattern can match a repository of a project.
 func (p *repositoryPattern) enters(project string) bool { return matchGlob(p.elements[0], project) }
@@ -171,16 +190,28 @@ func anyEnters(patterns []repositoryPattern, project string) bool {
 
 // entersPrivate reports whether a pattern can match a repository of a private project.
 func (c *Compiled) entersPrivate(pattern *repositoryPattern) bool {
+	return c.entersProject(pattern, (*Project).isPrivate)
+}
+
+// EntersPrivate is entersPrivate for one of several patterns.
+func (c *Compiled) EntersPrivate(patterns []string) bool {
+	return slices.ContainsFunc(compileRepositories(patterns), func(p repositoryPattern) bool { return c.entersPrivate(&p) })
+}
+
+// entersProject reports whether a pattern can match a repository of a project of which something holds.
+func (c *Compiled) entersProject(pattern *repositoryPattern, holds func(*Project) bool) bool {
 	if first := pattern.elements[0]; !strings.Contains(first, "*") {
-		return c.projects.byName[first].isPrivate()
+		return c.projects.byName[first] != nil && holds(c.projects.byName[first])
 	}
 	for _, p := range c.projects.byName {
-		if p.isPrivate() && pattern.enters(p.Name) {
+		if holds(p) && pattern.enters(p.Name) {
 			return true
 		}
 	}
 	return false
 }
+
+func anyProject(*Project) bool { return true }
 
 // Reach is a rule of the policy that gives rights in a project.
 type Reach struct {
@@ -193,7 +224,6 @@ type Reach struct {
 
 // Reaching returns the rules of the policy that give rights in repositories with this first element.
 func (c *Compiled) Reaching(project string) (all []Reach) {
-	private := c.projects.byName[project].isPrivate()
 	for i, rule := range c.source.GetRules() {
 		compiled := compileRule(i+1, rule)
 		reach := Reach{Rule: i + 1, Rights: compiled.rights}
@@ -203,7 +233,7 @@ func (c *Compiled) Reaching(project string) (all []Reach) {
 			}
 		}
 		for _, subject := range rule.GetSubjects() {
-			if who, err := parsePrincipal(subject); err == nil && (!private || compiled.reachesPrivate(who)) {
+			if who, err := parsePrincipal(subject); err == nil && compiled.countsIn(c.projects.byName[project], who) {
 				reach.Subjects = append(reach.Subjects, subject)
 			}
 		}
@@ -214,14 +244,25 @@ func (c *Compiled) Reaching(project string) (all []Reach) {
 	return all
 }
 
-// PrivacyNotes returns a line for the status for each rule that lets all developers into private projects, as that of Default does.
-func (c *Compiled) PrivacyNotes() (notes []string) {
+// PrivacyNotes returns a line for the status for each rule that lets all developers into projects, as those of earlier releases do.
+// knowsOutside says that the cluster's level has outside-projects.
+func (c *Compiled) PrivacyNotes(knowsOutside bool) (notes []string) {
 	developers := principal{principalGroup, "developers"}
 	for _, rule := range c.exact.rules[developers] {
 		all := slices.IndexFunc(rule.repositories, func(p repositoryPattern) bool { return p.String() == allRepositories })
-		if all >= 0 && !rule.operates && !rule.sparesPrivate && c.entersPrivate(&rule.repositories[all]) {
-			notes = append(notes, fmt.Sprintf("rule %d of the policy lets %s %s in all private projects: "+
-				"make those members who need access, and add '%s: true' to the rule with 'atoll policy set'", rule.number, developers, rule.rights, keySparePrivate))
+		if all < 0 || rule.operates {
+			continue
+		}
+		note := func(projects, key string) {
+			notes = append(notes, fmt.Sprintf("rule %d of the policy lets %s %s in all %s: "+
+				"make those members who need access, and add '%s: true' to the rule with 'atoll policy set'", rule.number, developers, rule.rights, projects, key))
+		}
+		counts := func(p *Project) bool { return rule.countsIn(p, developers) }
+		switch {
+		case rule.reachesPrivate(developers) && c.entersPrivate(&rule.repositories[all]):
+			note("private projects", keySparePrivate)
+		case knowsOutside && rule.rights.Has(Push) && c.entersProject(&rule.repositories[all], counts):
+			note("internal and public projects", keyOutsideProjects)
 		}
 	}
 	return notes

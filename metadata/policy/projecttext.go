@@ -46,8 +46,12 @@ func EditPolicy(rules *proto.Policy, edit RulesEdit) (*proto.Policy, error) {
 	if err := errors.Join(err, Check(wanted)); err != nil {
 		return nil, err
 	}
-	draft := Draft{Text: editText(rules.GetText(), edit), Stored: rules}
-	if next, err := draft.Parse(); err == nil && Diff(next, wanted) == "" {
+	return Draft{Text: editText(rules.GetText(), edit), Stored: rules}.parseAs(wanted)
+}
+
+// parseAs reads an edited text of the policy. If that does not say what is wanted, the rules are written anew without comments.
+func (d Draft) parseAs(wanted *proto.Policy) (*proto.Policy, error) {
+	if next, err := d.Parse(); err == nil && Diff(next, wanted) == "" {
 		return next, nil
 	}
 	return Parse(Format(wanted))
@@ -84,10 +88,15 @@ func editText(text []byte, edit RulesEdit) []byte {
 	if len(document.Content[0].Content) == 0 {
 		return []byte(commentLines(document.HeadComment + "\n" + document.FootComment))
 	}
+	return encodeDocument(&document)
+}
+
+// encodeDocument returns nil if it fails.
+func encodeDocument(document *yaml.Node) []byte {
 	var out bytes.Buffer
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(2)
-	if errors.Join(encoder.Encode(&document), encoder.Close()) != nil {
+	if errors.Join(encoder.Encode(document), encoder.Close()) != nil {
 		return nil
 	}
 	return out.Bytes()

@@ -14,6 +14,7 @@ func (c *Compiled) Readable(who Subject, names []string) []string {
 	if named == nil || anywhere == nil && c.projects.Len() == 0 {
 		return names
 	}
+	shared := matchAll(rules.shared[Pull], names)
 	may, count := make([]bool, len(names)), 0
 	var project *Project
 	var whole bool
@@ -22,7 +23,13 @@ func (c *Compiled) Readable(who Subject, names []string) []string {
 			project = c.Project(name)
 			whole = c.projectRights(who, project).Has(Pull)
 		}
-		if whole || named[i] || !project.isPrivate() && (anywhere == nil || anywhere[i]) || who.Project != "" && c.projectRobotRights(who, name).Has(Pull) {
+		byRules := anywhere
+		if project.isPrivate() {
+			byRules = named
+		} else if project != nil {
+			byRules = shared
+		}
+		if whole || byRules == nil || byRules[i] || who.Project != "" && c.projectRobotRights(who, name).Has(Pull) {
 			may[i], count = true, count+1
 		}
 	}

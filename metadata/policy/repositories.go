@@ -2,6 +2,7 @@ package policy
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 )
 
@@ -31,6 +32,20 @@ func (r Repositories) HasAll(pattern string) bool {
 	}
 	parsed, err := parseRepositoryPattern(cmp.Or(pattern, allRepositories))
 	return err == nil && covers([]repositoryPattern{r.pattern}, &parsed)
+}
+
+// Reaches is HasAll for whatever sends images or events out of the cluster: mirrors, webhooks, edges' rules and exports. isPrivate
+// says that the repository is in a private project, which a pattern reaches only if it begins with that project's name.
+func (r Repositories) Reaches(repository string, isPrivate bool) bool {
+	return r.HasAll(repository) && (!isPrivate || InProject(r.text, ProjectName(repository)))
+}
+
+// AnyReaches is Repositories.Reaches for several patterns. Invalid ones reach nothing.
+func AnyReaches(patterns []string, repository string, isPrivate bool) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		among, err := ParseRepositories(pattern)
+		return err == nil && among.Reaches(repository, isPrivate)
+	})
 }
 
 // Only returns the name of the only one that there can be; empty if there may be several.

@@ -95,7 +95,7 @@ func (s *Survey) Of(who Subject) (h Holding) {
 // byRule returns what a rule gives to one of its subjects.
 func (s *Survey) byRule(who principal, rule compiledRule) (reasons []Reason) {
 	rights := rule.rights
-	if s.project.isPrivate() && !rule.reachesPrivate(who) {
+	if !rule.countsIn(s.project, who) {
 		rights = 0
 	}
 	if rule.operates && who.kind != principalAnonymous {
@@ -171,14 +171,21 @@ func (s *Survey) Matching(patterns []string) (matching []string) {
 	return matching
 }
 
+// Reaching is Matching for the patterns of whatever sends images or events out of the cluster.
+func (s *Survey) Reaching(patterns []string) []string {
+	return s.Matching(slices.DeleteFunc(slices.Clone(patterns), func(pattern string) bool {
+		return s.project.isPrivate() && !InProject(pattern, s.project.Name)
+	}))
+}
+
 // AdministeredBy reports whether the subject has the right Admin in the whole scope.
 func (s *Survey) AdministeredBy(who Subject) bool {
 	return s.Of(who).Rights.Has(Admin) || s.policy.Owns(who, ProjectName(s.scope.Name))
 }
 
-// Withheld returns what rules would give the subject in a repository beyond its rights, if its project were not private.
+// Withheld returns what rules would give the subject in a repository beyond its rights, if that were in no project.
 func (c *Compiled) Withheld(who Subject, repository string) []Grant {
-	if !c.Project(repository).isPrivate() {
+	if c.Project(repository) == nil {
 		return nil
 	}
 	has := c.Rights(who, repository)
@@ -188,7 +195,7 @@ func (c *Compiled) Withheld(who Subject, repository string) []Grant {
 
 // ClosedTo returns the private projects that a rule names but does not reach into, and in which the subject therefore lacks some of its rights.
 func (c *Compiled) ClosedTo(who Subject, rule Match) (projects []string) {
-	if by, err := parsePrincipal(rule.Subject); err != nil || !by.isBroad() && !rule.SparesPrivate {
+	if by, err := parsePrincipal(rule.Subject); err != nil || !by.isBroad() && !rule.SparesPrivate && !rule.OutsideProjects {
 		return nil
 	}
 	patterns := compileRepositories(rule.Repositories)

@@ -159,11 +159,26 @@ func (k *Keys) sealHolder(id string, m protoreflect.Message) error {
 	if err != nil {
 		return err
 	}
+	replaceSecrets(m, sealed)
+	return nil
+}
+
+func replaceSecrets(m protoreflect.Message, sealed *proto.Sealed) {
 	for _, name := range holders[m.Descriptor().Name()].secrets {
 		m.Clear(fieldOf(m, name))
 	}
 	m.Set(fieldOf(m, "sealed"), protoreflect.ValueOfMessage(sealed.ProtoReflect()))
-	return nil
+}
+
+// LeftOut stands in the place of a seal key's id for secrets that a backup has left out. No key opens them, so they are treated as
+// any whose key is missing, until somebody enters them again.
+const LeftOut = "none"
+
+// LeaveOut takes the secrets from a holder that has them in the clear.
+func LeaveOut(holder Holder) {
+	if len(Fingerprints(holder)) > 0 {
+		replaceSecrets(holder.ProtoReflect(), &proto.Sealed{KeyId: LeftOut})
+	}
 }
 
 // OpenFields is the inverse of SealFields. A holder that can't be opened stays sealed, and its secret fields stay empty.

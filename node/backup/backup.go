@@ -55,6 +55,8 @@ type BackupSummary struct {
 	Incomplete bool `json:"incomplete,omitempty"`
 	// SealKeys has the ids of the seal keys that the backups in the folder need, by the names of their metadata files.
 	SealKeys map[string][]string `json:"seal_keys,omitempty"`
+	// SecretsLeftOut counts the upstreams, webhooks and the like whose secrets it lacks, since it is neither encrypted nor sealed.
+	SecretsLeftOut int `json:"secrets_left_out,omitempty"`
 }
 
 // incompleteFault counts as one fault wherever such a backup is made or read, so that it never passes for a whole one.

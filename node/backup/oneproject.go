@@ -80,6 +80,7 @@ func (p *projectRestore) run(ctx context.Context) error {
 	if err := p.restoreRules(ctx); err != nil {
 		return err
 	}
+	p.nameLostSecrets(ctx)
 	if err := p.eachRepository(ctx, func(repository string) error { return p.restoreImages(ctx, repository) }); err != nil {
 		return err
 	}
@@ -116,6 +117,9 @@ func (p *projectRestore) restoreManifest(ctx context.Context, repository string,
 	if _, err := p.cluster.Manifest(ctx, repository, digest); !metadata.IsAbsent(err) {
 		return err
 	}
+	if err := p.checkNotGone(repository, manifest); err != nil {
+		return err
+	}
 	var group errgroup.Group
 	group.SetLimit(backupConcurrency)
 	for _, blob := range manifest.GetBlobs() {
@@ -129,6 +133,19 @@ func (p *projectRestore) restoreManifest(ctx context.Context, repository string,
 	}
 	p.summary.Manifests++
 	return p.backdate(ctx, repository, digest)
+}
+
+// checkNotGone fails with errDeletedSince for a manifest that was deleted for good, and for an index of which a part was.
+func (p *projectRestore) checkNotGone(repository string, manifest *atoll.Manifest) error {
+	like := []*atoll.Tombstone{metadata.ImageTombstone(repository, manifest.GetDigest())}
+	for _, part := range manifest.GetManifests() {
+		like = append(like, metadata.ImageTombstone(repository, part.GetDigest()))
+	}
+	if found, err := p.cluster.LocalTombstone(like...); found == nil {
+		return err
+	}
+	p.warnf("images that were deleted for good stay away: to get them too, run \"atoll cluster tombstone lift '%s/**' --kind image\", and restore again", p.project.GetName())
+	return errDeletedSince
 }
 
 func (p *projectRestore) restoreLayer(ctx context.Context, repository, digest string) error {
@@ -146,6 +163,9 @@ func (p *projectRestore) restoreTag(ctx context.Context, repository, tag string,
 		if err == nil && here.GetDigest() != manifest.GetDigest() {
 			p.summary.KeptTags++
 		}
+		return err
+	}
+	if err := p.checkNotGone(repository, manifest); err != nil {
 		return err
 	}
 	if err := p.tag(ctx, repository, tag, manifest); err != nil {

@@ -115,7 +115,9 @@ func (p *projectRestore) checkRepository(repository string) error {
 // restoreRules restores the project, and all that belongs to it apart from its images.
 func (p *projectRestore) restoreRules(ctx context.Context) error {
 	if p.isNew() {
-		if err := p.define(ctx, metadata.DefinesProject, p.project.GetName(), p.project); err != nil {
+		project := pb.CloneOf(p.project)
+		project.Members = slices.DeleteFunc(project.Members, p.losesRole)
+		if err := p.define(ctx, metadata.DefinesProject, project.GetName(), project); err != nil {
 			return err
 		}
 	}
@@ -161,22 +163,28 @@ func (p *projectRestore) restoreWebhooks(ctx context.Context) error {
 	return nil
 }
 
-// checkMember warns if a restored role may go to somebody else. here is the cluster's account of that name, or nil.
-func (p *projectRestore) checkMember(account, here *atoll.Account) {
-	subject := metadata.SubjectOf(account).String()
-	switch {
-	case !p.isNew() || !slices.ContainsFunc(p.project.GetMembers(), func(m *atoll.Member) bool { return m.GetSubject() == subject }):
-	case here == nil:
-		p.warnf("the member %s has no account in the cluster, and whoever gets that name has its role: add the account, or remove the member", subject)
-	case here.GetCreatedUnixMs() != account.GetCreatedUnixMs():
-		p.warnf("the member %s gets its role, but its account is not the backup's: remove the member if that is somebody else", subject)
+// losesRole reports whether a member's account is gone or is another one by now, and warns of that. Rights belong to an account, not
+// to its name. Groups, people without accounts and the robots that come back with the project keep their roles.
+func (p *projectRestore) losesRole(member *atoll.Member) bool {
+	_, name, _ := strings.Cut(member.GetSubject(), ":")
+	there, _ := p.archive.LocalAccount(name)
+	if there == nil || metadata.SubjectOf(there).String() != member.GetSubject() {
+		return false
 	}
+	here, _ := p.cluster.LocalAccount(name)
+	removal, err := p.cluster.LocalTombstone(metadata.AccountTombstone(member.GetSubject()))
+	comesBack := err == nil && here == nil && there.GetProject() == p.project.GetName() && (removal == nil || removal.GetWithProject())
+	if comesBack || here != nil && here.GetCreatedUnixMs() == there.GetCreatedUnixMs() {
+		return false
+	}
+	p.warnf("the member %s is left out, since the cluster does not have the backup's account of that name: 'atoll project member add %s %[1]s --role %[3]s' adds it",
+		member.GetSubject(), p.project.GetName(), policy.RoleName(member.GetRole()))
+	return true
 }
 
-// restoreAccount restores the project's own robots.
+// restoreAccount restores the project's own robots. The node leaves out what has a tombstone.
 func (p *projectRestore) restoreAccount(ctx context.Context, account *atoll.Account) error {
 	if here, _ := p.cluster.LocalAccount(account.GetName()); here != nil || account.GetProject() != p.project.GetName() {
-		p.checkMember(account, here)
 		return nil
 	}
 	subject := metadata.SubjectOf(account).String()
@@ -187,7 +195,6 @@ func (p *projectRestore) restoreAccount(ctx context.Context, account *atoll.Acco
 	if err != nil {
 		return err
 	}
-	p.warnf("%s comes back with the secrets that it had in the backup: replace any that have leaked since", subject)
 	return p.sendAccess(ctx, access.RestoredAccess{Accounts: [][]byte{encoded}})
 }
 

@@ -18,6 +18,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/errcode"
+	"github.com/atollregistry/atoll/gateway/headers"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/place"
 	"github.com/atollregistry/atoll/node/operator/access"
@@ -156,6 +157,8 @@ func (r *restore) repositories(ctx context.Context) error {
 
 // restore is a restore in progress.
 type restore struct {
+	// gaining has the accounts to which the cluster's own policy gives more than the backup's.
+	gaining map[string]bool
 	*opened
 	dataDir string
 	client  *http.Client
@@ -421,6 +424,9 @@ func (r *restore) put(ctx context.Context, repository, reference string, manifes
 	}
 	header := http.Header{"Content-Type": {manifest.GetMediaType()}}
 	maps.Copy(header, precondition)
+	if r.options.Project != "" {
+		header.Set(headers.Copied, "true")
+	}
 	response, answer, err := r.do(ctx, http.MethodPut, "/v2/"+repository+"/manifests/"+reference, header, bytes.NewReader(content))
 	switch {
 	case err != nil:

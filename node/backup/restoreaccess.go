@@ -70,6 +70,7 @@ func (r *restore) access(ctx context.Context) error {
 			if after = account.Name; !r.awaitsRule(awaitedAccounts, "account", account.Name, owners[account.GetProject()].GetRemoved()) {
 				continue
 			}
+			account.Disabled = account.GetDisabled() || r.gaining[account.GetName()]
 			encoded, err := pb.Marshal(account)
 			if err != nil {
 				return fmt.Errorf("encode account %s: %w", account.Name, err)
@@ -147,6 +148,12 @@ func (r *restore) sendAccess(ctx context.Context, part access.RestoredAccess) er
 	for name := range strings.FieldsSeq(done.Shadowed) {
 		r.warn("the cluster's own account " + name + " stays, and its password or secrets differ from the backup's: give its clients the new ones")
 	}
+	for name := range strings.FieldsSeq(done.Removed) {
+		r.warn("the account " + name + " is left out, since it was removed in the cluster: add it again if it is needed")
+	}
+	for name := range strings.FieldsSeq(done.Revoked) {
+		r.warn("the robot " + name + " comes back without its revoked secrets: 'atoll robot rotate " + name + "' makes a new one")
+	}
 	r.summary.Administrator = r.summary.Administrator || done.Administrator
 	r.summary.Accounts += done.Accounts
 	r.summary.Policy = r.summary.Policy || done.Policy
@@ -156,7 +163,8 @@ func (r *restore) sendAccess(ctx context.Context, part access.RestoredAccess) er
 // maxGainsNamed bounds the accounts that compareRights names.
 const maxGainsNamed = 20
 
-// compareRights warns of what a cluster with a policy of its own lets the backup's accounts do, and the backup's policy did not.
+// compareRights finds the backup's accounts to which a cluster's own policy gives more than the backup's did. They come back disabled.
+// Anonymous clients can't, so a policy that gives them more is refused.
 func (r *restore) compareRights(ctx context.Context) error {
 	own, err := operator.FetchPolicy(ctx, r.dataDir)
 	if err != nil || own.Revision == 0 { // The backup's policy will count.
@@ -168,19 +176,24 @@ func (r *restore) compareRights(ctx context.Context) error {
 	}
 	here, there := policy.Compile(parsed), r.archive.LocalPolicy()
 	var gains []string
-	compare := func(who policy.Subject) {
-		if gain := here.Gain(who, there); gain != "" {
-			gains = append(gains, fmt.Sprintf("the cluster's own policy stays, and lets %s %s, which the backup's policy did not", who, gain))
-		}
+	if gain := here.Gain(policy.Subject{}, there); gain != "" && !r.options.Resume {
+		return fmt.Errorf("the cluster's own policy lets anonymous clients %s, which the backup's did not: "+
+			"take that rule out with 'atoll policy set', and add it again after the restore if the backup's images are for everybody", gain)
 	}
-	compare(policy.Subject{})
-	err = r.archive.VisitLocalAccounts(func(account *atoll.Account) { compare(metadata.SubjectOf(account)) })
+	r.gaining = map[string]bool{}
+	err = r.archive.VisitLocalAccounts(func(account *atoll.Account) {
+		who := metadata.SubjectOf(account)
+		if gain := here.Gain(who, there); gain != "" && !account.GetDisabled() {
+			r.gaining[account.GetName()] = true
+			gains = append(gains, fmt.Sprintf("%s comes back disabled, since the cluster's own policy lets it %s, and the backup's did not", who, gain))
+		}
+	})
 	if err != nil {
 		return err
 	}
-	gains = brief.List(gains, maxGainsNamed, "%d more accounts gain permissions in that way")
+	gains = brief.List(gains, maxGainsNamed, "%d more accounts come back disabled")
 	if len(gains) > 0 {
-		gains = append(gains, "check those permissions with 'atoll policy check', and narrow them with 'atoll policy set'")
+		gains = append(gains, "check their permissions with 'atoll policy check', then run 'atoll user enable' or 'atoll robot enable'")
 	}
 	before, err := r.archive.Policy(ctx)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/atollregistry/atoll/node/internal/sealing"
 )
 
-// sealedIn returns the secrets of a backup that only their seal key brings back.
+// sealedIn returns the secrets of a backup that only their seal key brings back, and those that it has left out.
 func sealedIn(archive *metadata.Store) (sealed []keys.SealedSecret, _ error) {
 	secrets, err := archive.LocalSecrets()
 	for _, secret := range secrets {
@@ -28,7 +28,7 @@ func (b *backup) noteSealKeys(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	b.summary.SealKeys = map[string][]string{}
+	b.summary.SealKeys, b.summary.SecretsLeftOut = map[string][]string{}, 0
 	for _, one := range all {
 		if one.SealKeys != "" && one.Metadata != b.summary.Metadata {
 			b.summary.SealKeys[one.Metadata] = strings.Split(one.SealKeys, ", ")
@@ -36,7 +36,9 @@ func (b *backup) noteSealKeys(ctx context.Context) error {
 	}
 	sealed, err := sealedIn(b.archive.Store)
 	for _, secret := range sealed {
-		if ids := b.summary.SealKeys[b.summary.Metadata]; !slices.Contains(ids, secret.SealKey) {
+		if secret.IsLeftOut() {
+			b.summary.SecretsLeftOut++
+		} else if ids := b.summary.SealKeys[b.summary.Metadata]; !slices.Contains(ids, secret.SealKey) {
 			b.summary.SealKeys[b.summary.Metadata] = append(ids, secret.SealKey)
 		}
 	}
@@ -48,6 +50,10 @@ func (r *restore) nameLostSecrets(ctx context.Context) {
 	var sealing keys.Sealing
 	_ = r.get(ctx, keys.GetSealing.Path, &sealing) // A release without that route has no sealed backups.
 	for _, lost := range sealing.Lost {
+		if lost.IsLeftOut() {
+			r.warn(fmt.Sprintf("the secret of %s is not in the backup, which is neither encrypted nor sealed: run '%s'", lost, lost.Replace))
+			continue
+		}
 		r.warn(fmt.Sprintf("%s needs the seal key %s: add that to seal-key-file on all nodes, or run '%s'", lost, lost.SealKey, lost.Replace))
 	}
 }

@@ -87,8 +87,8 @@ func (x *pull) offlineAnswer() func() error {
 			return x.reply(http.StatusOK, strings.NewReader("{}"))
 		}
 	}
-	// The last is the full name of a cached repository, by which it was warmed.
-	for _, name := range []string{x.alias(), x.repository, x.r.URL.Query().Get("ns") + "/" + x.repository} {
+	// The second is the full name of a cached repository, by which it was warmed. A client that names an upstream means that one.
+	for _, name := range []string{x.alias(), x.r.URL.Query().Get("ns") + "/" + x.repository, x.repository} {
 		switch x.kind {
 		case "manifests":
 			if kept, found := x.manifests.find(name, x.reference); found && (kept.Content != nil || x.r.Method == http.MethodHead) {

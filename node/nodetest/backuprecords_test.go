@@ -195,6 +195,9 @@ func TestEveryBucketIsRestored(t *testing.T) {
 	t.Run("unsealed", func(t *testing.T) { restoreEveryBucket(t, StartWithTokens(t, 1, nil), Start(t, 1), "sealing") })
 }
 
+// withoutSecrets are the buckets whose records an unsealed backup holds with a mark in the place of their secrets.
+var withoutSecrets = []string{"issuers", "upstreams", "webhooks"}
+
 func restoreEveryBucket(t *testing.T, old, next *Cluster, emptyBuckets ...string) {
 	dir := t.TempDir()
 	fillImages(t, old)
@@ -214,6 +217,13 @@ func restoreEveryBucket(t *testing.T, old, next *Cluster, emptyBuckets ...string
 			t.Errorf("%s is new: declare it in package metadata", name)
 		case len(before[name]) == 0 && !slices.Contains(emptyBuckets, name):
 			t.Errorf("%s is empty: fill it in this test", name)
+		}
+		if len(before["sealing"]) == 0 && slices.Contains(withoutSecrets, name) {
+			restored := fmt.Sprint(slices.Sorted(maps.Keys(after[name])))
+			if strings.Count(restored, `key_id:"none"`) != len(before[name]) {
+				t.Errorf("%s has %.600s, want %d records without secrets", name, restored, len(before[name]))
+			}
+			continue
 		}
 		for record := range before[name] {
 			isGarbage := name == "blobs" && !strings.Contains(record, "references")

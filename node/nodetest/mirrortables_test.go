@@ -31,7 +31,7 @@ func init() {
 	fillers = append(fillers, func(ctx context.Context, store *metadata.Store) error {
 		return store.PutMirror(ctx, &atoll.PutMirror{Mirror: &atoll.Mirror{
 			Name: "west", Url: "https://registry.invalid", Repositories: []string{"**"}, Tags: []string{"*"}, Paused: true,
-			User: "ann", PasswordFile: "west", Platforms: []string{"linux/amd64"},
+			User: "ann", PasswordFile: "west", Account: "user:ann", Platforms: []string{"linux/amd64"},
 		}})
 	})
 }

@@ -38,7 +38,7 @@ func TestAccessListsOutsidersAndOutlets(t *testing.T) {
 	x.node.fetchAs(t, "root", http.MethodPost, "/api/v1/projects",
 		`{"name": "pay", "members": [{"subject": "user:idle", "role": "owner"}, {"subject": "group:sso:payers", "role": "reader"}]}`)
 	for name, project := range map[string]string{"all": "", "pay+own": "pay"} {
-		hook := &atoll.Webhook{Name: name, Url: "https://127.0.0.1:1/token", Repositories: []string{strings.TrimPrefix(project+"/**", "/")}, Project: project, Paused: true}
+		hook := &atoll.Webhook{Name: name, Url: "https://127.0.0.1:1/token", Repositories: []string{"pay/**"}, Project: project, Paused: true}
 		must(store.PutWebhook(t.Context(), &atoll.PutWebhook{Webhook: hook}))
 	}
 

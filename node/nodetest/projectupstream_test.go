@@ -64,16 +64,18 @@ func becomesDefault(s hubSite) {
 	s.want(http.StatusOK, "ann", "DELETE /repository?repository=early/gone", "")
 	s.hub.Image("early/gone", "v1", theirLayer)
 	s.want(http.StatusNotFound, "anonymous", "GET /v2/early/app/manifests/v1?ns=docker.io", "")
-	s.wantWarning(s.operate("POST /upstreams", `{"name": "docker.io", "url": "`+s.hub.URL+`"}`), "have images: early.")
-	s.wantWarning(s.operate("PATCH /upstreams/docker.io", `{"ttl": "2h"}`), "")
+	s.wantWarning(s.operate("POST /upstreams", `{"name": "docker.io", "url": "`+s.hub.URL+`"}`), "")
 
+	// The names stay the cluster's, whatever the upstream has or says.
 	mend := s.hub.On("", registrytest.Status(http.StatusInternalServerError))
-	s.want(http.StatusBadGateway, "anonymous", "GET /v2/early/own/manifests/v1", "", "--adopt")
-	mend()
 	s.wantOurs("anonymous", "early/own/manifests/v1")
-	for _, path := range []string{"manifests/v1", "tags/list", "referrers/" + Digest([]byte(ourImage))} {
-		s.want(http.StatusForbidden, "anonymous", "GET /v2/early/app/"+path, "", "atoll project change early --adopt")
-	}
+	mend()
+	s.wantOurs("anonymous", "early/app/manifests/v1")
+	s.wantTheirs("anonymous", "early/app/manifests/v1?ns=docker.io")
+	s.want(http.StatusNotFound, "anonymous", "GET /v2/early/gone/manifests/v1", "")
+
+	s.operate("DELETE /tombstones?name=early/gone", "")
+	s.wantTheirs("anonymous", "early/gone/manifests/v1")
 	for _, request := range []string{"/repository/restore?", "/tag/restore?tag=v1&", "/image/restore?digest=" + Digest([]byte(ourImage)) + "&"} {
 		s.want(http.StatusConflict, "ann", "POST "+request+"repository=early/gone", "", "--adopt")
 	}
@@ -119,15 +121,6 @@ func refusesTheirNames(s hubSite) {
 }
 
 func givesWay(s hubSite) {
-	// Blobs alone take no name.
-	blob := "a blob"
-	s.want(http.StatusCreated, "ann", "POST /v2/acme/late/blobs/uploads/?digest="+Digest([]byte(blob)), blob)
-	s.hub.Image("acme/late", "v1", theirLayer)
-	s.want(http.StatusOK, "ann", "GET /v2/acme/late/blobs/"+Digest([]byte(blob)), "")
-	s.wantTheirs("anonymous", "acme/late/manifests/v1")
-	s.want(http.StatusOK, "anonymous", "GET /v2/acme/late/blobs/"+Digest(theirLayer), "")
-	s.put(http.StatusForbidden, "acme/late")
-
 	// The upstream gets a name that the team has.
 	own := "?ns=" + strings.TrimPrefix(s.node.URL(), "http://")
 	for _, ns := range []string{"docker.io", "quay.io"} {
@@ -136,7 +129,7 @@ func givesWay(s hubSite) {
 	}
 	s.hub.Image("acme/app", "v1", theirLayer)
 	s.wantTheirs("anonymous", "acme/app/manifests/v1?ns=docker.io")
-	s.want(http.StatusForbidden, "ann", "GET /v2/acme/app/manifests/v1", "", "--adopt")
+	s.wantOurs("ann", "acme/app/manifests/v1")
 	s.wantOurs("ann", "acme/app/manifests/v1"+own)
 	s.want(http.StatusOK, "ann", "PATCH /projects/acme", `{"visibility": "private"}`)
 	s.want(http.StatusUnauthorized, "anonymous", "GET /v2/acme/app/manifests/v1", "")
@@ -152,22 +145,23 @@ func givesWay(s hubSite) {
 func keepsOperatorsNames(s hubSite) {
 	const owner = `, "members": [{"subject": "user:ann", "role": "owner"}]}`
 	s.wantWarning(s.operate("POST /projects", `{"name": "payments"`+owner), "")
-	for _, path := range []string{"manifests/v1", "manifests/v1?ns=docker.io", "tags/list", "blobs/" + Digest(theirLayer)} {
+	for _, path := range []string{"manifests/v1", "tags/list", "blobs/" + Digest(theirLayer)} {
 		s.want(http.StatusNotFound, "ann", "GET /v2/payments/app/"+path, "")
 		s.want(http.StatusUnauthorized, "anonymous", "GET /v2/payments/app/"+path, "")
 	}
 	s.want(http.StatusOK, "ann", "GET /v2/payments/app/referrers/"+Digest(theirLayer), "")
-	if granted := s.addToken("anonymous", http.Header{}, "repository:payments/app:pull"); granted != "nothing" {
-		s.t.Errorf("everybody gets a token for %s", granted)
-	}
+	s.addToken("anonymous", http.Header{}, "repository:payments/app:pull")
 	s.logins["mistyped"] = http.Header{"Authorization": {basicAuth("ann", "a wrong password")}}
 	s.want(http.StatusUnauthorized, "mistyped", "GET /token?scope=repository:payments/app:pull", "")
 	s.put(http.StatusCreated, "payments/app")
-	s.wantOurs("ann", "payments/app/manifests/v1?ns=docker.io")
+	s.wantOurs("ann", "payments/app/manifests/v1")
+	s.want(http.StatusUnauthorized, "anonymous's token", "GET /v2/payments/app/manifests/v1", "")
 	if asked := s.hub.Count("payments"); asked > 0 {
 		s.t.Errorf("the upstream had %d requests for an operator's project", asked)
 	}
 	s.wantTheirs("anonymous", "docker.io/payments/app/manifests/v1")
+	s.wantTheirs("ann", "payments/app/manifests/v1?ns=docker.io")
+	s.wantTheirs("anonymous's token", "payments/app/manifests/v1?ns=docker.io")
 
 	s.wantWarning(s.operate("POST /projects", `{"name": "library"`+owner), "upstream docker.io has images with names in library")
 	s.want(http.StatusNotFound, "ann", "GET /v2/library/nginx/manifests/v1", "")

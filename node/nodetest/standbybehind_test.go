@@ -38,11 +38,12 @@ func TestSiteThatIsBehindServesNoStranger(t *testing.T) {
 	hub.pull("/v2/library/base", "v1", base)
 
 	takeRole(t, m, atoll.SiteRole_SITE_ROLE_STANDBY)
-	hub.want(503, "GET /v2/team/app/manifests/v1?ns=docker.io", "this standby is incomplete")
+	hub.want(503, "GET /v2/team/app/manifests/v1", "this standby is incomplete")
 	hub.want(404, "HEAD /v2/team/app/manifests/v1")
 	hub.want(503, "GET /v2/library/base/manifests/v1")
 	hub.wantRequests("team/", 0)
 	hub.want(200, "GET team/app/manifests/v1")
+	hub.want(200, "GET /v2/team/app/manifests/v1?ns=docker.io")
 
 	takeRole(t, m, atoll.SiteRole_SITE_ROLE_PRIMARY)
 	hub.want(200, "GET /v2/team/app/manifests/v1")

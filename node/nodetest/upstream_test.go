@@ -33,7 +33,11 @@ type cachedRegistry struct {
 func (m *Member) addUpstream(t *testing.T, name, ttl string, options registrytest.Options) cachedRegistry {
 	t.Helper()
 	r := cachedRegistry{registrytest.New(t, options), t, m, name}
-	r.operate("POST", "/upstreams", map[string]any{"name": name, "url": r.URL, "ttl": ttl, "ca": r.CA, "user": options.User, "password": options.Password})
+	upstream := map[string]any{"name": name, "url": r.URL, "ttl": ttl, "ca": r.CA, "user": options.User, "password": options.Password}
+	if options.User != "" {
+		upstream["repositories"] = []string{"**"}
+	}
+	r.operate("POST", "/upstreams", upstream)
 	return r
 }
 
@@ -296,13 +300,16 @@ func knowsShortNames(_ *testing.T, r cachedRegistry) {
 	r.want(404, "GET /v2/library/app/manifests/v1?ns=other.example.net")
 	r.m.wantStatus(404, "GET", "/v2/library/app/manifests/v1", nil, http.Header{"User-Agent": {"atoll"}})
 
-	// A first push is not told to leave anything out, and does not depend on the upstream.
+	// A first push is not told to leave anything out. In a project, it does not depend on the upstream.
 	r.Close()
 	r.want(404, "HEAD /v2/library/app/blobs/"+image.Config.Digest.String())
 	r.want(404, "HEAD /v2/library/app/manifests/own")
+	r.want(403, "POST /v2/library/app/blobs/uploads/", "atoll project add library")
+	r.want(502, "POST /v2/library/new/blobs/uploads/", "can't be asked")
+	r.operate("POST", "/projects", map[string]any{"name": "library", "visibility": "public"})
 	r.must(r.m.cluster.PushImage("library/app", "own", [][]byte{Bytes(8, 100)}, r.m))
 	r.want(404, "GET /v2/library/app/manifests/v1")
-	r.want(404, "GET /v2/library/app/manifests/v1?ns=docker.io")
+	r.want(200, "GET /v2/library/app/manifests/v1?ns=docker.io")
 	r.operate("PATCH", "/upstreams/docker.io", map[string]any{"repositories": []string{"other/*"}})
 	r.pull("app", "v1", image)
 	r.want(404, "GET app/manifests/v2", "not among the repositories")
@@ -419,6 +426,7 @@ func TestUpstreamWithLogins(t *testing.T) {
 		}
 		restored.pull("app", public.Digest.String(), public)
 		restored.wantRequests("", before)
+		restored.operate("PATCH", "/upstreams/docker.io", map[string]any{"password": "s3cret"})
 		restored.pull("ann/app", "v1", private)
 	})
 	t.Run("page", func(t *testing.T) { managesUpstreamsOnPage(t, r) })

@@ -96,6 +96,8 @@ func TestWebhookAfterRestore(t *testing.T) {
 	if status, err := to.Status(); err != nil || !strings.Contains(fmt.Sprint(status.Notes), "webhook ci is paused") {
 		t.Fatalf("status %+v, %v", status, err)
 	}
+	delete(hook, "name") // The backup has left its URL and its header out.
+	must(nil, remote.SendAPI(t.Context(), to.Config.Home(), "PATCH", "/webhooks/ci", hook, &struct{}{}))
 	must(nil, remote.AskAPI(t.Context(), to.Config.Home(), "POST", "/webhooks/ci/resume", &struct{}{}))
 	select {
 	case first := <-events:

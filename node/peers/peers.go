@@ -425,3 +425,13 @@ func (p *Watcher) HavePlaces() bool {
 	}
 	return false
 }
+
+// AskApplied asks a node for the index of the last entry that it has applied. The answer counts as no heartbeat.
+func (p *Watcher) AskApplied(ctx context.Context, nodeID string) (uint64, error) {
+	conn, err := p.Conn(nodeID)
+	if err != nil {
+		return 0, err
+	}
+	stats, err := atoll.NewMembershipClient(conn).Heartbeat(ctx, &atoll.HeartbeatRequest{NodeId: p.id, Links: p.Links()})
+	return stats.GetAppliedIndex(), err
+}

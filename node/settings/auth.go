@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
@@ -183,13 +184,6 @@ func (c *Config) validateOpen() error {
 	return nil
 }
 
-// openIssuers issue tokens to anybody with an account there. Each has a claim that only one owner's tokens have.
-var openIssuers = map[string]string{
-	"https://token.actions.githubusercontent.com": "repository_owner_id=ID, the number of your organisation",
-	"https://gitlab.com":                          "namespace_id=ID, the number of your group",
-	"https://accounts.google.com":                 "hd=DOMAIN, that of your organisation",
-}
-
 func (c *IssuerConfig) validate() (faults []error) {
 	u, err := url.Parse(c.Issuer)
 	switch {
@@ -201,7 +195,7 @@ func (c *IssuerConfig) validate() (faults []error) {
 	if name, value, found := strings.Cut(c.RequiredClaim, "="); c.RequiredClaim != "" && (!found || name == "" || value == "") {
 		faults = append(faults, fmt.Errorf("required-claim: %q is not NAME=VALUE", c.RequiredClaim))
 	}
-	if claim := openIssuers[strings.TrimSuffix(c.Issuer, "/")]; claim != "" && c.RequiredClaim == "" {
+	if claim := login.ClaimToRequire(c.Issuer); claim != "" && c.RequiredClaim == "" {
 		faults = append(faults, fmt.Errorf("required-claim: none given: %s issues tokens to anybody, for any audience, and all of them would get the permissions of \"authenticated\": name a claim that only your own tokens have, such as %s", c.Issuer, claim))
 	}
 	if c.Audience == "" && c.ClientID == "" {

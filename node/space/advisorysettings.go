@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/advisory"
+	"github.com/atollregistry/atoll/metadata/seal"
 )
 
 const sourceSetting = "advisories.source"
@@ -12,7 +13,7 @@ const sourceSetting = "advisories.source"
 // Shown returns what people, dumps and logs get of a setting's value.
 func Shown(name, value string) string {
 	if name == sourceSetting {
-		return advisory.ShownSource(value)
+		return seal.ShownSource(value)
 	}
 	return value
 }
@@ -20,7 +21,7 @@ func Shown(name, value string) string {
 func feedSource(source *string) field {
 	const about = "URL of OSV's export, or image, from which the advisories are refreshed; empty for no refresh"
 	return field{newSetting(sourceSetting, *source, *source != "", about), func(text string) error {
-		if text == advisory.ShownSource(*source) {
+		if text == seal.ShownSource(*source) {
 			return nil
 		}
 		if *source = ""; text == "" {

@@ -33,6 +33,8 @@ type Import struct {
 	Prefix       string   `json:"prefix,omitempty" doc:"What precedes their names here, like old/."`
 	Platforms    []string `json:"platforms,omitempty" doc:"Of an index, copy only platforms like linux/amd64. By default all."`
 	Overwrite    bool     `json:"overwrite,omitempty" doc:"Also move tags that were pushed here."`
+
+	PublishPrivate bool `json:"publish_private,omitempty" doc:"Also take a private project's images to a place that is not private."`
 }
 
 type importer struct {
@@ -88,6 +90,7 @@ func (i importer) start(ctx context.Context, in *struct{ Body Import }) (*operat
 				stop(errors.New("the account that started the import was disabled or removed"))
 			}
 		}}
+		options.PublishPrivate = asked.PublishPrivate
 		report, err := transfer.Copy(ctx, source, target, selections, options)
 		if caveat := client.Caveat(); caveat != "" {
 			t.Found(&atoll.TaskFault{Kind: string(transfer.Partial), Error: caveat})

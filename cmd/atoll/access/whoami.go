@@ -54,7 +54,9 @@ func printWhoami(w io.Writer, own *permissions.OwnPermissions) error {
 	}
 	fmt.Fprintln(table, "RULE\tSUBJECT\tREPOSITORIES\tGIVES")
 	for _, rule := range own.Rules {
-		if rule.SparePrivate {
+		if rule.OutsideProjects {
+			rule.Rights += ", except in projects"
+		} else if rule.SparePrivate {
 			rule.Rights += ", except in private projects"
 		}
 		fmt.Fprintln(table, cli.Row(ruleWord(rule.Rule), rule.Subject, strings.Join(rule.Repositories, ","), rule.Rights))

@@ -91,6 +91,9 @@ func printBackup(w io.Writer, summary *node.BackupSummary, blobs bool) error {
 	if summary.Replaced > 0 {
 		fmt.Fprintf(w, "%d blobs in the backup were damaged, and are replaced\n", summary.Replaced)
 	}
+	if summary.SecretsLeftOut > 0 {
+		fmt.Fprintf(w, "it leaves out %s for other servers, which only a backup with --key-file has\n", cli.Count(summary.SecretsLeftOut, "secret"))
+	}
 	return faultsOf("copied", summary.FaultCount, summary.Faults)
 }
 
@@ -168,6 +171,10 @@ func printCheck(w io.Writer, s *backups.CheckSummary) error {
 	}
 	fmt.Fprintf(w, "read %s, %s\n", cli.Count(s.Blobs, "whole blob"), input.FormatBytes(s.BlobBytes))
 	for _, secret := range s.Sealed {
+		if secret.IsLeftOut() {
+			fmt.Fprintf(w, "the secret of %s is left out, since the backup is neither encrypted nor sealed\n", cli.OneLine(secret.String()))
+			continue
+		}
 		fmt.Fprintf(w, "the secret of %s comes back only if seal-key-file has the key %s\n", cli.OneLine(secret.String()), cli.OneLine(secret.SealKey))
 	}
 	if s.Restorable {

@@ -84,6 +84,7 @@ func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	flags.StringVar(&f.Every, "every", "", "`TIME` between runs, like 30m or 1d")
 	f.Delete = flags.Bool("delete", false, "delete tags that match and that the source lacks")
 	f.OnChange = flags.Bool("on-change", false, "also copy each push at once; the source must be atoll")
+	f.PublishPrivate = flags.Bool("publish-private", false, "also copy a private project to a place that is not private")
 	flags.StringVar(&f.BandwidthLimit, "limit", "", "copy at most this `SIZE` of blobs a second, such as 50MiB; 0 for no limit")
 	minage.AddFlags(flags, &f.AgeSettings)
 	return cli.ForCluster(cmd)
@@ -102,6 +103,7 @@ func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
 	f.User, f.Prefix = given(cmd, "user", f.User), given(cmd, "prefix", f.Prefix)
 	f.Strip = given(cmd, "strip", f.Strip)
 	f.Delete, f.OnChange = given(cmd, "delete", f.Delete), given(cmd, "on-change", f.OnChange)
+	f.PublishPrivate = given(cmd, "publish-private", f.PublishPrivate)
 	cli.TrimEntries(f.Repositories, f.Tags, f.MinAgeExempt)
 	f.Password, f.CA, err = direct.ReadLoginFiles(cmd, f.passwordFile, f.caFile)
 	return err

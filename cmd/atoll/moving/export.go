@@ -51,7 +51,8 @@ With --since, the layers of an earlier export's images are left out. Such a file
 'atoll image import', into a cluster that has the earlier one. --since also takes the list that
 'atoll image layers' prints there.
 
-The file carries its time and the bans that concern it. A pattern leaves out banned tags.`,
+The file carries its time and the bans that concern it. A pattern leaves out banned tags, and
+private projects that it does not name.`,
 		Example: `  atoll image export team/app:1.0 team/db:16 --to release-1.tar
   atoll image export team/app:1.1 team/db:16 --to release-2.tar --since release-1.tar`,
 		Args: cobra.MinimumNArgs(1),
@@ -91,9 +92,12 @@ func (f *exportFlags) run(cmd *cobra.Command, patterns []string) error {
 		return err
 	}
 	defer release()
-	selections, err := transfer.Select(cmd.Context(), source, patterns, "")
+	selections, leftOut, err := transfer.SelectReached(cmd.Context(), source, patterns)
 	if err != nil {
 		return err
+	}
+	for _, finding := range leftOut {
+		fmt.Fprintln(cmd.ErrOrStderr(), finding.Name, finding.Message)
 	}
 	notice, err := exportNotice(cmd, selections)
 	if err != nil {

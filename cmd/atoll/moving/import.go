@@ -79,6 +79,7 @@ cluster can take Harbor's place. --secrets takes the output of this query of Har
 	flags.BoolVar(&f.options.DryRun, "dry-run", false, "tell what would be copied and what is missing, and change nothing")
 	flags.BoolVar(&f.options.Overwrite, "overwrite", false, "also move tags that were pushed here, and send layers that were lost here")
 	flags.BoolVar(&f.allowOlder, "allow-older", false, "let a file that is older than an imported one move tags back, and bring back what was deleted")
+	flags.BoolVar(&f.options.PublishPrivate, "publish-private", false, "also take a private project's images to a place that is not private")
 	flags.IntVar(&f.options.Parallel, "parallel", transfer.DefaultParallel, "how many blobs to copy at a time")
 	flags.StringVar(&f.login.user, "user", "", "`NAME` to log in with at the other registry")
 	flags.StringVar(&f.login.passwordFile, "password-file", "", "`FILE` with that user's password or token")
@@ -150,6 +151,8 @@ func (f *importFlags) check(cmd *cobra.Command) (err error) {
 		return fmt.Errorf("--parallel: give a number from 1 to %d", maxParallel)
 	case f.backup.Given() && !f.wait:
 		return errors.New("a node imports only from a registry, not from a backup: leave out --wait=false")
+	case f.allowOlder && !f.wait:
+		return errors.New("--allow-older is not for a task: leave out --wait=false")
 	case cmd.Flags().Changed("as") && !reference.ValidRepository(f.as):
 		return fmt.Errorf("--as: %q is not a repository's name, like team/app: images keep their tags, and 'atoll image copy' adds others", f.as)
 	}
@@ -188,13 +191,11 @@ func (f *importFlags) run(cmd *cobra.Command, from string) error {
 			return err
 		}
 	}
-	if err := f.warnOfRestrictions(cmd, source, selections); err != nil {
-		return err
-	}
+	warnOfRestrictions(cmd, source, selections)
 	if _, dated := source.(transfer.UseSource); dated {
 		target = target.KeepingUse()
 	}
-	f.options.Mounts = f.mounts
+	f.options.Mounts, f.options.BringsBack = f.mounts, f.allowOlder
 	if file, isLayout := source.(*layout.Reader); isLayout && !file.Notice().Time.IsZero() {
 		return f.importDated(cmd, file, target, selections)
 	}

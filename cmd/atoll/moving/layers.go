@@ -65,7 +65,7 @@ func readLayers(name string, blobs map[string]bool) (isList bool, _ error) {
 }
 
 // mounts implements transfer.Options.Mounts.
-func (f *importFlags) mounts(ctx context.Context, digest string) bool {
-	held, err := cli.Do(ctx, f.data, copies.ListLayers, copies.ListLayersInput{Digest: digest})
+func (f *importFlags) mounts(ctx context.Context, repository, digest string) bool {
+	held, err := cli.Do(ctx, f.data, copies.ListLayers, copies.ListLayersInput{Digest: digest, For: repository})
 	return err == nil && len(held.Items) > 0
 }

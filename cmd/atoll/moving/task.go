@@ -28,7 +28,7 @@ func (f *importFlags) startTask(cmd *cobra.Command, from string) error {
 	}
 	task, err := cli.Run(cmd, transfers.StartImport, api.WithBody(transfers.Import{
 		From: from, User: login.User, Password: login.Password, CA: login.CA, Repositories: f.repositories, Prefix: f.prefix, Overwrite: f.options.Overwrite,
-		Platforms: f.options.Platforms,
+		Platforms: f.options.Platforms, PublishPrivate: f.options.PublishPrivate,
 	}))
 	if err != nil {
 		return err

@@ -18,3 +18,11 @@ func (c *releasedCluster) checkLevel7() {
 	c.wantShown(`"no_watch": true`, "upstream list --json")
 	c.wantShown(`"format": "chat"`, "webhook list --json")
 }
+
+// checkUnsafeChoices expects the status to name what 0.7.0 has stored by default, and what would now be refused or kept private.
+func (c *releasedCluster) checkUnsafeChoices() {
+	c.t.Helper()
+	c.wantShown("atoll upstream change hub.example --public-only", "status")
+	c.wantShown("atoll mirror change west --publish-private=false", "status")
+	c.wantShown(`"ttl": "10s"`, "upstream list --json")
+}

@@ -55,6 +55,7 @@ func TestUpgradeNodeByNode(t *testing.T) {
 	c.checkLevel5()
 	c.checkLevel6()
 	c.checkLevel7()
+	c.checkUnsafeChoices()
 	c.checkEdges(content, edge, c.startEdge(released, content.level3.edgeToken, "late"))
 
 	last := c.nodes[len(c.nodes)-1]

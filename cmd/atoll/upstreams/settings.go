@@ -17,17 +17,16 @@ import (
 // settingFlags are the flags of 'atoll upstream add' and 'change'.
 type settingFlags struct {
 	upstreams.UpstreamSettings
-	isDefault, keepRunning, noWatch bool
-	passwordFile, caFile            string
+	isDefault, keepRunning, noWatch, publicOnly bool
+	passwordFile, caFile                        string
 }
 
 func newAddCommand() *cobra.Command {
 	var f settingFlags
 	return f.addTo(&cobra.Command{
 		Use: "add NAME URL", Aliases: []string{"create"}, Short: "Add an upstream, whose images are then pulled as HOST/NAME/...",
-		Long: `Add an upstream, whose images are then pulled as HOST/NAME/REPOSITORY. The upstream is first
-contacted when a client pulls. Anyone who may pull NAME/** gets all that the upstream's login
-can read: --repositories narrows that. Tags are checked every hour, and docker.io is the default.`,
+		Long: `Add an upstream, whose images are then pulled as HOST/NAME/REPOSITORY. A login fetches only
+public images, unless --repositories names others. docker.io becomes the default upstream.`,
 		Example: "  atoll upstream add docker.io https://registry-1.docker.io --user ann --password-file token",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -66,6 +65,11 @@ func save[In any](cmd *cobra.Command, op api.Op[In, upstreams.Upstream], in In) 
 	if u.Default {
 		also = ", and by names that no repository here has"
 	}
+	if u.PublicOnly {
+		also += "; its login fetches only public images"
+	} else if u.User != "" {
+		also += "; private images in " + strings.Join(u.Repositories, ", ") + " go to whoever may pull them here"
+	}
 	if u.KeepRunning {
 		also += "; those that run are fetched whole"
 	}
@@ -89,8 +93,9 @@ func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	flags.StringVar(&f.NodePasswordFile, "node-password-file", "", "log in with the password in the file `NAME` in each node's password-folder, which is read at each login")
 	cmd.MarkFlagsMutuallyExclusive("password-file", "node-password-file")
 	flags.StringVar(&f.caFile, "ca", "", "also trust the CA in `FILE` for the upstream's certificate")
-	flags.StringVar(&f.TTL, "ttl", "", "serve a tag for this `TIME` without a check, like 10m or 1d")
-	flags.StringSliceVar(&f.Repositories, "repositories", nil, "fetch only these names of the upstream, or `PATTERNS` like library/*")
+	flags.StringVar(&f.TTL, "ttl", "", "serve a tag for this `TIME` without a check, like 10m or 1d; by default 10s")
+	flags.StringSliceVar(&f.Repositories, "repositories", nil, "fetch only these names of the upstream, or `PATTERNS` like acme/*, with the private ones that the login can read")
+	flags.BoolVar(&f.publicOnly, "public-only", false, "use the login only for what anonymous clients can pull too, as without --repositories")
 	flags.BoolVar(&f.keepRunning, "keep-running", false, "fetch its images that sites report as running, with all their platforms")
 	flags.BoolVar(&f.isDefault, "default", false, "make this the default upstream, used for names that no repository here has, as docker's registry-mirrors requires")
 	flags.BoolVar(&f.noWatch, "no-watch", false, "check its tags only when clients ask, so that withdrawals may go unnoticed")
@@ -107,6 +112,9 @@ func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
 	}
 	if cmd.Flags().Changed("no-watch") {
 		f.NoWatch = &f.noWatch
+	}
+	if cmd.Flags().Changed("public-only") {
+		f.PublicOnly = &f.publicOnly
 	}
 	if cmd.Flags().Changed("default") {
 		f.Default = &f.isDefault

@@ -134,8 +134,9 @@ type Upstream struct {
 	Note         string `yaml:"-"`
 	URL          string `yaml:"url" doc:"The URL of the registry."`
 	Login        `yaml:",inline"`
-	Repositories []string `yaml:"repositories,omitempty,flow" doc:"The names there that may be fetched, or patterns like library/*. By default all."`
-	TTL          string   `yaml:"ttl,omitempty" doc:"How long a tag is served without a check, like 10m or 1d. By default 1h."`
+	Repositories []string `yaml:"repositories,omitempty,flow" doc:"The names there that may be fetched, or patterns like acme/*, with the private ones that the login can read. By default all public ones."`
+	PublicOnly   *bool    `yaml:"public-only,omitempty" doc:"The login fetches only what anonymous clients can pull too. By default it does, unless repositories are given."`
+	TTL          string   `yaml:"ttl,omitempty" doc:"How long a tag is served without a check, like 10m or 1d. By default 10s."`
 	Default      *bool    `yaml:"default,omitempty" doc:"Use it for names that no repository here has. By default docker.io is used, unless another says true."`
 	KeepRunning  bool     `yaml:"keep-running,omitempty" doc:"Fetch its images that sites report as running, with all their platforms."`
 	NoWatch      bool     `yaml:"no-watch,omitempty" doc:"Check its tags only when clients ask, so that withdrawals may go unnoticed."`
@@ -167,6 +168,8 @@ type Mirror struct {
 	Limit        string   `yaml:"limit,omitempty" doc:"The most bytes of blobs a second for the whole cluster, like 50MiB. By default no limit."`
 	Paused       bool     `yaml:"paused,omitempty" doc:"A new mirror waits for 'atoll mirror resume'. One that exists stays as it is."`
 	Age          `yaml:",inline"`
+
+	PublishPrivate *bool `yaml:"publish-private,omitempty" doc:"Also copy a private project to a place that is not private."`
 }
 
 // Rules is the YAML text of a policy, or of a project's rules. In a file it is nested YAML, with its comments.

@@ -121,6 +121,8 @@ func policyKeys() schema {
 		"repositories": repositories, "subjects": texts("user:NAME, group:NAME, robot:NAME, authenticated or anonymous."),
 		"rights":        texts("What they may do there.", "pull", "push", "delete", "admin", "operate", "report", "bypass-gates"),
 		"spare-private": schema{"type": "boolean", "description": "The rule gives nothing in private projects."},
+
+		"outside-projects": schema{"type": "boolean", "description": "The rule gives nothing in any project."},
 	})), "Who may do what.")
 	keys["quotas"] = described(listOf(objectOf(schema{
 		"repositories": repositories, "bytes": single("A size, like 200GiB."), "tags": single("A number of tags."), "warn": single("When to warn, like 85%."),

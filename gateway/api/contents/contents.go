@@ -62,8 +62,8 @@ type Contents struct {
 	refuser  Refuser
 }
 
-// Admit runs write, which brings images to a repository, or refuses that with a *refusal.Refusal.
-type Admit func(ctx context.Context, repository string, write func() error) error
+// Admit refuses a repository's name with a *refusal.Refusal, or returns nil.
+type Admit func(ctx context.Context, repository string) error
 
 // RoutesConfig is what the routes need. All but Store and Blobs may be nil.
 type RoutesConfig struct {
@@ -84,7 +84,7 @@ type RoutesConfig struct {
 // Register adds the routes to the API.
 func (cfg RoutesConfig) Register(a *api.API) {
 	if cfg.Admit == nil {
-		cfg.Admit = func(_ context.Context, _ string, write func() error) error { return write() }
+		cfg.Admit = func(context.Context, string) error { return nil }
 	}
 	c := &Contents{
 		api: a, store: cfg.Store, blobs: cfg.Blobs, trail: trail{cfg.Log}, admit: &cfg.Admit, refuser: cfg.Refuser,

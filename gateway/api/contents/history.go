@@ -188,7 +188,11 @@ func (c *Contents) hidePast(ctx context.Context, refused error, repository, tag 
 
 // bringBack runs a restore where a push would be allowed.
 func (c *Contents) bringBack(ctx context.Context, what *audit.AuditRecord, restore func() error) error {
-	return c.record(ctx, what, (*c.admit)(ctx, what.Repository, restore))
+	err := (*c.admit)(ctx, what.Repository)
+	if err == nil {
+		err = restore()
+	}
+	return c.record(ctx, what, err)
 }
 
 // restoration begins a record for the audit log, where a restore is a push: whoever watches those sees every tag move.

@@ -38,6 +38,9 @@ func (r *routes) notice(ctx context.Context, in *OfRepository) (notice layout.Ex
 		return notice, err
 	}
 	notice.Time = r.Store.AgreedTime().UTC()
+	if r.Store.LocalPolicy().InPrivateProject(in.Repository) {
+		notice.Private = []string{in.Repository}
+	}
 	sightings, err := r.Store.LocalSightings(ctx, in.Repository)
 	for _, seen := range sightings {
 		if seen.GetWithdrawnUnixMs() != 0 {
@@ -93,11 +96,16 @@ type HeldLayer struct {
 type ListLayersInput struct {
 	api.Page
 	Digest string `query:"digest" maxLength:"255" doc:"Only this blob, even if no image has it any more."`
+	For    string `query:"for" maxLength:"255" doc:"Only what an import into this repository may take from others."`
 }
 
 func (r *routes) listLayers(ctx context.Context, in *ListLayersInput) (api.List[HeldLayer], error) {
 	page := api.List[HeldLayer]{Items: []HeldLayer{}}
-	digests, err := r.Store.MountableBlobs(ctx, in.Digest, in.After, in.Limit, r.api.RepositoryFilter(ctx))
+	mayPull, current := r.api.RepositoryFilter(ctx), r.Store.LocalPolicy()
+	isSource := func(from string) bool {
+		return mayPull(from) && (in.For == "" || !current.WouldPublish(from, in.For))
+	}
+	digests, err := r.Store.MountableBlobs(ctx, in.Digest, in.After, in.Limit, isSource)
 	for _, digest := range digests {
 		page.Items = append(page.Items, HeldLayer{digest})
 	}

@@ -45,7 +45,7 @@ func (e *Events) listChanges(ctx context.Context, in *ListChangesInput) (*api.Li
 				list.Next = formatCursor(e.store.ClusterID(), before)
 				return &list, nil
 			}
-			list.Items, before = append(list.Items, e.eventOf(change)), change.Place
+			list.Items, before = append(list.Items, e.eventFor(ctx, change)), change.Place
 		}
 		looked += len(changes)
 		if more = len(changes) > in.Limit; more && looked >= maxLooks {

@@ -118,6 +118,20 @@ func (e *Events) Readers() int {
 	return int(taken)
 }
 
+// hidesPlaces reports whether a change says where an image runs, and the caller may not know.
+func (e *Events) hidesPlaces(ctx context.Context, change metadata.RecordedChange) bool {
+	return len(change.GetFindings().GetRunning()) > 0 && !e.api.SeesPlaces(ctx, change.GetRepository())
+}
+
+// eventFor is eventOf for the caller.
+func (e *Events) eventFor(ctx context.Context, change metadata.RecordedChange) Event {
+	event := e.eventOf(change)
+	if e.hidesPlaces(ctx, change) {
+		event.Findings.Running = nil
+	}
+	return event
+}
+
 func (e *Events) eventOf(change metadata.RecordedChange) Event {
 	return Event{
 		Cursor: formatCursor(e.store.ClusterID(), change.Place), Time: time.UnixMilli(change.GetTimeUnixMs()).UTC(), Action: actionName(change.GetAction()),

@@ -52,7 +52,7 @@ func (e *Events) listLog(ctx context.Context, in *ListLogInput) (list api.List[L
 			}
 			if query.Before = change.Place; sees(change) {
 				list.Items = append(list.Items, LogEntry{
-					Event: e.eventOf(change), LogIndex: change.Place.LogIndex, Subject: change.GetSubject(), Bytes: change.GetBytes(),
+					Event: e.eventFor(ctx, change), LogIndex: change.Place.LogIndex, Subject: change.GetSubject(), Bytes: change.GetBytes(),
 					Forever: change.GetForever(), Project: change.GetProject(), Details: detailsOf(change.Change),
 				})
 			}

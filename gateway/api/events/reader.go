@@ -96,10 +96,14 @@ func (r *reader) sendAll(ctx context.Context, out *stream) error {
 		}
 		sees := r.api.ChangeFilter(ctx)
 		for _, change := range wanted {
-			if sees(change.RecordedChange) {
-				r.write(change)
-				out.event(change)
+			if !sees(change.RecordedChange) {
+				continue
 			}
+			r.write(change)
+			if r.hidesPlaces(ctx, change.RecordedChange) { // Other readers share the line.
+				change = &told{cursor: change.cursor, line: encode(r.eventFor(ctx, change.RecordedChange))}
+			}
+			out.event(change)
 		}
 		if err := out.flush(); err != nil {
 			return err

@@ -129,6 +129,9 @@ func (r *routes) adder(ban bool) func(context.Context, *struct{ Body NewRuling }
 		if err != nil {
 			return nil, err
 		}
+		if ban && !in.Body.DryRun {
+			warnings = append(warnings, r.api.Unconfirmed(ctx)...)
+		}
 		ruling.Author, ruling.CreatedUnixMs = metadata.AccountOf(ctx), time.Now().UnixMilli()
 		return &RulingAnswer{*rulingOf(ruling), warnings}, nil
 	}

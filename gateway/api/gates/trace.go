@@ -91,7 +91,7 @@ func (r *routes) trace(ctx context.Context, in *TraceImageInput) (*ImageTrace, e
 	if err := r.tracePulls(ctx, trace, repositories, image, in.Fresh); err != nil {
 		return nil, err
 	}
-	return trace, r.traceDerived(trace, r.searchFrom(ctx, repositories[0], in.Limit), image)
+	return trace, r.traceDerived(ctx, trace, r.searchFrom(ctx, repositories[0], in.Limit), image)
 }
 
 // repositoriesWith returns those in which the caller may pull an image or a platform of it. The named one is first, also for its history.
@@ -131,7 +131,7 @@ func (r *routes) tracePulls(ctx context.Context, trace *ImageTrace, repositories
 		}
 	}
 	for _, repository := range repositories {
-		places, placesErr := r.store.LocalPlaces(repository, image.GetDigest())
+		places, placesErr := r.placesOf(ctx, repository, image.GetDigest())
 		pullers, more, err := r.store.LocalPullers(repository, digestsOf(image))
 		if err := cmp.Or(placesErr, err); err != nil {
 			return err
@@ -157,7 +157,7 @@ func (r *routes) searchFrom(ctx context.Context, repository string, limit int) m
 }
 
 // traceDerived sets the own layers of an image, and lists the other images that have them.
-func (r *routes) traceDerived(trace *ImageTrace, search metadata.LayerSearch, image *proto.Ruling) error {
+func (r *routes) traceDerived(ctx context.Context, trace *ImageTrace, search metadata.LayerSearch, image *proto.Ruling) error {
 	own, unknown, ownErr := search.OwnLayers(image.GetDigest())
 	found, more, err := search.Derived(own)
 	if err := cmp.Or(ownErr, err); err != nil {
@@ -172,10 +172,18 @@ func (r *routes) traceDerived(trace *ImageTrace, search metadata.LayerSearch, im
 	limit := search.Looks / looksPerImage
 	trace.Derived, trace.MoreDerived = []DerivedImage{}, more || len(found) > limit
 	for _, f := range found[:min(len(found), limit)] {
-		places, _ := r.store.LocalPlaces(f.Repository, f.Digest) // A damaged state ends the node.
+		places, _ := r.placesOf(ctx, f.Repository, f.Digest) // A damaged state ends the node.
 		trace.Derived = append(trace.Derived, DerivedImage{f.Repository, f.Digest, f.Tag, places})
 	}
 	return nil
+}
+
+// placesOf returns where an image runs, if the caller may know.
+func (r *routes) placesOf(ctx context.Context, repository, digest string) ([]string, error) {
+	if !r.api.SeesPlaces(ctx, repository) {
+		return nil, nil
+	}
+	return r.store.LocalPlaces(repository, digest)
 }
 
 func lacksOwnLayers(platforms []*proto.LayerSet) bool {
@@ -187,7 +195,7 @@ func (r *routes) addDerived(ctx context.Context, named string, ban *proto.Ruling
 	var trace ImageTrace
 	repositories, err := r.repositoriesWith(ctx, named, ban)
 	if err == nil {
-		err = r.traceDerived(&trace, r.searchFrom(ctx, cmp.Or(repositories...), maxTraced), ban)
+		err = r.traceDerived(ctx, &trace, r.searchFrom(ctx, cmp.Or(repositories...), maxTraced), ban)
 	}
 	if err == nil && lacksOwnLayers(ban.GetDerived()) {
 		return nil, api.Invalid("nothing was banned, since %s or one of its platforms has no layers of its own here: if an earlier image with "+

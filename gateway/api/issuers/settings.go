@@ -23,10 +23,7 @@ const (
 )
 
 // publicServices give tokens to anybody, for any audience. They are the default for their kind.
-var publicServices = map[string]struct{ host, claim string }{
-	login.GitHub: {"token.actions.githubusercontent.com", "repository_owner_id=NUMBER"},
-	login.GitLab: {"gitlab.com", "namespace_id=NUMBER"},
-}
+var publicServices = map[string]string{login.GitHub: "https://token.actions.githubusercontent.com", login.GitLab: "https://gitlab.com"}
 
 // IssuerSettings say which tokens count, and where their keys come from. In a change, what is left out stays.
 type IssuerSettings struct {
@@ -104,13 +101,13 @@ func (s IssuerSettings) Record(name string, old *proto.Issuer) (next *proto.Issu
 		}
 		if service, exists := publicServices[s.Kind]; exists && len(s.Require) == 0 {
 			return nil, fmt.Errorf("these keys may be those of %s, which issues tokens to anybody: require a claim like %s, "+
-				"or iss=URL for a server of your own", service.host, service.claim)
+				"or iss=URL for a server of your own", strings.TrimPrefix(service, "https://"), login.ClaimToRequire(service))
 		}
 		next.Keys, err = ParseKeys(s.Keys)
 		return next, err
 	}
 	if service, exists := publicServices[s.Kind]; exists && s.URL == "" && s.CA == "" && s.Token == "" {
-		next.Url = "https://" + service.host
+		next.Url = service
 	}
 	if s.Kind == login.Kubernetes || old.GetUrl() == "" || old.GetUrl() == next.GetUrl() { // Other tokens must name the URL of their keys.
 		next.Keys = old.GetKeys()
@@ -148,14 +145,14 @@ func checkTerms(issuer *proto.Issuer) error {
 
 func checkSource(issuer *proto.Issuer) error {
 	address, err := url.Parse(issuer.GetUrl())
-	service := publicServices[issuer.GetKind()]
+	claim := login.ClaimToRequire(issuer.GetUrl())
 	switch {
 	case issuer.GetUrl() == "":
 		return errors.New("the issuer has no keys: give them, or the URL to fetch them from")
 	case err != nil || address.Hostname() == "" || address.User != nil || address.RawQuery != "" || address.Fragment != "":
 		return errors.New("the issuer's URL is not valid: write it like https://api.example.net:6443, without a login")
-	case strings.EqualFold(address.Hostname(), service.host) && len(issuer.GetRequired()) == 0:
-		return fmt.Errorf("%s issues tokens to anybody, and names there can pass to strangers: require a claim like %s", service.host, service.claim)
+	case claim != "" && len(issuer.GetRequired()) == 0:
+		return fmt.Errorf("%s issues tokens to anybody, and names there can pass to strangers: require a claim like %s", strings.ToLower(address.Hostname()), claim)
 	case strings.ContainsFunc(issuer.GetToken(), func(r rune) bool { return r <= ' ' || r > '~' }):
 		return errors.New("the token has spaces or other characters that no token has: give the token alone")
 	}

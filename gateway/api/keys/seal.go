@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/metadata/seal"
 )
 
 // Sealing says whether the stored secrets are encrypted, and what is left to do.
@@ -31,9 +32,12 @@ type SealNode struct {
 type SealedSecret struct {
 	Kind    string `json:"kind"`
 	Name    string `json:"name,omitempty"`
-	SealKey string `json:"seal_key"`
+	SealKey string `json:"seal_key" doc:"It is none for a secret that a backup has left out."`
 	Replace string `json:"replace" doc:"The command that replaces it."`
 }
+
+// IsLeftOut reports whether a backup without encryption has left the secret out, so that no key opens it.
+func (s SealedSecret) IsLeftOut() bool { return s.SealKey == seal.LeftOut }
 
 // String returns its kind and name.
 func (s SealedSecret) String() string { return strings.TrimSpace(s.Kind + " " + s.Name) }

@@ -100,6 +100,9 @@ func (r *routes) setPaused(verb string, paused bool) func(context.Context, *Name
 		if err != nil {
 			return nil, err
 		}
+		if err := mirror.CheckPassword(m); err != nil && !paused {
+			return nil, api.Invalid("%v", err)
+		}
 		m.Paused = paused
 		return r.put(ctx, verb, m, "")
 	}

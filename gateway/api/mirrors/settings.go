@@ -42,6 +42,7 @@ type MirrorSettings struct {
 	Every            string   `json:"every,omitempty" doc:"The pause between runs, like 10m, the default, or 1d."`
 	Delete           *bool    `json:"delete,omitempty" doc:"Delete the tags that match and that the source lacks."`
 	OnChange         *bool    `json:"on_change,omitempty" doc:"Also copy each push at once. The source must be atoll."`
+	PublishPrivate   *bool    `json:"publish_private,omitempty" doc:"Also copy a private project to a place that is not private."`
 	BandwidthLimit   string   `json:"bandwidth_limit,omitempty" doc:"The most bytes of blobs a second for the whole cluster, like 50MiB. By default 0, for no limit."`
 	upstreams.AgeSettings
 }
@@ -53,7 +54,7 @@ func (s MirrorSettings) Merge(m *proto.Mirror) (err error) {
 	case s.From == "" && s.To == "" && m.GetUrl() == "", s.From != "" && s.To != "":
 		err = errors.New("a mirror copies from another registry or to one: give exactly one of from and to")
 	case m.GetUrl() == "":
-		m.Pushes = s.To != ""
+		m.Pushes, m.PublishesPrivate = s.To != "", new(false)
 	case s.From != "" && m.GetPushes() || s.To != "" && !m.GetPushes():
 		err = errors.New("a mirror keeps its direction: remove it, and add another")
 	}
@@ -62,6 +63,7 @@ func (s MirrorSettings) Merge(m *proto.Mirror) (err error) {
 	m.EveryMs = cmp.Or(m.GetEveryMs(), defaultEvery.Milliseconds())
 	m.Deletes = *cmp.Or(s.Delete, &m.Deletes)
 	m.OnChange = *cmp.Or(s.OnChange, &m.OnChange)
+	m.PublishesPrivate = cmp.Or(s.PublishPrivate, m.PublishesPrivate)
 	if s.Prefix != nil {
 		m.Prefix = strings.TrimPrefix(strings.TrimSuffix(*s.Prefix, "/")+"/", "/")
 	}

@@ -29,6 +29,8 @@ type Mirror struct {
 	Delete       bool     `json:"delete"`
 	OnChange     bool     `json:"on_change"`
 
+	PublishPrivate bool `json:"publish_private,omitempty" doc:"It also copies a private project to a place that is not private."`
+
 	NodePasswordFile string   `json:"node_password_file,omitempty" doc:"The file in each node's password-folder that has the password."`
 	Platforms        []string `json:"platforms,omitempty" doc:"Empty for all."`
 	BandwidthLimit   string   `json:"bandwidth_limit,omitempty" doc:"Bytes of blobs a second."`
@@ -109,6 +111,9 @@ func (m Mirror) Rule() string {
 	if m.Delete {
 		rule += ", and deletes those that the source lacks"
 	}
+	if m.PublishPrivate {
+		rule += "; private ones may become open"
+	}
 	if m.AgeRule() != "" {
 		rule += "; it " + m.AgeRule()
 	}
@@ -137,7 +142,7 @@ func mirrorOf(m *proto.Mirror, p *proto.MirrorProgress) *Mirror {
 		Name: m.Name, Revision: m.Revision, From: m.Url, User: m.User, OwnCA: m.Ca != "", Repositories: m.Repositories, Tags: m.Tags, Prefix: m.Prefix,
 		Strip: mirror.FormatStrip(m.Strip), AgeSettings: upstreams.AgeOf(m.MinAge), BandwidthLimit: upstreams.FormatLimit(m.BytesPerSecond),
 		Every: policy.FormatAge(mirror.Every(m)), Delete: m.Deletes, OnChange: m.OnChange, NodePasswordFile: m.PasswordFile, Platforms: m.Platforms,
-		State: "paused", Last: runOf(p.GetLast()), Complete: api.Time(p.GetCompleteUnixMs()),
+		PublishPrivate: m.GetPublishesPrivate(), State: "paused", Last: runOf(p.GetLast()), Complete: api.Time(p.GetCompleteUnixMs()),
 		CopiedTags: p.GetTags(), CopiedBytes: p.GetBytes(), DeletedTags: p.GetDeleted(),
 	}
 	if m.Pushes {

@@ -47,8 +47,8 @@ func (o AccessOutlet) String() string {
 func Outlets(ctx context.Context, a *api.API, store *metadata.Store, rules *policy.Compiled, scope policy.Scope) []AccessOutlet {
 	outlets, survey := []AccessOutlet{}, rules.Survey(scope)
 	who, operates := api.CallerOf(ctx).Subject, a.Operates(ctx)
-	add := func(kind string, of outlet, manages func() bool) {
-		shown := AccessOutlet{Kind: kind, Repositories: survey.Matching(of.GetRepositories()), Paused: of.GetPaused()}
+	add := func(kind string, of outlet, patterns []string, manages func() bool) {
+		shown := AccessOutlet{Kind: kind, Repositories: patterns, Paused: of.GetPaused()}
 		if len(shown.Repositories) == 0 {
 			return
 		}
@@ -58,18 +58,22 @@ func Outlets(ctx context.Context, a *api.API, store *metadata.Store, rules *poli
 		outlets = append(outlets, shown)
 	}
 	for _, hook := range store.LocalWebhooks() {
-		add("webhook", hook, func() bool { return ManagesWebhook(rules, who, hook) })
+		add("webhook", hook, survey.Reaching(hook.GetRepositories()), func() bool { return ManagesWebhook(rules, who, hook) })
 	}
 	for _, mirror := range store.LocalMirrors() {
 		if mirror.GetPushes() && (scope.Tree || !rules.Cached(scope.Name)) { // Mirrors leave out what an upstream fills.
-			add("mirror", mirror, func() bool { return false })
+			patterns := survey.Reaching(mirror.GetRepositories())
+			if mirror.PublishesPrivate == nil { // An earlier release has stored it, and it still copies all that it matches.
+				patterns = survey.Matching(mirror.GetRepositories())
+			}
+			add("mirror", mirror, patterns, func() bool { return false })
 		}
 	}
 	for _, group := range store.LocalEdgeGroups() {
-		if open := survey.Matching(rules.Opening(group.GetOpen(), scope.Name)); len(open) > 0 {
+		if open := survey.Reaching(group.GetOpen()); len(open) > 0 {
 			outlets = append(outlets, AccessOutlet{Kind: "edges", Name: group.GetName(), Repositories: open})
 		}
-		if warm := survey.Matching(warmPatterns(group)); len(warm) > 0 {
+		if warm := survey.Reaching(warmPatterns(group)); len(warm) > 0 {
 			outlets = append(outlets, AccessOutlet{Kind: "warming", Name: group.GetName(), Repositories: warm})
 		}
 	}
@@ -93,7 +97,6 @@ func warmPatterns(group *proto.EdgeGroup) (patterns []string) {
 type outlet interface {
 	GetName() string
 	GetUrl() string
-	GetRepositories() []string
 	GetPaused() bool
 }
 

@@ -29,6 +29,8 @@ type OwnRule struct {
 	Repositories []string `json:"repositories"`
 	Rights       string   `json:"rights"`
 	SparePrivate bool     `json:"spare_private,omitempty" doc:"It gives nothing in private projects."`
+
+	OutsideProjects bool `json:"outside_projects,omitempty" doc:"It gives nothing in any project."`
 }
 
 // methodWords say how somebody has logged in.
@@ -68,7 +70,7 @@ func (r *routes) whoami(ctx context.Context, _ *struct{}) (*OwnPermissions, erro
 		rules := r.Store.LocalPolicy()
 		own.Projects = RolesOf(rules, who.Subject)
 		for _, match := range rules.Matches(who.Subject) {
-			own.Rules = append(own.Rules, OwnRule{match.Rule, match.Subject, match.Repositories, match.Rights.String(), match.SparesPrivate})
+			own.Rules = append(own.Rules, OwnRule{match.Rule, match.Subject, match.Repositories, match.Rights.String(), match.SparesPrivate, match.OutsideProjects})
 		}
 	}
 	own.Operates = r.api.Operates(api.ForChanges(ctx))

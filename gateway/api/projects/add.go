@@ -6,6 +6,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/mirror"
+	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -86,7 +87,7 @@ func (r *routes) addOwn(ctx context.Context, rules *policy.Compiled, wanted NewP
 
 // isReserved reports whether only an operator may give a project this name, since images are there, or somebody expects others there.
 func (r *routes) isReserved(rules *policy.Compiled, name string) (reserved bool, err error) {
-	if name == officialImages || slices.Contains(rules.Upstreams(), name) || rules.Reserves(name) {
+	if name == upstream.OfficialImages || slices.Contains(rules.Upstreams(), name) || rules.Reserves(name) {
 		return true, nil
 	}
 	if reserved, err = r.isUpstreams(name); err != nil || reserved {

@@ -22,10 +22,12 @@ func (r *routes) outsiders(ctx context.Context, before, after *proto.Project) (w
 		return nil
 	}
 	scope := policy.Scope{Name: after.GetName(), Tree: true}
-	survey := r.Store.LocalPolicy().Survey(scope)
+	rules := r.Store.LocalPolicy()
+	rules = rules.WithProjects(rules.Projects().With(policy.CompileProject(after))) // A dry run has not stored it.
+	survey := rules.Survey(scope)
 	var hooks, robots []string
 	for _, hook := range r.Store.LocalWebhooks() {
-		if hook.GetProject() == "" && len(survey.Matching(hook.GetRepositories())) > 0 {
+		if hook.GetProject() == "" && len(survey.Reaching(hook.GetRepositories())) > 0 {
 			hooks = append(hooks, hook.GetName())
 		}
 	}
@@ -48,13 +50,11 @@ func (r *routes) outsiders(ctx context.Context, before, after *proto.Project) (w
 	if err != nil {
 		warnings = append(warnings, fmt.Sprintf(`the robots could not be read: 'atoll repository access "%s"' shows which have permissions in the project`, scope))
 	}
-	return append(warnings, r.imageOutlets(ctx, after, scope)...)
+	return append(warnings, r.imageOutlets(ctx, rules, scope)...)
 }
 
 // imageOutlets warns of the mirrors and edges by which a private project's images leave the cluster.
-func (r *routes) imageOutlets(ctx context.Context, project *proto.Project, scope policy.Scope) (warnings []string) {
-	rules := r.Store.LocalPolicy()
-	rules = rules.WithProjects(rules.Projects().With(policy.CompileProject(project))) // A dry run has not stored it.
+func (r *routes) imageOutlets(ctx context.Context, rules *policy.Compiled, scope policy.Scope) (warnings []string) {
 	for _, outlet := range permissions.Outlets(ctx, r.api, r.Store, rules, scope) {
 		if outlet.Kind != "webhook" {
 			warnings = append(warnings, fmt.Sprintf("although the project is private, %s: an operator can change that", outlet))

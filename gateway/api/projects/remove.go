@@ -65,10 +65,30 @@ func (r *routes) remove(ctx context.Context, in *RemoveProjectInput) (removal *P
 		return removal, err
 	}
 	api.Record(ctx, in.Name, "", err)
-	if err == nil {
-		r.recordEndedRoles(ctx, decidedBy, in.Name, removal.Robots)
+	if err != nil {
+		return removal, err
 	}
-	return removal, err
+	r.recordEndedRoles(ctx, decidedBy, in.Name, removal.Robots)
+	return removal, r.endRules(ctx, in.Name, removal.Robots)
+}
+
+// endRules takes the robots of a removed project out of the policy. Whoever gets that project's name could make them again.
+func (r *routes) endRules(ctx context.Context, project string, robots []string) error {
+	var subjects []string
+	for _, name := range robots {
+		subjects = append(subjects, "robot:"+name)
+	}
+	if len(subjects) == 0 {
+		return nil
+	}
+	changes, err := r.Store.EndRules(ctx, subjects...)
+	if changes != "" {
+		api.RecordAs(ctx, "policy set", "", changes+"along with project "+project, err)
+	}
+	if err != nil {
+		return conflict("unfinished", "project %s is removed, but the policy may still name its robots: an operator takes them out with 'atoll policy set'", project)
+	}
+	return nil
 }
 
 // recordEndedRoles writes to the audit log which roles in other projects have gone with the robots of a project. before is the policy

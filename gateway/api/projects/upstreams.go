@@ -9,9 +9,6 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// officialImages is where Docker Hub has the images whose names have no slash.
-const officialImages = "library"
-
 // checkNoHost refuses a name that clients would take for a registry's. Those that put a registry's name before its images know many
 // spellings of it, such as index.docker.io, and do so whether or not it is an upstream.
 func checkNoHost(name string) error {
@@ -31,7 +28,7 @@ func (r *routes) isUpstreams(name string) (bool, error) {
 		return cached, err
 	}
 	use, err := r.Store.LocalNameUse(names.Twin(name))
-	return use.Exists || name == officialImages, err
+	return use.Exists || name == upstream.OfficialImages, err
 }
 
 // hiddenNames warns an operator who takes names from the default upstream, by adding or adopting a project.
@@ -43,6 +40,6 @@ func (r *routes) hiddenNames(before, after *proto.Project) []string {
 	if hides, _ := r.isUpstreams(name); !hides || !names.HasDefault() { // The change is made, with or without a warning.
 		return nil
 	}
-	return []string{fmt.Sprintf("upstream %s has images with names in %s too: clients that use this registry as its mirror now get the project's images or none, "+
-		"unless they put %[1]s/ before the name", names.Default().GetName(), name)}
+	return []string{fmt.Sprintf("upstream %s has images with names in %s too: docker now gets the project's images or none for them, "+
+		"unless it is given %[1]s/ before the name", names.Default().GetName(), name)}
 }

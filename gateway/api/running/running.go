@@ -64,7 +64,7 @@ type RunningImage struct {
 	Repository string   `json:"repository" doc:"That of another registry begins with its host."`
 	Tag        string   `json:"tag,omitempty"`
 	Digest     string   `json:"digest,omitempty" doc:"With a tag, what that points at now."`
-	Reporter   string   `json:"reporter"`
+	Reporter   string   `json:"reporter" doc:"It is (hidden), and there are no places, unless you operate the cluster, administer the repository or are in its project."`
 	Places     []string `json:"places,omitempty"`
 	MorePlaces int      `json:"more_places,omitempty"`
 	Missing    string   `json:"missing,omitempty" enum:"deleted,absent,banned,refused,broken,not_cached,partly_cached" doc:"With show=missing: why it can't be pulled without an upstream."`

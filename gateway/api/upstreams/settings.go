@@ -6,10 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
-	"time"
 
-	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/internal/merge"
 	"github.com/atollregistry/atoll/gateway/upstream"
@@ -17,9 +16,6 @@ import (
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
-
-// DefaultTTL is how long a tag is served without a check, unless the settings say otherwise.
-const DefaultTTL = time.Hour
 
 // NewUpstream is an upstream to add.
 type NewUpstream struct {
@@ -36,8 +32,9 @@ type UpstreamSettings struct {
 	NoLogin          bool     `json:"no_login,omitempty" doc:"Forget user and password."`
 	CA               string   `json:"ca,omitempty" doc:"A CA to trust in addition to those of the system, in PEM."`
 	NoCA             bool     `json:"no_ca,omitempty" doc:"Forget the CA."`
-	TTL              string   `json:"ttl,omitempty" doc:"How long a tag is served without a check, like 10m or 1d. By default 1h."`
-	Repositories     []string `json:"repositories,omitempty" doc:"The names at the upstream that may be fetched, or patterns like library/*. By default all."`
+	TTL              string   `json:"ttl,omitempty" doc:"How long a tag is served without a check, like 10m or 1d. By default 10s."`
+	Repositories     []string `json:"repositories,omitempty" doc:"The names at the upstream that may be fetched, or patterns like acme/*, with the private ones that the login can read. By default all public ones."`
+	PublicOnly       *bool    `json:"public_only,omitempty" doc:"The login fetches only what anonymous clients can pull too. By default it does, unless repositories are given."`
 	Default          *bool    `json:"default,omitempty" doc:"Use this upstream for names that no repository here has, as docker's registry-mirrors requires. By default, docker.io is used."`
 	KeepRunning      *bool    `json:"keep_running,omitempty" doc:"Fetch its images that sites report as running, with all their platforms."`
 	NoWatch          *bool    `json:"no_watch,omitempty" doc:"Check its tags only when clients ask, so that withdrawals may go unnoticed."`
@@ -46,8 +43,10 @@ type UpstreamSettings struct {
 }
 
 // Merge sets what is given in a record, and the defaults of what it still lacks. The API and apply both call it. The error has a line
-// for each fault. Since 0 is a valid TTL, a new record must come with DefaultTTL.
+// for each fault. Since 0 is a valid TTL, a new record must come with metadata.DefaultTTL.
 func (s UpstreamSettings) Merge(u *proto.Upstream) error {
+	isNewUse := u.GetUser() == "" || len(u.GetRepositories()) == 0
+	staysUndecided := !isNewUse && u.PublicOnly == nil && slices.Equal(s.Repositories, u.GetRepositories())
 	u.Repositories = merge.List(s.Repositories, u.GetRepositories(), "**")
 	u.Default = *cmp.Or(s.Default, &u.Default)
 	u.KeepRunning = *cmp.Or(s.KeepRunning, &u.KeepRunning)
@@ -56,6 +55,16 @@ func (s UpstreamSettings) Merge(u *proto.Upstream) error {
 		URL: s.URL, User: s.User, Password: s.Password, PasswordFile: s.NodePasswordFile, NoLogin: s.NoLogin, CA: s.CA, NoCA: s.NoCA,
 	}
 	err := registry.Into(&u.Url, &u.User, &u.Password, &u.PasswordFile, &u.Ca)
+	switch {
+	case u.GetUser() == "":
+		u.PublicOnly = nil
+	case s.PublicOnly != nil:
+		u.PublicOnly = s.PublicOnly
+	case len(s.Repositories) > 0 && !staysUndecided:
+		u.PublicOnly = new(false)
+	case isNewUse:
+		u.PublicOnly = new(slices.Contains(u.GetRepositories(), "**"))
+	}
 	return errors.Join(err, merge.Age("ttl", s.TTL, &u.TtlMs), s.MergeAge(&u.MinAge), merge.Limit(s.BandwidthLimit, &u.BytesPerSecond))
 }
 
@@ -75,7 +84,7 @@ func (r *routes) add(ctx context.Context, in *struct{ Body NewUpstream }) (*Upst
 	if r.Store.LocalUpstream(name) != nil {
 		return nil, &api.Error{Status: http.StatusConflict, Code: "name_taken", Message: "there is an upstream " + name + " already: change it, or choose another name"}
 	}
-	added := &proto.Upstream{Name: name, TtlMs: DefaultTTL.Milliseconds(), Default: name == upstream.Hub && !r.Names().HasDefault()}
+	added := &proto.Upstream{Name: name, TtlMs: metadata.DefaultTTL.Milliseconds(), Default: name == upstream.Hub && !r.Names().HasDefault()}
 	return r.put(ctx, added, in.Body.UpstreamSettings)
 }
 
@@ -88,16 +97,23 @@ func (r *routes) change(ctx context.Context, in *ChangeUpstreamInput) (*Upstream
 }
 
 func (r *routes) put(ctx context.Context, u *proto.Upstream, settings UpstreamSettings) (*Upstream, error) {
+	wasPublicOnly, hadLogin := u.GetPublicOnly(), u.GetUser() != ""
 	if err := cmp.Or(settings.Merge(u), upstream.Check(u, r.Guard), r.Passwords.Check(settings.NodePasswordFile)); err != nil {
 		return nil, api.Invalid("%v", err)
 	}
-	former := r.Names().Default()
+	if u.GetPublicOnly() && !wasPublicOnly && r.HasNothingPublic(ctx, u) {
+		return nil, api.Invalid("%s has nothing public, so name the private repositories that whoever may pull %s/** is to get: "+
+			"give --repositories, like 'team/*', or '**' for all", u.GetUrl(), u.GetName())
+	}
 	err := r.Store.PutUpstream(ctx, u)
 	api.Record(ctx, u.GetName(), fmt.Sprintf("%s from %s as %s", strings.Join(u.GetRepositories(), ", "), u.GetUrl(), cmp.Or(u.GetUser(), "anonymous")), err)
 	err = metadata.ReasonOnly(err)
 	shown := r.describe(upstream.Report{Upstream: u})
-	if err == nil && u.GetDefault() && (former.GetName() != u.GetName() || former.GetUrl() != u.GetUrl()) {
-		shown.Warnings = r.uncheckedProjects(u.GetName())
+	if err == nil && u.GetDefault() {
+		shown.Warnings = upstream.NameNotes(r.Store)
+	}
+	if hadLogin && !wasPublicOnly && u.GetPublicOnly() && shown.Bytes > 0 {
+		shown.Warnings = append(shown.Warnings, "what is cached stays: delete the private ones among the repositories in "+u.GetName()+"/**")
 	}
 	for _, pattern := range settings.MinAgeExempt {
 		if strings.HasPrefix(pattern, u.GetName()+"/") {
@@ -105,26 +121,4 @@ func (r *routes) put(ctx context.Context, u *proto.Upstream, settings UpstreamSe
 		}
 	}
 	return &shown, err
-}
-
-// maxNamedProjects bounds the projects that a warning names.
-const maxNamedProjects = 50
-
-// uncheckedProjects warns of the users' projects whose images may have names of a new default upstream.
-func (r *routes) uncheckedProjects(name string) []string {
-	var affected []string
-	for _, project := range r.Store.LocalPolicy().Projects().Sorted() {
-		if !project.SelfService {
-			continue
-		}
-		if used, err := r.Store.LocalHasImagesIn(project.Name); used || err != nil {
-			affected = append(affected, project.Name)
-		}
-	}
-	if len(affected) == 0 {
-		return nil
-	}
-	affected = brief.List(affected, maxNamedProjects, "and %d more")
-	return []string{fmt.Sprintf("these projects of users have images: %s. The next pull or push of each repository asks %s whether it has that name too, "+
-		"and is refused if it has, or does not answer. 'atoll project change NAME --adopt' lets a project keep its names", strings.Join(affected, ", "), name)}
 }

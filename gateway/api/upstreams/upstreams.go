@@ -46,6 +46,7 @@ type Upstream struct {
 	LastErrorAt  time.Time      `json:"last_error_at,omitzero"`
 
 	NodePasswordFile string `json:"node_password_file,omitempty" doc:"The file in each node's password-folder that has the password."`
+	PublicOnly       bool   `json:"public_only,omitempty" doc:"The login fetches only what anonymous clients can pull too."`
 	NoWatch          bool   `json:"no_watch,omitempty"`
 	BandwidthLimit   string `json:"bandwidth_limit,omitempty" doc:"Bytes of blobs a second."`
 	AgeSettings
@@ -72,7 +73,7 @@ var (
 		Summary: "The upstreams by name, with their limits and last errors."}
 	AddUpstream = api.Op[api.Body[NewUpstream], Upstream]{ID: "addUpstream", Method: "POST", Path: "/upstreams", Needs: api.NeedsOperate,
 		On: api.Unrestricted("repositories"), Audit: "upstream add",
-		Summary: "Add an upstream. It is first asked when a client pulls."}
+		Summary: "Add an upstream."}
 	ChangeUpstream = api.Op[ChangeUpstreamInput, Upstream]{ID: "changeUpstream", Method: "PATCH", Path: "/upstreams/{name}",
 		Needs: api.NeedsOperate, On: api.Unrestricted("repositories"), Audit: "upstream change",
 		Summary: "Change the given settings of an upstream. What is cached stays."}
@@ -116,7 +117,7 @@ func (r *routes) describe(u upstream.Report) Upstream {
 		Name: u.GetName(), URL: u.GetUrl(), User: u.GetUser(), OwnCA: u.GetCa() != "", TTL: policy.FormatAge(time.Duration(u.GetTtlMs()) * time.Millisecond),
 		Repositories: u.GetRepositories(), Default: u.GetDefault(), State: u.State(), Bytes: used.GetBytes() - used.GetHistoryBytes(),
 		NodePasswordFile: u.GetPasswordFile(), KeepRunning: u.GetKeepRunning(), AgeSettings: AgeOf(u.GetMinAge()),
-		NoWatch: u.GetNoWatch(), BandwidthLimit: FormatLimit(u.GetBytesPerSecond()),
+		PublicOnly: u.GetPublicOnly(), NoWatch: u.GetNoWatch(), BandwidthLimit: FormatLimit(u.GetBytesPerSecond()),
 	}
 	if h.GetError() != "" {
 		shown.LastError, shown.LastErrorAt = h.GetError(), time.UnixMilli(h.GetErrorUnixMs()).UTC()

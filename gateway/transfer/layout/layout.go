@@ -226,7 +226,7 @@ func (r *Reader) Blob(_ context.Context, repository, digest string) (io.ReadClos
 		}
 	}
 	return nil, 0, transfer.Errorf(transfer.ErrMissing, "the source lacks it; if that was exported with --since, import the earlier files first, "+
-		"or export it again since the list of 'atoll image layers'")
+		"or export it again since the list of 'atoll image layers'; a layer that only private projects have needs a file without --since")
 }
 
 func blobPath(digest string) string {

@@ -2,6 +2,7 @@ package layout
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -21,6 +22,7 @@ type ExportNotice struct {
 	Time      time.Time    `json:"time" doc:"When the export began, by the cluster's clock."`
 	Bans      []CarriedBan `json:"bans,omitempty"`
 	Withdrawn []string     `json:"withdrawn,omitempty" doc:"The images that their upstream has withdrawn, as REPOSITORY@DIGEST."`
+	Private   []string     `json:"private,omitempty" doc:"The exported repositories that are in private projects."`
 }
 
 // CarriedBan is a ban that concerns an export.
@@ -52,6 +54,7 @@ func (r BanReach) Derived() (sets []*proto.LayerSet) {
 func (n *ExportNotice) Add(other *ExportNotice) {
 	n.Time = cmp.Or(n.Time, other.Time)
 	n.Withdrawn = append(n.Withdrawn, other.Withdrawn...)
+	n.Private = append(n.Private, other.Private...)
 	for _, ban := range other.Bans {
 		if at := slices.IndexFunc(n.Bans, func(known CarriedBan) bool { return known.ID == ban.ID }); at >= 0 {
 			n.Bans[at].Repositories = append(n.Bans[at].Repositories, ban.Repositories...)
@@ -63,6 +66,11 @@ func (n *ExportNotice) Add(other *ExportNotice) {
 
 // Notice returns what the export says. Its time is zero for the layouts of other programs and of earlier releases.
 func (r *Reader) Notice() ExportNotice { return r.notice }
+
+// IsPrivate implements transfer.Projects.
+func (r *Reader) IsPrivate(_ context.Context, repository string) (bool, error) {
+	return slices.Contains(r.notice.Private, repository), nil
+}
 
 // readNotice merges the notices of several layouts. They count as old as the oldest.
 func (r *Reader) readNotice(dir string, index v1.Index) error {

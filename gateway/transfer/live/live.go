@@ -39,6 +39,8 @@ type Registry struct {
 	cluster bool
 	// chunkBytes is the size of chunks that it has taken after a 413; 0 before that.
 	chunkBytes atomic.Int64
+	// isUntold says that it has listed tags without saying whether they are private.
+	isUntold atomic.Bool
 }
 
 var _ transfer.Registry = (*Registry)(nil)

@@ -16,6 +16,7 @@ import (
 	"oras.land/oras-go/v2/registry/remote"
 	"oras.land/oras-go/v2/registry/remote/auth"
 
+	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/headers"
 	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/gateway/transfer"
@@ -127,6 +128,9 @@ func (r *Registry) Resolve(ctx context.Context, repository, reference string) (t
 		return response, err
 	})
 	found, err := at.Resolve(ctx, reference)
+	if why := answer.Header.Get(headers.Tombstone); why != "" && answer.StatusCode == http.StatusNotFound {
+		return transfer.Head{}, transfer.Errorf(errors.Join(transfer.ErrMissing, transfer.ErrTombstone), "at %s, %.600s", r.name, brief.OneLine(why))
+	}
 	if r.cluster && answer.StatusCode == http.StatusForbidden { // Only the answer to a GET says which permission is missing.
 		var body io.Closer
 		if found, body, err = at.FetchReference(ctx, reference); err == nil {

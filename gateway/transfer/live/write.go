@@ -29,6 +29,9 @@ var mountRefusals = []int{http.StatusBadRequest, http.StatusUnauthorized, http.S
 
 // PutBlob mounts a blob, or else uploads it.
 func (r *Registry) PutBlob(ctx context.Context, repository string, blob transfer.Blob) error {
+	if r.cluster && blob.Anywhere {
+		blob.From = "" // A named source would also be taken from a private project to an open one.
+	}
 	at := r.repository(repository)
 	at.Client = ClientFunc(func(q *http.Request) (*http.Response, error) {
 		// oras always names a repository to mount from. Without one this cluster looks in all; others may refuse that.
@@ -63,6 +66,9 @@ func (r *Registry) PutManifest(ctx context.Context, repository string, manifest 
 	}
 	at := r.repository(repository)
 	at.Client = ClientFunc(func(q *http.Request) (*http.Response, error) {
+		if as.Copied && q.Method == http.MethodPut {
+			q.Header.Set(headers.Copied, "true")
+		}
 		if r.cluster && !as.Use.Pushed.IsZero() && q.Method == http.MethodPut && path.Base(q.URL.Path) == name {
 			headers.SetUsed(q.Header, &proto.SourceUse{PushedUnixMs: as.Use.Pushed.UnixMilli(), PulledUnixMs: as.Use.Pulled.UnixMilli()})
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	pb "google.golang.org/protobuf/proto"
 
@@ -67,7 +68,7 @@ func (p *plan) planAccounts() {
 			p.describeAccount(e, user)
 			_, same := p.samePassword.Load(written)
 			withheld := p.withholdsPassword(e, supplied(user.Password), same)
-			if !same && !withheld {
+			if !same && !withheld && !p.isReplaced(e, user.Password) {
 				p.wantPassword(e, user.Password)
 			}
 			p.wantPasswordHash(e, user)
@@ -89,7 +90,7 @@ func (p *plan) planAccounts() {
 	}
 }
 
-// findLeaving notes the accounts that their sections leave out, if those are pruned.
+// findLeaving notes the accounts that are pruned, by themselves or with their projects.
 func (p *plan) findLeaving() {
 	p.leaving = map[string]bool{}
 	listed := map[string]bool{}
@@ -98,13 +99,16 @@ func (p *plan) findLeaving() {
 		listed[name] = true
 	}
 	for _, name := range names(p.old.accounts) {
-		if old := p.old.accounts[name]; !listed[name] && p.goes(kindOf(old), name) {
+		old := p.old.accounts[name]
+		_, keepsProject := p.in.Projects[old.GetProject()]
+		losesProject := old.GetProject() != "" && !keepsProject && p.prunes(kindProject, old.GetProject())
+		if !listed[name] && (p.goes(kindOf(old), name) || losesProject) {
 			p.leaving[metadata.SubjectOf(old).String()] = false
 		}
 	}
 }
 
-// pruneAccount removes an account. One with roles is disabled first and goes after them, so that a repeated run still finds those.
+// pruneAccount removes an account. One with roles or rules is disabled first and goes after them, so that a repeated run still finds those.
 func (p *plan) pruneAccount(old *proto.Account) {
 	name, when := old.GetName(), stageRemove
 	delete(p.next.accounts, name)
@@ -114,10 +118,12 @@ func (p *plan) pruneAccount(old *proto.Account) {
 		first := &configfile.ConfigChange{Action: configfile.Change, Kind: kindOf(old), Name: name, Details: []string{"disabled true"}}
 		p.at(stageRemove, first, func(ctx context.Context) error { return p.writeAccount(ctx, old, disabled, nil) })
 	}
-	p.at(when, p.note(configfile.Remove, kindOf(old), name, nil), func(ctx context.Context) error { return p.Store.DeleteAccount(ctx, name) })
-	if len(p.Htpasswd.Hidden(name)) > 0 && !isRobot(old) {
-		p.warn("the password file (auth.htpasswd) has lines for %s, whose passwords work again without the accounts: remove them on all nodes", name)
-	}
+	p.at(when, p.note(configfile.Remove, kindOf(old), name, nil), func(ctx context.Context) error {
+		if err := p.Store.EndWarming(ctx, metadata.SubjectOf(old).String()); err != nil {
+			return err
+		}
+		return p.Store.AsFiles().DeleteAccount(ctx, name)
+	})
 }
 
 // beginAccount returns an edit that changes nothing yet, or nil if the account can't have this name.
@@ -132,6 +138,7 @@ func (p *plan) beginAccount(listed map[string]configfile.Path, at configfile.Pat
 		p.in.Refusef(at, "the name is taken at %s, since users and robots share their names, whatever the case: choose another", p.in.Place(first))
 	case old != nil && old.GetKind() != kind:
 		p.in.Refusef(at, "a %s has this name: choose another, or remove that account first", kindOf(old))
+	case p.isRemoved(strings.TrimSuffix(at[0], "s") + ":" + name):
 	default:
 		return &accountEdit{at: at, old: old, next: copyOr(old, &proto.Account{Name: name, Kind: kind})}
 	}
@@ -141,7 +148,7 @@ func (p *plan) beginAccount(listed map[string]configfile.Path, at configfile.Pat
 // describeAccount sets what users and robots share.
 func (p *plan) describeAccount(e *accountEdit, given configfile.User) {
 	e.next.Description, e.next.Disabled, e.next.Groups = given.Description, given.Disabled, nil
-	if p.staysDisabled(e, given) {
+	if p.staysDisabled(e, given) || p.keepsDisabled(e) {
 		e.next.Disabled = true
 	}
 	for _, group := range given.Groups {
@@ -189,8 +196,6 @@ func (p *plan) planAccount(e *accountEdit) {
 	was := robotOf(old)
 	if was.Disabled && !next.GetDisabled() {
 		was.Disabled, e.details = false, append(e.details, "enabled (was disabled)")
-		p.warn("these accounts are enabled, so their passwords and secrets work again: %s; "+
-			"to keep one disabled, as after somebody has left, give it 'disabled: true' in the files", next.GetName())
 	}
 	details := append(configfile.Differences(was, robotOf(next)), e.details...)
 	if old != nil && len(details) == 0 {
@@ -240,12 +245,12 @@ func (p *plan) writeAccount(ctx context.Context, old, next *proto.Account, crede
 		return credentials(record)
 	}
 	if old != nil {
-		_, err := p.Store.ChangeAccount(ctx, old.GetName(), edit)
+		_, err := p.Store.AsFiles().ChangeAccount(ctx, old.GetName(), edit)
 		return err
 	}
 	record := &proto.Account{Name: next.GetName(), Kind: next.GetKind(), Project: next.GetProject()}
 	if err := edit(record); err != nil {
 		return err
 	}
-	return p.Store.PutAccount(ctx, record, nil)
+	return p.Store.AsFiles().PutAccount(ctx, record, nil)
 }

@@ -30,6 +30,10 @@ func (p *plan) planEdgeGroups() {
 	removed := p.removeUnnamed(stageRemove, kindEdgeGroup, stored, p.Store.DeleteEdgeGroup)
 	p.warn("the edges of these groups serve nothing until they get a new token: %s", removed...)
 	for _, e := range p.edits(kindEdgeGroup, p.in.EdgeGroups, stored, edgeGroupOf) {
+		e.given.Warmers = slices.DeleteFunc(slices.Clone(e.given.Warmers), func(written string) bool {
+			subject, err := policy.ParseMember(written)
+			return err == nil && (p.losesRules(subject) || p.isRemoved(subject))
+		})
 		next := metadata.NewEdgeGroup(e.name)
 		p.in.Refuse(e.at.To("offline"), setEdgeGroup(next, e.given))
 		p.checkNewWarmTags(e.at.To("warm"), e.old, next)

@@ -18,7 +18,7 @@ import (
 
 // independentKeys mean the same whatever the other keys of their object say. A server's address and its login, for example, don't.
 var independentKeys = strings.Fields(`description visibility quota quota-tags self-service audience require login-life repositories actions format
-	ttl keep-running no-watch limit tags platforms every delete on-change open offline warmers warm`)
+	ttl keep-running no-watch limit tags platforms every delete on-change publish-private open offline warmers warm`)
 
 func hashedPart(values ...string) string {
 	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%q", values)))
@@ -47,7 +47,11 @@ func nameEntry(about, says string) entryName {
 }
 
 func nameRule(r *proto.PolicyRule) entryName {
-	return nameEntry(fmt.Sprint(r.GetSubjects(), r.GetRepositories()), fmt.Sprint(r.GetRights(), r.GetSparePrivate()))
+	gives := fmt.Sprint(r.GetRights(), r.GetSparePrivate())
+	if r.GetOutsideProjects() { // The names of other rules are on record.
+		gives += " outside-projects"
+	}
+	return nameEntry(fmt.Sprint(r.GetSubjects(), r.GetRepositories()), gives)
 }
 
 // keepUneditedEntries returns the wanted entries without those that people have removed since the last unattended run, and with those

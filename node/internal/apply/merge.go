@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"slices"
 	"strings"
 
 	pb "google.golang.org/protobuf/proto"
@@ -71,11 +72,19 @@ func (p *plan) mergeRules(at configfile.Path, old, given *proto.Policy) (merged 
 func (p *plan) claimPolicy(at configfile.Path) {
 	p.give(at, whole)
 	if o := objectAt(at); p.isOfSource(at) && (p.earlier[o] == nil || p.old.policy.GetRevision() == 0) {
-		for _, entry := range append(entriesOf(policy.Default()), entriesOf(policy.Initial())...) {
+		for _, entry := range slices.Concat(entriesOf(policy.Default()), entriesOf(policy.Initial()), p.untouchedEntries()) {
 			p.earlier.add(o, partOf(entry))
 			p.replaced.add(o, partOf(entry))
 		}
 	}
+}
+
+// untouchedEntries returns those of the policy if it is still the one with which some release has founded the cluster.
+func (p *plan) untouchedEntries() []*proto.Policy {
+	if p.old.policy.GetRevision() > 0 {
+		return nil
+	}
+	return entriesOf(p.old.policy)
 }
 
 // mergeGroups returns the given groups of an account with its old ones that stay.

@@ -20,6 +20,9 @@ func mirrorOf(record *proto.Mirror) configfile.Mirror {
 		Every: ageOf(record != nil, record.GetEveryMs()), Delete: record.GetDeletes(), OnChange: record.GetOnChange(),
 		Limit: upstreams.FormatLimit(record.GetBytesPerSecond()),
 	}
+	if record.GetPublishesPrivate() {
+		m.PublishPrivate = new(true)
+	}
 	if record.GetPushes() {
 		m.From, m.To = "", m.From
 	}
@@ -41,11 +44,15 @@ func (p *plan) planMirror(e edit[*proto.Mirror, configfile.Mirror]) {
 		User: &e.given.User, Password: p.passwordFor(e.at, e.old, e.given.User, written.Login), NodePasswordFile: written.NodePasswordFile,
 		Repositories: e.given.Repositories, Tags: e.given.Tags, Platforms: e.given.Platforms, Prefix: &e.given.Prefix, Strip: &e.given.Strip,
 		Every: e.given.Every, Delete: &e.given.Delete, OnChange: &e.given.OnChange, AgeSettings: upstreams.AgeSettings(e.given.Age),
-		BandwidthLimit: e.given.Limit,
+		BandwidthLimit: e.given.Limit, PublishPrivate: e.given.PublishPrivate,
 	}
 	next := &proto.Mirror{ // The URL and the password stay even with prune.
 		Name: e.name, Revision: e.old.GetRevision(), Pushes: e.old.GetPushes(),
 		Url: e.old.GetUrl(), User: e.old.GetUser(), Password: e.old.GetPassword(), PasswordFile: e.old.GetPasswordFile(),
+	}
+	isUndecided := e.old != nil && e.old.PublishesPrivate == nil
+	if !isUndecided {
+		next.PublishesPrivate = new(false)
 	}
 	if p.in.Refuse(e.at, settings.Merge(next)) && next.GetUrl() == "" {
 		return
@@ -56,6 +63,9 @@ func (p *plan) planMirror(e edit[*proto.Mirror, configfile.Mirror]) {
 		p.warn(lacksSecrets, "mirror "+e.name)
 	}
 	details := configfile.Differences(mirrorOf(e.old), mirrorOf(next))
+	if isUndecided && next.PublishesPrivate != nil && p.Store.Level() >= metadata.PrivacyLevel {
+		details = append(details, "its patterns reach only into private projects that they name")
+	}
 	if len(details) == 0 {
 		return
 	}

@@ -82,7 +82,7 @@ func TestOnlyPruningTakesWhatIsLeftOut(t *testing.T) {
 	for text, want := range map[string][]string{
 		"mirrors: {west: {user: ann, repositories: [a]}}": {"change mirror west; ca none (was set); tags * (was v1); every 10m (was 1d)"},
 		"upstreams: {hub: }": {
-			"change upstream hub; user none (was ann); password none (was set); ca none (was set); ttl 1h (was 0s); default none (was true)",
+			"change upstream hub; user none (was ann); password none (was set); ca none (was set); public-only none (was true); ttl 10s (was 0s); default none (was true)",
 		},
 		"webhooks: {pay+cd: }": {
 			"change webhook pay+cd; actions push, delete (was tag); headers none (was Token); secret none (was set); ca none (was set)",

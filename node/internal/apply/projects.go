@@ -126,13 +126,7 @@ func (p *plan) wantedRules(at configfile.Path, old *proto.Project, given configf
 
 // withoutLeaving takes the accounts that are pruned from members, so that nobody gets their roles with their names.
 func (p *plan) withoutLeaving(members []*proto.Member) []*proto.Member {
-	return slices.DeleteFunc(members, func(member *proto.Member) bool {
-		_, leaves := p.leaving[member.GetSubject()]
-		if leaves {
-			p.leaving[member.GetSubject()] = true
-		}
-		return leaves
-	})
+	return slices.DeleteFunc(members, func(member *proto.Member) bool { return p.losesRules(member.GetSubject()) })
 }
 
 func (p *plan) wantedMembers(project configfile.Path, old *proto.Project, given configfile.Members) []*proto.Member {
@@ -146,6 +140,10 @@ func (p *plan) wantedMembers(project configfile.Path, old *proto.Project, given 
 			p.in.Refuse(at.To(written), err)
 		case twice:
 			p.in.Refusef(at.To(written), "member %s is listed twice, in different spellings: keep one", subject)
+		case p.isRemoved(subject): // A namesake keeps the role that somebody has given it.
+			if at := slices.IndexFunc(old.GetMembers(), func(m *proto.Member) bool { return m.GetSubject() == subject }); at >= 0 {
+				roles[subject] = old.GetMembers()[at].GetRole()
+			}
 		default:
 			role, _ := policy.ParseRole(given[written]) // The reader has refused unknown ones.
 			roles[subject] = max(role, proto.Role_ROLE_READER)

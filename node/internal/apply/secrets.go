@@ -80,7 +80,7 @@ func (p *plan) goingSecrets(e *accountEdit, wanted *proto.AccountSecret, hidden 
 func (p *plan) wantSecret(e *accountEdit, given configfile.Robot) {
 	wanted := p.wantedSecret(e, given)
 	hidden := wanted == nil && given.Secret.Text == configfile.Hidden
-	if wanted != nil && p.withholdsSecret(e, wanted) {
+	if wanted != nil && (p.withholdsSecret(e, wanted) || p.isRevoked(e, wanted)) {
 		wanted, hidden = nil, true
 	}
 	going := p.goingSecrets(e, wanted, hidden)

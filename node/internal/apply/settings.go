@@ -101,23 +101,33 @@ func (p *plan) warnOfRetention(where string, rules *proto.Policy) {
 	}
 }
 
-// planPolicy leaves a policy with the same rules alone, and so its comments. Only those of the default policy are nobody's.
-func (p *plan) planPolicy() {
-	at, old := configfile.Path{kindPolicy}, p.old.policy
+// wantedPolicy returns the old policy itself if the files have none, and no account leaves it.
+func (p *plan) wantedPolicy(at configfile.Path, old *proto.Policy) (*proto.Policy, error) {
 	if p.in.Policy == "" {
-		return
+		return policy.WithoutSubjects(old, p.losesRules)
 	}
 	next, err := p.parseRules(at, p.in.Policy)
-	if p.in.Refuse(at, err) {
-		return
+	if err != nil {
+		return nil, err
 	}
 	p.claimPolicy(at)
 	if merged := p.mergeRules(at, old, next); merged != nil {
 		p.in.Policy = configfile.Rules(policy.Format(merged))
-		next, err = policy.Parse([]byte(p.in.Policy))
-		if p.in.Refuse(at, err) {
-			return
+		if next, err = policy.Parse([]byte(p.in.Policy)); err != nil {
+			return nil, err
 		}
+	}
+	return policy.WithoutSubjects(next, func(subject string) bool {
+		return p.losesRules(subject) || p.isRemoved(subject) && !p.isNamed(subject)
+	})
+}
+
+// planPolicy leaves a policy with the same rules alone, and so its comments. Only those of the default policy are nobody's.
+func (p *plan) planPolicy() {
+	at, old := configfile.Path{kindPolicy}, p.old.policy
+	next, err := p.wantedPolicy(at, old)
+	if p.in.Refuse(at, err) || next == old {
+		return
 	}
 	details := strings.FieldsFunc(policy.Diff(old, next), func(r rune) bool { return r == '\n' })
 	if len(details) == 0 {

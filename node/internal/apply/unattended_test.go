@@ -67,7 +67,7 @@ func TestUnattendedRunsKeepWhatIsRevoked(t *testing.T) {
 				f.wantLogin("after an unattended run", testSecret, false)
 			}
 			f.applied(pruning, c.text)
-			f.wantLogin("after an operator's run", testSecret, true)
+			f.wantLogin("after an operator's run", testSecret, false)
 		})
 	}
 }

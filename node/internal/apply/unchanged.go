@@ -143,6 +143,10 @@ func (p *plan) warnOfSkipped(all *plan) {
 			skipped = append(skipped, strings.TrimSpace(change.Kind+" "+change.Name))
 		}
 	}
+	for _, warning := range []string{staysRemoved, staysRevoked} {
+		delete(p.about, warning)
+		p.warn(warning, all.about[warning]...)
+	}
 	delete(p.about, staySo)
 	p.warn(staySo, slices.Compact(slices.Sorted(slices.Values(skipped)))...)
 }

@@ -21,6 +21,9 @@ func upstreamOf(record *proto.Upstream) configfile.Upstream {
 		Limit:       upstreams.FormatLimit(record.GetBytesPerSecond()),
 		Age:         configfile.Age(upstreams.AgeOf(record.GetMinAge())),
 	}
+	if record != nil {
+		u.PublicOnly = record.PublicOnly
+	}
 	if record.GetDefault() || record.GetName() == upstream.Hub {
 		u.Default = new(record.GetDefault())
 	}
@@ -55,16 +58,32 @@ func (p *plan) planUpstreams() {
 			URL: written.URL, CA: e.given.CA.Text, NoLogin: e.given.User == "",
 			User: e.given.User, Password: p.passwordFor(e.at, e.old, e.given.User, written.Login), NodePasswordFile: written.NodePasswordFile,
 			Repositories: e.given.Repositories, TTL: e.given.TTL, Default: new(e.name == chosen), KeepRunning: &e.given.KeepRunning,
-			AgeSettings: upstreams.AgeSettings(e.given.Age), NoWatch: &e.given.NoWatch, BandwidthLimit: e.given.Limit,
+			AgeSettings: upstreams.AgeSettings(e.given.Age), NoWatch: &e.given.NoWatch, BandwidthLimit: e.given.Limit, PublicOnly: written.PublicOnly,
 		}
 		next := &proto.Upstream{ // The URL and the password stay even with prune.
-			Name: e.name, Revision: e.old.GetRevision(), TtlMs: upstreams.DefaultTTL.Milliseconds(),
+			Name: e.name, Revision: e.old.GetRevision(), TtlMs: metadata.DefaultTTL.Milliseconds(),
 			Url: e.old.GetUrl(), User: e.old.GetUser(), Password: e.old.GetPassword(), PasswordFile: e.old.GetPasswordFile(),
 		}
+		if keepsRepositories(e.old, e.given) {
+			next.Repositories, next.PublicOnly = e.old.GetRepositories(), e.old.PublicOnly
+			settings.Repositories = nil
+		}
 		p.in.Refuse(e.at, settings.Merge(next))
+		if next.GetUser() != "" && written.PublicOnly == nil && slices.Contains(settings.Repositories, "**") {
+			next.PublicOnly = nil // Dumps of earlier releases have this pattern for the default, so the status asks what was meant.
+		}
 		p.hasRoom(e.at, e.count, metadata.MaxUpstreams, "upstreams")
 		p.planUpstream(e.at, e.old, next)
 	}
+}
+
+// keepsRepositories reports whether files name nothing new at an upstream, so that its login stays for what it was.
+func keepsRepositories(old *proto.Upstream, given configfile.Upstream) bool {
+	if old == nil {
+		return false
+	}
+	isUndecided := old.PublicOnly == nil && slices.Equal(old.GetRepositories(), []string{"**"})
+	return slices.Equal(given.Repositories, old.GetRepositories()) || isUndecided && len(given.Repositories) == 0
 }
 
 // defaultUpstream returns the one that is to be the default; empty for none.
@@ -108,22 +127,8 @@ func (p *plan) planUpstream(at configfile.Path, old, next *proto.Upstream) {
 	when := stageConnect
 	if next.GetDefault() {
 		when = stageDefault
-		p.warnOfOwnNames(old, next)
 	}
 	p.at(when, p.put(old != nil, kindUpstream, name, details), func(ctx context.Context) error { return p.Store.PutUpstream(ctx, next) })
-}
-
-// warnOfOwnNames names the users' projects whose repositories may have names of a new default upstream.
-func (p *plan) warnOfOwnNames(old, next *proto.Upstream) {
-	if old.GetDefault() && old.GetUrl() == next.GetUrl() {
-		return
-	}
-	for _, name := range names(p.next.projects) {
-		if p.next.projects[name].GetSelfService() {
-			p.warn("projects that users have created can't use names that the new default upstream has: %s; "+
-				"set self-service to false to let one keep its names", name)
-		}
-	}
 }
 
 func (p *plan) firstBelow(name string) string {

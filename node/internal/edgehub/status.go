@@ -49,6 +49,21 @@ func (h *Hub) tally(ctx context.Context) map[string]*tally {
 	return tallies
 }
 
+// Away names the edges that have ceased to report, in the groups that serve without the cluster.
+func (h *Hub) Away(ctx context.Context) (names []string) {
+	for _, group := range h.cfg.Store.LocalEdgeGroups() {
+		if group.GetOfflineMs() == 0 {
+			continue
+		}
+		for _, edge := range h.All(ctx, edges.Query{Group: group.GetName()}).Items {
+			if edge.State == edges.Away {
+				names = append(names, edge.Key())
+			}
+		}
+	}
+	return names
+}
+
 // lastToken returns until when edges can enrol, in Unix milliseconds; 0 if the group has no token.
 func (t *tally) lastToken() (last int64) {
 	for _, token := range t.group.GetTokens() {

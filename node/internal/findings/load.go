@@ -113,7 +113,7 @@ func (l load) failure(err error) error {
 	return fmt.Errorf("load advisories from %s: %w", l.shownSource(), shownError{text, err})
 }
 
-func (l load) shownSource() string { return advisory.ShownSource(l.source.String()) }
+func (l load) shownSource() string { return seal.ShownSource(l.source.String()) }
 
 // shownError has errors in the form that the status and tasks need: on one line, and without the path of the source.
 type shownError struct {

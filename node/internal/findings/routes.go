@@ -14,6 +14,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/node/internal/inventory"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/task"
@@ -131,7 +132,7 @@ func (r routes) newLoad(ctx context.Context, asked vulnerabilities.Load) (l load
 	settings := r.Store.LocalSettings()
 	l = load{Finder: r.Finder, force: asked.Force}
 	text := strings.TrimSpace(asked.Source)
-	if text == "" || text == advisory.ShownSource(settings.GetAdvisoriesSource()) {
+	if text == "" || text == seal.ShownSource(settings.GetAdvisoriesSource()) {
 		text = settings.GetAdvisoriesSource()
 	}
 	if text == "" {

@@ -13,6 +13,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -88,7 +89,7 @@ func (f *Finder) noteRefresh(ctx context.Context, source string, fault error) er
 
 // markOf tells sources apart in a record that is not sealed. Its hash is too short to confirm a guess at a token.
 func markOf(source string) string {
-	if shown := advisory.ShownSource(source); shown != source {
+	if shown := seal.ShownSource(source); shown != source {
 		return fmt.Sprintf("%s %.2x", shown, sha256.Sum256([]byte(source)))
 	}
 	return source

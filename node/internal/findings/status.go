@@ -11,6 +11,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/node/internal/scrape"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -30,7 +31,7 @@ func (f *Finder) status(ctx context.Context) (*vulnerabilities.Status, error) {
 	settings := f.Store.LocalSettings()
 	if source := settings.GetAdvisoriesSource(); source != "" {
 		status.Schedule = &vulnerabilities.Schedule{
-			Source: advisory.ShownSource(source), Every: policy.FormatAge(every(settings)), Next: nextRefresh(settings, state.GetRefresh()),
+			Source: seal.ShownSource(source), Every: policy.FormatAge(every(settings)), Next: nextRefresh(settings, state.GetRefresh()),
 		}
 		if last := f.lastRefresh(state); last != nil {
 			status.Schedule.Last, status.Schedule.Error, status.Schedule.Failures = time.UnixMilli(last.GetEndedUnixMs()).UTC(), last.GetError(), last.GetFailures()
@@ -44,7 +45,7 @@ func (f *Finder) status(ctx context.Context) (*vulnerabilities.Status, error) {
 	}
 	date := time.UnixMilli(active.GetDateUnixMs()).UTC()
 	status.Feed, status.Image = &vulnerabilities.Feed{Digest: active.GetDigest(), Date: date, Old: f.isOld(date)}, metadata.FeedRepository+"@"+active.GetDigest()
-	status.Source, status.Records = advisory.ShownSource(active.GetSource()), active.GetRecords()
+	status.Source, status.Records = seal.ShownSource(active.GetSource()), active.GetRecords()
 	status.Loaded, status.LoadedBy = time.UnixMilli(active.GetLoadedUnixMs()).UTC(), active.GetLoadedBy()
 	by, err := f.feed(ctx, active.GetDigest())
 	if err != nil {

@@ -112,8 +112,10 @@ func (i *Inventory) Describe(ctx context.Context, image Image) (packages.Image, 
 	if err != nil {
 		return shown, err
 	}
-	if shown.Running, err = i.store.LocalPlaces(image.Repository, image.Digest); err != nil {
-		return shown, err
+	if i.SeesPlaces != nil && i.SeesPlaces(ctx, image.Repository) {
+		if shown.Running, err = i.store.LocalPlaces(image.Repository, image.Digest); err != nil {
+			return shown, err
+		}
 	}
 	tags, err := i.store.LocalTagsOf(image.Repository, image.Digest, maxShownTags)
 	shown.Tags, shown.Platform = append(shown.Tags, tags...), platformOf(records.Config)

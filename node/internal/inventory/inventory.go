@@ -33,6 +33,9 @@ type Shards interface {
 
 // Inventory answers questions about packages. It is safe for concurrent use.
 type Inventory struct {
+	// SeesPlaces reports whether the asker may learn where a repository's images run. It is set before the first question; nil for nobody.
+	SeesPlaces func(ctx context.Context, repository string) bool
+
 	store   *metadata.Store
 	shards  Shards
 	lists   listCache

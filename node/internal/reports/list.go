@@ -13,8 +13,12 @@ import (
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/proto"
 )
+
+// afterAllReporters sorts after each name of a reporter.
+const afterAllReporters = "~"
 
 func (k *Keeper) list(ctx context.Context, in *running.ListInput) (api.List[running.RunningImage], error) {
 	page := api.List[running.RunningImage]{Items: []running.RunningImage{}}
@@ -35,6 +39,11 @@ func (k *Keeper) list(ctx context.Context, in *running.ListInput) (api.List[runn
 		if isHidden || in.Reporter != "" && in.Reporter != record.GetReporter() || names != nil && !slices.Contains(names, name.reference) {
 			continue
 		}
+		showsPlaces := k.api.SeesPlaces(ctx, name.repository) || isElsewhere(name.repository) ||
+			in.Reporter != "" && k.manages(ctx, k.Store.LocalReporter(in.Reporter))
+		if !showsPlaces && (in.Reporter != "" || name == described) { // One entry says that it runs.
+			continue
+		}
 		if name != described { // Many reporters may run it.
 			described = name
 			if item, err = k.describe(ctx, name, in.Show == running.ShowMissing); err != nil {
@@ -48,9 +57,12 @@ func (k *Keeper) list(ctx context.Context, in *running.ListInput) (api.List[runn
 			page.Next = last
 			break
 		}
-		item.Reporter, item.Places, item.MorePlaces = record.GetReporter(), record.GetPlaces(), int(record.GetMorePlaces())
+		item.Reporter, last = seal.Hidden, name.repository+","+name.reference+","+afterAllReporters
+		if showsPlaces {
+			item.Reporter, item.Places, item.MorePlaces = record.GetReporter(), record.GetPlaces(), int(record.GetMorePlaces())
+			last = name.repository + "," + name.reference + "," + record.GetReporter()
+		}
 		page.Items = append(page.Items, item)
-		last = name.repository + "," + name.reference + "," + record.GetReporter()
 	}
 	return page, nil
 }

@@ -11,9 +11,9 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
-	"github.com/atollregistry/atoll/gateway/advisory"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -146,7 +146,7 @@ func settingValues(s *proto.Settings) map[string]string {
 		"inventory":         fmt.Sprint(metadata.HasInventory(s)),
 		"upgrade":           fmt.Sprint("held ", s.UpgradeHeld),
 
-		"advisories.source":     cmp.Or(advisory.ShownSource(s.AdvisoriesSource), unset),
+		"advisories.source":     cmp.Or(seal.ShownSource(s.AdvisoriesSource), unset),
 		"advisories.ecosystems": cmp.Or(strings.Join(s.AdvisoriesEcosystems, ","), unset),
 		"advisories.every":      age(s.AdvisoriesEveryMs),
 		"advisories.max-age":    age(s.AdvisoriesMaxAgeMs),

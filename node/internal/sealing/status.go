@@ -11,7 +11,6 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
-	"github.com/atollregistry/atoll/gateway/advisory"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/keys"
 	"github.com/atollregistry/atoll/metadata"
@@ -124,7 +123,7 @@ func (s *Sealer) judge(secrets []metadata.StoredSecret, status *keys.Sealing) {
 // isPublic is true for settings whose source of advisories can have no token.
 func isPublic(holder seal.Holder) bool {
 	settings, is := holder.(*proto.Settings)
-	return is && advisory.ShownSource(settings.GetAdvisoriesSource()) == settings.GetAdvisoriesSource()
+	return is && seal.ShownSource(settings.GetAdvisoriesSource()) == settings.GetAdvisoriesSource()
 }
 
 func lostKey(id string) string {
@@ -176,7 +175,7 @@ func (s *Sealer) Problems(context.Context) (problems, notes []string, _ error) {
 		notes = append(notes, fmt.Sprintf("the seal key %s is not in use yet, since %s", status.NextKey, status.Waiting[0]))
 	}
 	if len(status.Lost) > 0 {
-		notes = append(notes, fmt.Sprintf("secrets can't be opened, such as that of %s: enter those again that 'atoll cluster seal status' lists", status.Lost[0]))
+		notes = append(notes, fmt.Sprintf("secrets are missing or can't be opened, such as that of %s: enter those again that 'atoll cluster seal status' lists", status.Lost[0]))
 	}
 	if len(status.Exposed) > 0 && time.Since(time.UnixMilli(s.Store.LocalSealing().GetSinceUnixMs())) < exposedNotice {
 		notes = append(notes, "old copies of some secrets remain in the clear: replace those that 'atoll cluster seal status' lists")

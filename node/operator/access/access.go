@@ -50,11 +50,20 @@ type Access struct {
 	//
 	// Deprecated: set Previewer.
 	Stops func(ctx context.Context, next *atoll.Policy, projects ...*atoll.Project) ([]string, error)
+	// Unconfirmed names the nodes and edges that have not confirmed a revocation. It may be nil.
+	Unconfirmed func(context.Context) []string
 
 	// team limits the accounts to those that somebody manages who is no operator; nil for all.
 	team *team
 	// force lets changes lock operators out.
 	force bool
+}
+
+func (o *Access) unconfirmed(ctx context.Context) []string {
+	if o.Unconfirmed == nil {
+		return nil
+	}
+	return o.Unconfirmed(ctx)
 }
 
 // Register adds the routes about all this to the JSON API, but for what everybody has (RegisterOwn).

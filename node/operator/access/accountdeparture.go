@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
@@ -73,7 +74,7 @@ func (o *Access) depart(ctx context.Context, d Departure) (*Departed, error) {
 		done.Warnings = append(done.Warnings, unrecorded.Error())
 	}
 	if d.Action == DepartRemove && !done.Gone {
-		done.Leftovers.markRemoved(who)
+		o.markRemoved(done.Leftovers, who)
 	}
 	return done, err
 }
@@ -112,7 +113,7 @@ func (o *Access) takeAccess(ctx context.Context, d Departure, done *Departed) (e
 	case DepartLogout:
 		var ended *LoginsEnded
 		if ended, err = o.EndLogins(ctx, d.Name); err == nil {
-			done.Sessions, answer.Leftovers, answer.Warnings = ended.Sessions, ended.Leftovers, ended.Warnings()
+			done.Sessions, answer.Leftovers, answer.Warnings = ended.Sessions, ended.Leftovers, append(ended.Warnings(), o.unconfirmed(ctx)...)
 		}
 	case DepartRemove:
 		answer, err = o.RemoveAccount(ctx, d.Kind, d.Name)
@@ -189,19 +190,31 @@ func (l *Leftovers) withRoles(roles []LeftRole) *Leftovers {
 	return l
 }
 
-// deleteWithRoles deletes an account and its roles in projects, and returns what it leaves behind. The roles go first, so that an
+// deleteWithRights deletes an account with its roles and rules, and tells what it leaves behind. The rights go first, so that an
 // interruption leaves an account, whose removal can be repeated. A robot that removes itself may need its role for that, and goes first.
-func (o *Access) deleteWithRoles(ctx context.Context, record *atoll.Account) (*Leftovers, error) {
+func (o *Access) deleteWithRights(ctx context.Context, record *atoll.Account, answer *AccountAnswer) error {
 	who := metadata.SubjectOf(record)
 	left, err := o.leftovers(ctx, who)
 	if err != nil {
-		return nil, err
+		return err
+	}
+	consequences, err := o.removalNotes(ctx, record)
+	if err != nil {
+		return err
 	}
 	steps := []func() error{
 		func() error {
 			projects, err := o.Store.EndMemberships(ctx, record)
 			for _, project := range projects {
 				o.RecordChange(ctx, "project member remove", project, who.String()+", along with the account", nil)
+			}
+			return err
+		},
+		func() error {
+			changes, err := o.Store.EndRules(ctx, subjectWord(record))
+			if changes != "" {
+				o.RecordChange(ctx, "policy set", "", changes+"along with "+who.String(), err)
+				consequences = append(consequences, "the rules of the policy no longer name "+who.String())
 			}
 			return err
 		},
@@ -212,9 +225,28 @@ func (o *Access) deleteWithRoles(ctx context.Context, record *atoll.Account) (*L
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	left.markRemoved(who)
-	return left, nil
+	o.markRemoved(left, who)
+	answer.Leftovers, answer.Warnings = left, append(answer.Warnings, consequences...)
+	return nil
+}
+
+// removalNotes names to an operator the mirrors that pause with an account, and the tokens of sites that outlast it.
+func (o *Access) removalNotes(ctx context.Context, record *atoll.Account) (notes []string, _ error) {
+	if o.team != nil || o.Store.Level() < metadata.TombstonesLevel {
+		return nil, nil
+	}
+	for _, mirror := range o.Store.LocalMirrors() {
+		if mirror.GetAccount() == subjectWord(record) && !mirror.GetPaused() {
+			notes = append(notes, fmt.Sprintf("mirror %s is paused along with the account: whoever runs 'atoll mirror resume %[1]s' takes it over", mirror.GetName()))
+		}
+	}
+	tokens, err := o.leftTokens(ctx, &inquiry{now: o.Now(), theirs: map[string]bool{subjectWord(record): true}})
+	tokens = slices.DeleteFunc(tokens, func(token string) bool { return strings.HasPrefix(token, "join token") })
+	if len(tokens) > 0 {
+		notes = append(notes, "other sites go on using these tokens, which the account has made: "+strings.Join(tokens, ", ")+"; replace them if it may have kept one")
+	}
+	return notes, err
 }

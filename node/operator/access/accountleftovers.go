@@ -219,12 +219,16 @@ func (o *Access) canLogIn(staying map[string]bool, member string) bool {
 
 func (o *Access) isInPasswordFile(name string) bool { return len(o.Htpasswd.Hidden(name)) > 0 }
 
-// markRemoved marks the roles that go with an account.
-func (l *Leftovers) markRemoved(who policy.Subject) {
+// markRemoved marks the roles that go with an account, and the webhooks that pause.
+func (o *Access) markRemoved(l *Leftovers, who policy.Subject) {
 	if l == nil {
 		return
 	}
+	pauses := o.Store.Level() >= metadata.TombstonesLevel
 	for i := range l.Roles {
 		l.Roles[i].Removed = l.Roles[i].Member == who.Compared()
+	}
+	for i, hook := range l.Webhooks {
+		l.Webhooks[i].Paused = hook.Paused || pauses && hook.SetBy == who.String()
 	}
 }

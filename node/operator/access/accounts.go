@@ -192,8 +192,13 @@ func (o *Access) changeAccount(ctx context.Context, name string, change AccountC
 	if change.Password != nil {
 		answer.Warnings = append(answer.Warnings, doubtPassword(name, *change.Password)...)
 	}
-	if change.Password != nil || change.Rotate != nil || change.Revoke != "" {
+	replacesLogin := change.Password != nil || change.Rotate != nil || change.Revoke != ""
+	if replacesLogin {
 		answer.Warnings = append(answer.Warnings, o.leakWarnings(ctx, sent)...)
+	}
+	revokes := replacesLogin || sent.GetDisabled() && !wasDisabled || len(change.RemoveGroups) > 0
+	if revokes && !change.quiet {
+		answer.Warnings = append(answer.Warnings, o.unconfirmed(ctx)...)
 	}
 	if change.Disabled != nil && *change.Disabled == wasDisabled {
 		answer.Warnings = append(answer.Warnings, "that is no change: it was so already")
@@ -209,7 +214,7 @@ func (o *Access) changeAccount(ctx context.Context, name string, change AccountC
 	return answer, nil
 }
 
-// RemoveAccount removes an account, and its roles in projects. Its sessions end at once.
+// RemoveAccount removes an account with its roles and rules. Its sessions end at once.
 func (o *Access) RemoveAccount(ctx context.Context, kind, name string) (*AccountAnswer, error) {
 	if err := o.CheckAudit(); err != nil {
 		return nil, err
@@ -230,7 +235,7 @@ func (o *Access) removeAccount(ctx context.Context, kind, name string) (*Account
 	}
 	if err == nil {
 		answer.Account = o.describe(record)
-		answer.Leftovers, err = o.deleteWithRoles(ctx, record)
+		err = o.deleteWithRights(ctx, record, answer)
 	}
 	if errors.Is(err, metadata.ErrAccountUnknown) {
 		return nil, NoAccount(kind, name)
@@ -238,12 +243,7 @@ func (o *Access) removeAccount(ctx context.Context, kind, name string) (*Account
 	if err != nil {
 		return nil, explainAccess(err)
 	}
-	if kind == KindUser {
-		for _, hidden := range o.Htpasswd.Hidden(record.GetName()) {
-			answer.Warnings = append(answer.Warnings,
-				fmt.Sprintf("the password file (auth.htpasswd) has a line for %s, whose password now works again: remove that line on all nodes", hidden))
-		}
-	}
+	answer.Warnings = append(answer.Warnings, o.unconfirmed(ctx)...)
 	return answer, nil
 }
 

@@ -39,9 +39,12 @@ func (c *PolicyCheck) decide(rules *policy.Compiled, who policy.Subject) {
 
 // warnOfWithheld names the rules that don't count since a project is private. That is for operators only.
 func (c *PolicyCheck) warnOfWithheld(rules *policy.Compiled, who policy.Subject) {
+	why := "this is in project " + policy.ProjectName(c.Repository)
+	if rules.InPrivateProject(c.Repository) {
+		why = "project " + policy.ProjectName(c.Repository) + " is private"
+	}
 	for _, g := range rules.Withheld(who, c.Repository) {
-		c.Warnings = append(c.Warnings, fmt.Sprintf("rule %d lets %s %s in %s, but does not count here, since project %s is private",
-			g.Rule, g.Subject, g.Rights, g.Repositories, policy.ProjectName(c.Repository)))
+		c.Warnings = append(c.Warnings, fmt.Sprintf("rule %d lets %s %s in %s, but does not count here, since %s", g.Rule, g.Subject, g.Rights, g.Repositories, why))
 	}
 }
 

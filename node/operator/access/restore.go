@@ -55,6 +55,9 @@ type AccessRestored struct {
 	Administrator bool `json:"administrator,omitempty"`
 	// Shadowed names the skipped ones whose password or secrets differ here, each followed by a space.
 	Shadowed string `json:"shadowed,omitempty"`
+	// Removed names those that are left out, since they were removed here, and Revoked those that come without their revoked secrets.
+	Removed string `json:"removed,omitempty"`
+	Revoked string `json:"revoked,omitempty"`
 }
 
 // RestoreAccess adds the policy and accounts that the cluster lacks. It can be repeated.
@@ -96,15 +99,24 @@ func (o *Access) restoreAccess(ctx context.Context, part RestoredAccess) (done A
 const MadeByInit = "first administrator of the cluster"
 
 func (o *Access) restoreAccount(ctx context.Context, account *atoll.Account, done *AccessRestored) error {
+	secrets := len(account.GetSecrets())
+	account.Secrets = slices.DeleteFunc(account.Secrets, func(secret *atoll.AccountSecret) bool {
+		revoked, _ := o.Store.LocalTombstone(metadata.SecretTombstones(account, secret)...) // The command checks again.
+		return revoked != nil
+	})
 	err := o.Store.RestoreAccount(ctx, account)
 	if err == nil {
 		done.Accounts++
+	}
+	if err == nil && len(account.GetSecrets()) < secrets {
+		done.Revoked += account.GetName() + " "
 	}
 	if !errors.Is(err, metadata.ErrChanged) {
 		return err
 	}
 	present, err := o.Store.Account(ctx, account.GetName())
-	if errors.Is(err, metadata.ErrAccountUnknown) { // It has just been removed, or its project has.
+	if errors.Is(err, metadata.ErrAccountUnknown) { // It has been removed, or its project has.
+		done.Removed += account.GetName() + " "
 		return nil
 	}
 	if err != nil || hasSameLogins(present, account) {

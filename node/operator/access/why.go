@@ -15,6 +15,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/inprocess"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -75,7 +76,22 @@ func (o *Access) why(ctx context.Context, a *api.API, question WhyQuestion) (*Wh
 		return nil, err
 	}
 	defer response.Body.Close()
-	return answer, answer.read(response)
+	if err := answer.read(response); err != nil {
+		return nil, err
+	}
+	return answer, o.noteWhoseName(ctx, a, image.Repository, answer)
+}
+
+// noteWhoseName tells those who may pull a name whether the cluster or an upstream has it.
+func (o *Access) noteWhoseName(ctx context.Context, a *api.API, repository string, answer *WhyAnswer) error {
+	if !answer.Allowed && !a.Operates(ctx) && !o.Store.LocalPolicy().Rights(api.CallerOf(ctx).Subject, repository).Has(policy.Pull) {
+		return nil
+	}
+	whose, err := upstream.WhoseName(ctx, o.Store, repository)
+	if whose != "" {
+		answer.Notes = append(answer.Notes, whose)
+	}
+	return err
 }
 
 // identityFor returns the login that an account would have, or the caller's without one. It sets the answer's reason if there is none.

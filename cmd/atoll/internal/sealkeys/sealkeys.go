@@ -83,7 +83,7 @@ func printSealing(w io.Writer, status *keys.Sealing) error {
 		}
 		fmt.Fprintln(table, cli.Row(node.Name, ids))
 	}
-	printSecrets(table, "These can't be opened. Add their key to seal-key-file, or enter them again:", status.Lost)
+	printSecrets(table, "These can't be opened. Add their key, if they have one, to seal-key-file, or enter them again:", status.Lost)
 	printSecrets(table, "Old copies of these remain in the clear, on the disks and in backups. Replace them.\n"+
 		"Clients fail until they trust a new registry-ca, and edges until they get new tokens.", status.Exposed)
 	return table.Flush()
