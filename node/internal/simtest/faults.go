@@ -13,6 +13,7 @@ var outageKinds = []kind{
 	{name: "power failure", weight: 4, take: (*step).failPower},
 	{name: "power failure of a site", weight: 1, take: (*step).failPowerOfSite},
 	{name: "restart", weight: 2, take: (*step).restart},
+	{name: "start alone", weight: 1, take: (*step).startAlone},
 }
 
 var linkKinds = []kind{

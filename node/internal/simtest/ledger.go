@@ -34,6 +34,7 @@ const (
 	ofMember       = "member"
 	ofVisibility   = "visibility"
 	ofStandbyToken = "standby token"
+	ofDeed         = "deed"
 )
 
 // The values of keys, beside digests, roles and visibilities. Each key is absent before its first write.

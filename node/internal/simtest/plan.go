@@ -51,6 +51,7 @@ var themes = []theme{
 	{percent: 20, weight: 8, kinds: neighbourKinds},
 	{percent: 15, weight: 4, kinds: slices.Concat(upstreamKinds, habitKinds)},
 	{percent: 20, weight: 6, kinds: edgeKinds},
+	{percent: 25, weight: 3, kinds: returnKinds},
 	{percent: 70, weight: 3, kinds: outageKinds, isFault: true},
 	{percent: 55, weight: 3, kinds: linkKinds, isFault: true},
 	{percent: 50, weight: 3, kinds: diskKinds, isFault: true},

@@ -216,7 +216,7 @@ func (s *step) giveMemberTokens(asked *machine) error {
 // askUpstream has each node see that the upstream answers again. Otherwise its last failure would count for 15 minutes.
 func (s *step) askUpstream(asked *machine) error {
 	for _, m := range asked.site.running() {
-		for _, name := range []string{theUpstream.Name, agedUpstream} {
+		for _, name := range []string{theUpstream.Name, agedUpstream, defaultUpstream} {
 			if err := s.clientOf(m, name+"/"+hubRepository, s.admin).pull("unknown"); statusOf(err) != http.StatusNotFound {
 				return err
 			}

@@ -26,6 +26,7 @@ const (
 	okMeansServed
 	nodesAgree
 	copiesAreEqual
+	namesKeepTheirOwners
 )
 
 var invariantTexts = map[invariant]string{
@@ -36,6 +37,7 @@ var invariantTexts = map[invariant]string{
 	okMeansServed:        "the status keeps its promises, planned stops fail no request, and the status comes to ok",
 	nodesAgree:           "nodes agree, none halts, and no shard stays orphaned",
 	copiesAreEqual:       "copies have the primary's dump, and refusals and dry runs change nothing",
+	namesKeepTheirOwners: "a name never changes hands by itself",
 }
 
 // These checks apply only when a seed happens to allow them, so they are counted.
@@ -95,6 +97,8 @@ type world struct {
 	habit        habit
 	backup       *madeBackup
 	edges        []*edgeHost
+	// defaultAdded is nil until a step tries to add the default upstream.
+	defaultAdded *deed
 	// moving is set while a step makes a site, or changes the roles of sites.
 	moving, backingUp, freezing, hubIsAskedFor bool
 	// thaws counts the attempts to end a freeze.
