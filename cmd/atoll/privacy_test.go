@@ -10,6 +10,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/registrytest"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/nodetest"
 )
 
 // addUser returns the login of a new user. The line may go on with flags.
@@ -39,9 +40,10 @@ func TestFileGetsNoLayerOutOfAPrivateProject(t *testing.T) {
 	file := s.export("pay/app:1 --since " + s.export("pay/app:1"))
 	s.refused("image import --publish-private --prefix base/ --dry-run "+file, "1 fault")
 	s.refused("image import --publish-private --prefix base/ "+file, "1 fault")
-	s.atoll("repository list", "!base/pay/app")
+	layer := "/blobs/" + nodetest.Digest(nodetest.Bytes(1, layerBytes))
+	s.http(404, "HEAD", "/v2/base/pay/app"+layer, "")
 	s.atoll("image import --prefix pay/copy/ " + file)
-	s.http(200, "GET", "/v2/pay/copy/pay/app/manifests/1", "")
+	s.http(200, "HEAD", "/v2/pay/copy/pay/app"+layer, "")
 }
 
 func TestLoginAtAnUpstreamFetchesOnlyPublicImages(t *testing.T) {
