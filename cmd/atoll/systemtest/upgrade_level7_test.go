@@ -16,6 +16,7 @@ func (c *releasedCluster) fillLevel7() {
 func (c *releasedCluster) checkLevel7() {
 	c.t.Helper()
 	c.wantShown(`"no_watch": true`, "upstream list --json")
+	c.wantShown(`"ttl": "1d"`, "upstream list --json")
 	c.wantShown(`"format": "chat"`, "webhook list --json")
 }
 

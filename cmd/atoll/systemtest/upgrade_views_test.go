@@ -15,7 +15,7 @@ var upgradedViews = map[string][]string{
 	"token list":                      nil,
 	"policy show":                     nil,
 	"settings list":                   {"about"},
-	"upstream list":                   {"state"},
+	"upstream list":                   {"state", "ttl"}, // The default gets shorter: see checkUnsafeChoices.
 	"mirror show west":                {"node", "next"},
 	"webhook show deploy":             {"waiting", "waiting_at_most"},
 	"search shop":                     nil,

@@ -76,13 +76,16 @@ func TestUpstreamsOfTheManual(t *testing.T) {
 		t.Fatal(err)
 	}
 	here := strings.NewReplacer("https://registry-1.docker.io", hub.URL, "registry.example.net", c.host(""))
+	const prefixInURL = `[host."https://registry.example.net/v2/docker.io"]
+		capabilities = ["pull", "resolve"]
+		override_path = true`
 	blocks := map[string][]string{}
 	for _, block := range regexp.MustCompile("(?s)```(\\w+)\n(.*?)```").FindAllStringSubmatch(here.Replace(string(page)), -1) {
 		blocks[block[1]] = append(blocks[block[1]], block[2])
 	}
 	for name, content := range map[string]string{
 		"token": "s3cret\n", "policy.yaml": blocks["yaml"][0], "daemon.json": blocks["json"][0],
-		"ns/docker.io/hosts.toml": blocks["toml"][0], "path/docker.io/hosts.toml": blocks["toml"][1], "registries.conf": blocks["toml"][2],
+		"ns/docker.io/hosts.toml": blocks["toml"][0], "path/docker.io/hosts.toml": here.Replace(prefixInURL), "registries.conf": blocks["toml"][1],
 		"containerd.toml":   "version = 2\n" + `disabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt", "io.containerd.snapshotter.v1.aufs"]`,
 		"login/config.json": `{"auths": {"https://index.docker.io/v1/": {"auth": "Ym9iOmF0IHRoZSBodWI="}}}`, // bob:at the hub
 	} {
