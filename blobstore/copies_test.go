@@ -9,6 +9,7 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -125,4 +126,29 @@ func TestOnlyNodesWithoutACopyCacheIt(t *testing.T) {
 			t.Errorf("%s holds a copy: %v; its cache has %d blobs", n.id, holds, status.Blobs)
 		}
 	}
+}
+
+// A node may get a copy of a blob that it has cached. If all copies rot, the cache has the last one.
+func TestCacheServesBesideARottenCopy(t *testing.T) {
+	c := startCluster(t, 3, func(cfg *Config) {
+		withCopies(cfg)
+		cfg.CacheDir, cfg.CacheBytes = t.TempDir(), 1<<20
+	})
+	b := c.nodes[0].push(copiedBytes, 1)
+	extent := b.extents[0]
+	n := c.nodes[slices.IndexFunc(c.nodes, func(n *testNode) bool { return !slices.Contains(extent.GetHolders(), n.id) })]
+	pull := func(extent *proto.Extent) {
+		t.Helper()
+		reader, err := n.store.Pull(t.Context(), sha256Digest(b.content), []*proto.Extent{extent}, 0, copiedBytes, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer reader.Close()
+		if content, err := io.ReadAll(reader); err != nil || !bytes.Equal(content, b.content) {
+			t.Fatalf("the pull gives other bytes: %v", err)
+		}
+	}
+	pull(extent)
+	disktest.WaitFor(t, "the cache", func() bool { return n.store.Caches(sha256Digest(b.content)) })
+	pull(&proto.Extent{Id: layout.NewExtentID(), Size: extent.GetSize(), Layout: extent.GetLayout(), Holders: []string{n.id, extent.GetHolders()[0]}})
 }

@@ -47,7 +47,8 @@ func (s *Store) Pull(ctx context.Context, digest string, extents []*proto.Extent
 	}
 	size := blobSize(extents)
 	blob := s.follow(digest, extents)
-	copiedHere := size <= uint64(s.cfg.CopiedBlobBytes) && s.isMirroredHere(extents) // The cache would only have the same file again.
+	// The cache would only have the same file again. But what it has from before may be the last sound copy.
+	copiedHere := size <= uint64(s.cfg.CopiedBlobBytes) && s.isMirroredHere(extents) && !s.Caches(digest)
 	if s.cache == nil || size <= uint64(s.cfg.SmallBlobBytes) || copiedHere {
 		return s.readFrom(ctx, nil, blob, offset, length)
 	}
