@@ -94,9 +94,6 @@ func (g *gateway) sendBlob(ctx context.Context, x *exchange, blob *proto.Blob, s
 	if arriving != nil && s.status == http.StatusPartialContent {
 		header.Set("Cache-Control", "no-store, no-transform") // No proxy may keep what is not verified.
 	}
-	if g.redirects.Crowds != nil && s.status == http.StatusOK {
-		defer g.redirects.Crowds.Join(x.reference, size)()
-	}
 	return g.sendExtents(ctx, x, s)
 }
 

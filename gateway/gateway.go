@@ -169,9 +169,6 @@ func New(cfg Config, metadata Metadata, blobs Blobs) http.Handler {
 		Homes: cfg.Homes, Mode: cfg.Redirect, MinBytes: cfg.RedirectMinBytes, Life: cfg.RedirectTTL, Keys: metadata,
 		Popularity: redirect.NewPopularity(),
 	}
-	if cfg.Backlog == nil {
-		g.redirects.Crowds = &redirect.Crowds{} //nolint:staticcheck // For Homes of release 0.3.0. A node has a Backlog.
-	}
 	g.uploads = g.newTransferLimit("uploads", cfg.MaxConcurrentUploads, refusal.ErrUploadsBusy)
 	if cfg.Places != nil {
 		cfg.Places.WatchUploads(g.uploads)

@@ -351,12 +351,7 @@ func (c stalledClient) Write([]byte) (int, error) {
 
 func TestRunningPullsMakeACrowd(t *testing.T) {
 	needtest.Long(t, "waits on the real clock")
-	t.Run("with a backlog", func(t *testing.T) { testCrowd(t, &redirect.Backlog{}) })
-	t.Run("as in release 0.3.0", func(t *testing.T) { testCrowd(t, nil) })
-}
-
-func testCrowd(t *testing.T, backlog *redirect.Backlog) {
-	t.Helper()
+	backlog := &redirect.Backlog{}
 	r, content := newRedirecting(t), make([]byte, 16<<20)
 	digest := reference.DigestOf(reference.SHA256, content)
 	handler := New(Config{Homes: crowdedHome{oneHome{Self: true, Keeps: true}}, Backlog: backlog}, r.metadata, r.blobs)

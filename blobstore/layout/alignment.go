@@ -45,17 +45,6 @@ func (v *Survey) IsSettled() bool {
 // MayAlign reports whether this is a time to bring extents into line: the cluster keeps the zone rule, and is settled.
 func (v *Survey) MayAlign() bool { return v.keepsZones && v.IsSettled() }
 
-// Align is PlanAlignment, and reserves the space for the job.
-//
-// Deprecated: use PlanAlignment and Reserve, which let the most urgent jobs have the space.
-func (v *Survey) Align(extent *proto.Extent, past Failure) (*Job, error) {
-	todo, err := v.PlanAlignment(extent, past)
-	if todo != nil && !v.Reserve(todo) {
-		return nil, ErrNoSpace
-	}
-	return todo, err
-}
-
 // PlanAlignment returns the next job that brings an extent into line. There is none for an extent that is in line, or that Plan has
 // work for. Call it only if MayAlign. It fails with ErrInsufficientNodes or ErrNoSpace if the extent has to wait.
 //

@@ -112,7 +112,7 @@ func TestAlignLeavesRoomForPushes(t *testing.T) {
 		tight.FreeBytes = tight.CapacityBytes/headroomShare + 3*e.GetSize()/4 + 1000 // room for three shards of 4+2
 		jobs := 0
 		for ; jobs < 10; jobs++ {
-			if _, why := v.Align(e, Failure{}); errors.Is(why, ErrNoSpace) {
+			if job, why := v.PlanAlignment(e, Failure{}); errors.Is(why, ErrNoSpace) || job != nil && !v.Reserve(job) {
 				break
 			}
 		}

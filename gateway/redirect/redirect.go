@@ -119,8 +119,6 @@ type Redirects struct {
 	Keys SigningKeys
 	// Popularity counts the pulls that would be redirected.
 	Popularity *Popularity
-	// Crowds counts the pulls that this node serves, for Homes that are no LoadSharer; nil for not dealing any out.
-	Crowds *Crowds
 }
 
 // Target decides whether a pull is redirected, and where to.
@@ -155,12 +153,6 @@ func (r *Redirects) choose(p Pull, blob *proto.Blob, part float64, now time.Time
 	}
 	if sharer, shares := r.Homes.(LoadSharer); shares && p.Transfer != nil {
 		return findTaker(sharer, p, to, home.Keeps), why
-	}
-	if r.Crowds == nil {
-		return to, why
-	}
-	if dealt, crowded := r.deal(p, home); crowded {
-		return dealt, DecidedCrowd
 	}
 	return to, why
 }

@@ -23,13 +23,6 @@ type Blob struct {
 	Close func()
 }
 
-// Blob is BlobRanges without ranges.
-//
-// Deprecated: Use BlobRanges.
-func (u *Upstreams) Blob(ctx context.Context, repository, digest string, sizeOnly bool) (Blob, error) {
-	return u.BlobRanges(ctx, repository, digest, "", sizeOnly)
-}
-
 // BlobRanges returns a blob of a cached repository. One that the cluster lacks or has lost is fetched, unless only its size is wanted.
 // ranges is the Range header, or empty. The caller must send no more than that selects.
 func (u *Upstreams) BlobRanges(ctx context.Context, repository, digest, ranges string, sizeOnly bool) (Blob, error) {

@@ -9,9 +9,6 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// settledAfter is how long a node must have run for its clock to count as set, if anything sets it.
-const settledAfter = 24 * time.Hour
-
 // ClockOf returns a member's clock now; zero if the member has not answered lately, or does not report it.
 func (p *Watcher) ClockOf(member *atoll.Node) time.Time {
 	if member.Id == p.id {
@@ -22,20 +19,6 @@ func (p *Watcher) ClockOf(member *atoll.Node) time.Time {
 		return time.Time{}
 	}
 	return time.UnixMilli(stats.ClockUnixMs).Add(age)
-}
-
-// SteadyClockOf is ClockOf for a node that has run for settledAfter, else zero.
-//
-// Deprecated: Use ClockOf. metadata.Store.Checkpoint decides how long a node must have run.
-func (p *Watcher) SteadyClockOf(member *atoll.Node) time.Time {
-	stats := p.OwnHeartbeat()
-	if member.Id != p.id {
-		stats, _, _ = p.LastHeartbeat(member.Id)
-	}
-	if time.Duration(stats.GetRunningMs())*time.Millisecond < settledAfter {
-		return time.Time{}
-	}
-	return p.ClockOf(member)
 }
 
 // clocks returns the known clocks with their members' names. asked counts all members.
