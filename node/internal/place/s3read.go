@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"iter"
 	"net/http"
 	"slices"
@@ -29,7 +30,7 @@ func (b *bucket) stat(ctx context.Context, name string) (File, error) {
 		return File{}, err
 	}
 	var info minio.ObjectInfo
-	err = b.askForObject(ctx, "look at "+name, func() (err error) {
+	err = b.askForObject(ctx, "look at", name, func() (err error) {
 		info, err = b.client.StatObject(ctx, b.name, b.prefix+name, minio.StatObjectOptions{VersionID: version})
 		return err
 	})
@@ -94,7 +95,7 @@ func (d *download) connect() (answer minio.ObjectInfo, err error) {
 		_ = options.SetMatchETag(d.etag)  // Without an ETag, the content's checksum shows a change.
 	}
 	b := d.bucket
-	err = b.askForObject(d.ctx, "read "+d.name, func() error {
+	err = b.askForObject(d.ctx, "read", d.name, func() error {
 		body, info, header, err := b.client.GetObject(d.ctx, b.name, b.prefix+d.name, options)
 		if err != nil {
 			return err
@@ -144,9 +145,9 @@ func (d *download) Close() error {
 
 // askForObject is retry for a request that reads one object. No status tells an object's fault from the server's: 403 may mean a wrong
 // access key or an archived object, and 500 a failing server or one bad sector. So a failure is the object's if the server works otherwise.
-func (b *bucket) askForObject(ctx context.Context, what string, request func() error) error {
+func (b *bucket) askForObject(ctx context.Context, verb, name string, request func() error) error {
 	failures := 0
-	return b.retry(ctx, what, func() error {
+	return b.retry(ctx, verb+" "+name, func() error {
 		err := request()
 		if err == nil || isMissing(err) || isOverload(err) || !b.works(ctx) {
 			failures = 0
@@ -155,8 +156,17 @@ func (b *bucket) askForObject(ctx context.Context, what string, request func() e
 		if failures++; failures < maxObjectFailures && isTransient(err) {
 			return err
 		}
+		if answerOf(err).StatusCode == http.StatusForbidden && b.lacks(ctx, name) {
+			return minio.ErrorResponse{Code: minio.NoSuchKey, StatusCode: http.StatusNotFound}
+		}
 		return unreadable(err)
 	})
+}
+
+// lacks reports whether a listing shows that an object is missing. A key that may list only its prefix gets 403 for such an object.
+func (b *bucket) lacks(ctx context.Context, name string) bool {
+	_, err := b.find(ctx, name, b.at)
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // works reports whether the server lists the place for this access key.

@@ -2,6 +2,7 @@ package place
 
 import (
 	"errors"
+	"io/fs"
 	"net/http"
 	"slices"
 	"strings"
@@ -59,6 +60,25 @@ func TestFaultOfAnObjectOrOfTheServer(t *testing.T) {
 		must(t, err)
 		if err := p.CheckAvailable(t.Context(), file); !errors.Is(err, want) {
 			t.Errorf("the server refuses paths that end with %q: %v", refused, err)
+		}
+	}
+}
+
+func TestForbiddenObjectThatIsNotListedIsMissing(t *testing.T) {
+	t.Parallel()
+	s := s3test.Start(t)
+	p := open(t, inBucket(s, s3test.LockedBucket))
+	write(t, p, "object-there", random(10))
+	s.SetFault(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		if strings.Contains(r.URL.Path, "/object") {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+	for name, want := range map[string]error{"object": fs.ErrNotExist, "object-there": ErrUnreadable} {
+		if _, err := p.Stat(t.Context(), name); !errors.Is(err, want) {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
