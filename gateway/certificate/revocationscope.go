@@ -51,6 +51,9 @@ func (s revocationScope) covers(certificate *x509.Certificate) bool {
 		return false
 	}
 	points := extensionValue(certificate.Extensions, distributionPoints)
+	if points == nil { // A CA that splits its lists names the part in each certificate. step-ca has one list, which always names a point.
+		return true
+	}
 	return len(s.Point.Names) == 0 || slices.ContainsFunc(s.Point.Names, func(name asn1.RawValue) bool { return bytes.Contains(points, name.FullBytes) })
 }
 
