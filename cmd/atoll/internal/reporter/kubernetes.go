@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"encoding/json/jsontext"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -12,8 +13,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/internal/kubeapi"
+	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/outbound"
 )
 
 // listedResources are those that the chart's reporter may list.
@@ -111,14 +115,47 @@ func (l *list) askKubernetes(ctx context.Context, folder string) error {
 	}
 	defer client.Close()
 	for _, resource := range listedResources {
-		for next, first := "", true; first || next != ""; first = false {
-			next, err = l.readPage(ctx, client, resource, next)
-			if err != nil {
-				return fmt.Errorf("list the %s of Kubernetes: %w", path.Base(resource), err)
-			}
+		if err := l.readResource(ctx, client, resource); err != nil {
+			return fmt.Errorf("list the %s of Kubernetes: %w", path.Base(resource), err)
 		}
 	}
 	return nil
+}
+
+// maxSetbacks bounds the failed pages of one resource, and maxBusyPause the pause after each.
+const maxSetbacks, maxBusyPause = 8, 30 * time.Second
+
+// setback is an answer after which the list can go on: from its beginning if the place in it has expired.
+type setback struct {
+	status    string
+	pause     time.Duration
+	isExpired bool
+}
+
+func (s *setback) Error() string {
+	return "it keeps answering " + s.status + ": check the load of the API server"
+}
+
+// readResource reads all pages. One that is read twice adds nothing.
+func (l *list) readResource(ctx context.Context, client *kubeapi.Client, resource string) error {
+	for page, setbacks := "", 0; ; {
+		next, err := l.readPage(ctx, client, resource, page)
+		met, isSetback := errors.AsType[*setback](err)
+		switch {
+		case err == nil && next != "":
+			page = next
+			continue
+		case !isSetback || setbacks == maxSetbacks:
+			return err
+		case met.isExpired:
+			page = ""
+		}
+		setbacks++
+		pause := cmp.Or(met.pause, loop.Backoff{First: 100 * time.Millisecond, Max: maxBusyPause}.After(setbacks))
+		if err := loop.Sleep(ctx, min(pause, maxBusyPause)); err != nil {
+			return err
+		}
+	}
 }
 
 func (l *list) readPage(ctx context.Context, client *kubeapi.Client, resource, page string) (next string, _ error) {
@@ -130,6 +167,12 @@ func (l *list) readPage(ctx context.Context, client *kubeapi.Client, resource, p
 	if gap := optionalResources[path.Base(resource)]; gap != "" && response.StatusCode == http.StatusForbidden {
 		l.gaps = append(l.gaps, "the service account may not list "+gap+": add that to its ClusterRole")
 		return "", nil
+	}
+	switch status, pause := response.StatusCode, outbound.RetryAfter(response.Header, time.Now()); {
+	case status == http.StatusGone, status == http.StatusTooManyRequests, status >= http.StatusInternalServerError && pause > 0:
+		return "", &setback{response.Status, pause, status == http.StatusGone}
+	case status >= http.StatusInternalServerError:
+		return "", fmt.Errorf("it answered %s: check the API server", response.Status)
 	}
 	decoder := newDecoder(response.Body)
 	if begin, _ := decoder.ReadToken(); response.StatusCode != http.StatusOK || begin.Kind() != jsontext.KindBeginObject {

@@ -135,8 +135,15 @@ func TestNoPartPassesForTheWhole(t *testing.T) {
 
 func TestKubernetesIsListedWhole(t *testing.T) {
 	var forbidden atomic.Bool
+	setbacks := make(chan int, 2)
+	setbacks <- http.StatusTooManyRequests
+	setbacks <- http.StatusGone
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		page := r.URL.Query().Get("continue")
+		if page != "" && len(setbacks) > 0 {
+			w.WriteHeader(<-setbacks)
+			return
+		}
 		list := apps.DeploymentList{Kind: "DeploymentList"}
 		if path.Base(r.URL.Path) == "deployments" {
 			list.Continue = map[string]string{"": "2"}[page]
@@ -154,7 +161,7 @@ func TestKubernetesIsListedWhole(t *testing.T) {
 	folder, ca := t.TempDir(), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	l := newList()
 	err := errors.Join(os.WriteFile(folder+"/token", []byte("token"), 0o600), os.WriteFile(folder+"/ca.crt", ca, 0o600), l.askKubernetes(t.Context(), folder))
-	if err != nil || l.lines() != expand("web||0|deployment/web\nweb2||0|deployment/web\n") {
+	if err != nil || len(setbacks) > 0 || l.lines() != expand("web||0|deployment/web\nweb2||0|deployment/web\n") {
 		t.Errorf("%v\n%s", err, l.lines())
 	}
 	forbidden.Store(true)
