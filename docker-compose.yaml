@@ -20,11 +20,12 @@
 
 x-node: &node
   image: atoll:dev
+  # It is built here, and Docker Hub is not asked for it.
+  pull_policy: never
   command: ["serve"]
   depends_on:
     certs:
       condition: service_completed_successfully
-  networks: [cluster]
   restart: unless-stopped
   # Longer than shutdown-timeout, so that running transfers can finish.
   stop_grace_period: 40s
@@ -45,6 +46,7 @@ services:
   # each node would get its own folder only, and ca.key would stay with the operator.
   certs:
     image: atoll:dev
+    pull_policy: never
     build: {context: ., dockerfile: deploy/Dockerfile.source}
     command: ["certs", "--dir", "/certs", "n1", "n2", "n3"]
     network_mode: none
@@ -83,16 +85,9 @@ services:
   balancer:
     image: haproxy:2.6.17
     depends_on: [n1, n2, n3]
-    networks: [cluster, clients]
     ports: ["${REGISTRY_LISTEN:-127.0.0.1:5000}:5000"]
     restart: unless-stopped
     volumes: ["./deploy/haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro"]
-
-networks:
-  # Nodes, their certificates and probes: nothing outside reaches it.
-  cluster:
-    internal: true
-  clients: {}
 
 volumes:
   certs: {}

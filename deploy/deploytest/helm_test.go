@@ -3,14 +3,19 @@
 package deploytest
 
 import (
+	"cmp"
 	"crypto/sha256"
+	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"go.yaml.in/yaml/v3"
 )
 
 var (
@@ -85,6 +90,77 @@ func TestHelmRenders(t *testing.T) {
 	}
 	if rendering != read(t, recordedFile) {
 		t.Errorf("the chart does not render %s: run '.ci/chart -update'", recordedFile)
+	}
+}
+
+// Kubernetes starts no pod whose ConfigMap, Secret or service account is missing. Each is rendered, is made by something that is
+// rendered, or was named by whoever wrote the values.
+func TestHelmRefersToNothingThatIsMissing(t *testing.T) {
+	needHelm(t)
+	for _, values := range append(chartFiles(t, "examples/*"), chart+"/values.yaml", "testdata/everything.yaml") {
+		for _, more := range []string{"", "reporter.name=prod,host=registry.example.com"} {
+			rendering := render(t, "--values", values, "--set", more)
+			objects, references := parse(t, rendering), referencesIn(t, rendering)
+			for _, reference := range references {
+				kind, name, _ := strings.Cut(reference, "/")
+				_, isRendered := objects[reference]
+				_, isIssued := objects["Certificate/"+name]
+				isOfJob := strings.Contains(rendering, "--authority="+name) || strings.Contains(rendering, "--registry="+name)
+				isGiven := strings.Contains(read(t, values), name) || name == "kube-root-ca.crt"
+				if !isRendered && !isGiven && (kind != "Secret" || !isIssued && !isOfJob) {
+					t.Errorf("%s with %s: nothing makes the %s", values, more, reference)
+				}
+			}
+			if len(references) == 0 && more != "" {
+				t.Errorf("%s with %s: no reference was found", values, more)
+			}
+		}
+	}
+}
+
+// referencesIn returns what the pods and routes of a rendering can't do without, as KIND/NAME.
+func referencesIn(t *testing.T, rendering string) (references []string) {
+	kinds := map[string]string{
+		"configMap": "ConfigMap", "configMapKeyRef": "ConfigMap", "configMapRef": "ConfigMap", "secret": "Secret", "secretKeyRef": "Secret",
+		"secretRef": "Secret", "serviceAccountName": "ServiceAccount", "serviceName": "Service", "service": "Service", "backendRefs": "Service",
+	}
+	var visit func(key string, value any)
+	visit = func(key string, value any) {
+		switch value := value.(type) {
+		case string:
+			if strings.HasSuffix(key, "Name") && kinds[key] != "" {
+				references = append(references, kinds[key]+"/"+value)
+			}
+		case []any:
+			for _, item := range value {
+				visit(key, item)
+			}
+		case map[string]any:
+			if name := cmp.Or(value["name"], value["secretName"]); kinds[key] != "" && name != nil && value["optional"] != true {
+				references = append(references, fmt.Sprint(kinds[key], "/", name))
+			}
+			for key, inner := range value {
+				visit(key, inner)
+			}
+		}
+	}
+	for decoder := yaml.NewDecoder(strings.NewReader(rendering)); ; {
+		var document any
+		err := decoder.Decode(&document)
+		if errors.Is(err, io.EOF) {
+			return references
+		}
+		check(t, err)
+		visit("", document)
+	}
+}
+
+func TestHelmRouteOnGKE(t *testing.T) {
+	needHelm(t)
+	values := []string{"--values", chart + "/examples/gateway.yaml"}
+	onGKE := render(t, append(values, "--api-versions=networking.gke.io/v1/GCPBackendPolicy")...)
+	if strings.Contains(onGKE, "timeouts:") || !strings.Contains(onGKE, "timeoutSec:") || !strings.Contains(render(t, values...), "timeouts:") {
+		t.Errorf("the timeouts belong into a policy on GKE, and into the route elsewhere:\n%s", onGKE)
 	}
 }
 

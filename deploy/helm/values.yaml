@@ -88,6 +88,7 @@ ingress:
 httpRoute:
   enabled: false
   parentRefs: []
+  # timeouts: true  # whether the route lifts the limit on a request's time; by default it does, except on GKE
 
 # A cache on each host, through which containerd pulls: docs/edge-hosts.md.
 edges:

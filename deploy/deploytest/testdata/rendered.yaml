@@ -1,4 +1,4 @@
-# Written by '.ci/chart -update' from the chart with the hash cf84d3e40000f5428c2e3baf0416c901ea2502e4eba517bba24662c497cb8659.
+# Written by '.ci/chart -update' from the chart with the hash a23524584afde71669562d40624777370119925a354d8147af9caf08d5d8f0e3.
 ---
 # Source: atoll/templates/disruptionbudget.yaml
 apiVersion: policy/v1

@@ -34,6 +34,15 @@ and can install images whose program lacks the Job's command.
 {{- end }}
 {{- if not (hasKey $annotations "meta.helm.sh/release-name") }}
   {{- $_ := set $forJob $flag $secret }}
+{{- if eq $flag "registry" }}
+---
+# The Job adds ca.crt, for which the pods of the edges and the reporter wait.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $tls }}
+  {{- include "atoll.metadata" $ | nindent 2 }}
+{{- end }}
 {{- else }}
 ---
 apiVersion: v1

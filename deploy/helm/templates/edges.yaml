@@ -74,7 +74,7 @@ spec:
           secret: {secretName: {{ $edges.tokenSecretName | default (print $name "-edge-token") | quote }}}
         {{- with $ca }}
         - name: trust
-          configMap: {name: {{ quote . }}}
+          configMap: {name: {{ quote . }}, items: [{key: ca.crt, path: ca.crt}]}
         {{- end }}
         {{- if $edges.containerd.enabled }}
         - name: certs

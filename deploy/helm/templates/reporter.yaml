@@ -86,6 +86,6 @@ spec:
                 sources:
                   - serviceAccountToken: {path: token, audience: {{ $reporter.audience | default $host | quote }}}
                   {{- if $ca }}
-                  - configMap: {name: {{ quote $ca }}}
+                  - configMap: {name: {{ quote $ca }}, items: [{key: ca.crt, path: ca.crt}]}
                   {{- end }}
 {{- end }}
