@@ -67,6 +67,8 @@ type Store struct {
 	directReads *semaphore.Weighted
 	// appends counts running appends, which share the budget.
 	appends atomic.Int64
+	// booked has the bytes that Book has set aside.
+	booked atomic.Int64
 	// memoryGrants counts the stripes that appends have got after a wait.
 	memoryGrants atomic.Uint64
 	// readers counts open readers, and reading the bytes of the budget that they hold.

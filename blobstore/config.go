@@ -118,6 +118,8 @@ type Config struct {
 	// WatchReads is called before a folder's disk is read, from many goroutines; it may be nil. isLookup says that only
 	// names or free space are asked for. Tests let a disk hang there. No setting sets it.
 	WatchReads func(folder string, isLookup bool)
+	// ChangeCalls may replace the system calls of each folder; it may be nil. Tests let a disk fail there. No setting sets it.
+	ChangeCalls func(folder string, calls *disk.Calls)
 }
 
 // DefaultConfig returns a node's default configuration, without Dir.
@@ -206,6 +208,6 @@ func (c *Config) disks() disk.Config {
 	return disk.Config{
 		Dir: c.Dir, MoreDirs: c.MoreDirs, Logger: c.Logger, CapacityBytes: c.CapacityBytes, ReserveBytes: c.ReserveBytes,
 		ProbeInterval: c.DiskProbeInterval, Grace: c.DiskGrace, MaxShardWriters: c.MaxShardWriters, MaxOpenShards: c.MaxOpenShards,
-		WatchSteps: c.WatchSteps, WatchReads: c.WatchReads, StateBytes: c.StateBytes, CachedShardBytes: c.CachedShardBytes,
+		WatchSteps: c.WatchSteps, WatchReads: c.WatchReads, ChangeCalls: c.ChangeCalls, StateBytes: c.StateBytes, CachedShardBytes: c.CachedShardBytes,
 	}
 }

@@ -15,6 +15,9 @@ import (
 // NodeInfo is what the store knows about a node that may hold shards.
 type NodeInfo = layout.NodeInfo
 
+// DiskState says whether a disk takes new shards, and why not.
+type DiskState = layout.DiskState
+
 // Home returns the id of the blob's home for clients that ask the node asked: see layout.Home.
 func Home(nodes []NodeInfo, digest string, extents []*proto.Extent, asked string) string {
 	return layout.Home(nodes, digest, extents, asked)

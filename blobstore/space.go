@@ -1,6 +1,7 @@
 package blobstore
 
 import (
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -66,6 +67,11 @@ func (s *Store) Own() NodeInfo {
 	own.OnlyFirstDisk = len(s.disks.All) > 1 && slices.Equal(s.disks.Serving(), s.disks.All[:1])
 	if own.FreeBytes == 0 {
 		own.OverdrawnBytes = s.disks.Overdrawn()
+		var states []DiskState
+		for _, status := range s.disks.Status() {
+			states = append(states, status.State)
+		}
+		own.Obstacle = layout.ObstacleOf(states)
 	}
 	return own
 }
@@ -86,6 +92,25 @@ func (s *Store) PushableBeside(unrecorded uint64) (all, beforeEviction uint64) {
 // PushableBeforeEviction returns how many of those bytes cost no history.
 func (s *Store) PushableBeforeEviction() uint64 {
 	return layout.NewSurvey(s.rules(), s.nodes()).PushableBeforeEviction()
+}
+
+// Book sets space aside for a blob that no client has pushed, until release is called. Like a repair, it leaves the nodes' headroom and
+// what repair was promised. Errors: those of CheckPush.
+func (s *Store) Book(bytes uint64) (release func(), err error) {
+	if err := s.CheckPush(); err != nil {
+		return nil, err
+	}
+	nodes := layout.ForOwnWork(s.nodes())
+	status, _ := s.RepairStatus()
+	for i, n := range nodes {
+		nodes[i].FreeBytes -= min(n.FreeBytes, uint64(status.Promised[n.ID]))
+	}
+	release = func() { s.booked.Add(-int64(bytes)) }
+	if uint64(s.booked.Add(int64(bytes))) > layout.NewSurvey(s.rules(), nodes).Pushable() {
+		release()
+		return nil, fmt.Errorf("%d bytes don't fit beside the room that is kept for pushes: %w", bytes, ErrNoSpace)
+	}
+	return release, nil
 }
 
 // Healing says whether the cluster has the room to heal after losing its largest node.

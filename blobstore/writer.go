@@ -59,24 +59,24 @@ func (s *Store) Append(ctx context.Context, from Progress, r io.Reader, record f
 ) {
 	s.pushes.begin()
 	defer s.pushes.end(s.opened)
-	return s.append(ctx, from, r, record, uint64(s.cfg.InlineBlobBytes))
+	return s.append(ctx, from, r, record, uint64(s.cfg.InlineBlobBytes), extentPlan{})
 }
 
-// AppendUnasked is Append for bytes that no client has pushed. They are never inline, and no history is evicted for them.
+// AppendUnasked is Append for bytes that no client has pushed. They are never inline, and leave the room that is kept for pushes.
 func (s *Store) AppendUnasked(ctx context.Context, from Progress, r io.Reader, record func(context.Context, Recorded) error) (
 	to Progress, tail []*proto.Extent, tailFrom uint64, err error,
 ) {
-	return s.append(ctx, from, r, record, 0)
+	return s.append(ctx, from, r, record, 0, extentPlan{unasked: true})
 }
 
 // WriteShards stores content as shards, however small it is, and returns the durable extents for the caller to record. Errors: those
 // of Append.
 func (s *Store) WriteShards(ctx context.Context, r io.Reader) ([]*proto.Extent, error) {
-	_, extents, _, err := s.append(ctx, Progress{}, r, nil, 0)
+	_, extents, _, err := s.append(ctx, Progress{}, r, nil, 0, extentPlan{})
 	return extents, err
 }
 
-func (s *Store) append(ctx context.Context, from Progress, r io.Reader, record func(context.Context, Recorded) error, inlineEnd uint64) (
+func (s *Store) append(ctx context.Context, from Progress, r io.Reader, record func(context.Context, Recorded) error, inlineEnd uint64, plan extentPlan) (
 	to Progress, tail []*proto.Extent, tailFrom uint64, err error,
 ) {
 	hashes, err := resumeHashes(from)
@@ -92,7 +92,7 @@ func (s *Store) append(ctx context.Context, from Progress, r io.Reader, record f
 	defer hasher.stop()
 	a := s.newAppender(from.UploadID, r, hasher)
 	defer a.close()
-	a.offset, a.inlineEnd = from.Size, inlineEnd
+	a.offset, a.inlineEnd, a.again = from.Size, inlineEnd, plan
 
 	to, tailFrom = from, from.Size
 	for !a.ended {

@@ -85,6 +85,9 @@ type Config struct {
 	Remedy func(repository, reference string) string
 	// IsBroken reports whether a manifest needs a blob that is lost. It may be nil.
 	IsBroken func(repository string, manifest *proto.Manifest) (bool, error)
+	// CheckRead says why a blob can't be read now, and CheckPush why none can be stored. Only trials ask. They may be nil.
+	CheckRead func(ctx context.Context, digest string) error
+	CheckPush func() error
 	// Level returns the cluster's level. With nil, all nodes are taken to run this release.
 	Level func() uint32
 	// RequirePrimary refuses pushes and deletions at a standby, and in a frozen cluster; nil for never.

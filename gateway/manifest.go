@@ -43,7 +43,7 @@ func (g *gateway) getManifest(ctx context.Context, x *exchange) error {
 		return err
 	}
 	if inprocess.IsTrial(x.r) {
-		return g.endTrialOfPull(x, manifest)
+		return g.endTrialOfPull(ctx, x, manifest)
 	}
 	digest := manifest.GetDigest()
 	if err := g.tellImported(ctx, x, digest); err != nil {

@@ -19,11 +19,12 @@ import (
 func isOwnWork(r *http.Request) bool { return isInside(r) && !inprocess.IsTrial(r) }
 
 // endTrialOfPull fails for an image whose manifest would be served, and whose pull would break later.
-func (g *gateway) endTrialOfPull(x *exchange, manifest *proto.Manifest) error {
+func (g *gateway) endTrialOfPull(ctx context.Context, x *exchange, manifest *proto.Manifest) error {
+	x.w.Header().Set("Docker-Content-Digest", manifest.GetDigest())
 	if x.exemption != "" {
 		headers.Warn(x.w.Header(), "gates refuse it to others: this account is exempt ("+x.exemption+")")
 	}
-	if g.cfg.IsBroken == nil {
+	if g.cfg.IsBroken == nil || g.cfg.CheckRead == nil {
 		return x.reply(http.StatusNoContent)
 	}
 	switch broken, err := g.cfg.IsBroken(x.repository, manifest); {
@@ -32,11 +33,21 @@ func (g *gateway) endTrialOfPull(x *exchange, manifest *proto.Manifest) error {
 	case broken:
 		return refusal.New(metadata.ErrManifestUnknown, "the image has lost a layer or a platform: push it again, or have an operator run 'atoll cluster refill'", nil)
 	}
+	for _, blob := range manifest.GetBlobs() {
+		if err := g.cfg.CheckRead(ctx, blob.GetDigest()); err != nil {
+			return fmt.Errorf("read blob %s: %w", blob.GetDigest(), err)
+		}
+	}
 	return x.reply(http.StatusNoContent)
 }
 
 // endTrialOfPush stands for the state machine, which judges immutable tags and quotas only when it has the manifest.
 func (g *gateway) endTrialOfPush(ctx context.Context, x *exchange) error {
+	if g.cfg.CheckPush != nil {
+		if err := g.cfg.CheckPush(); err != nil {
+			return err
+		}
+	}
 	if g.cfg.Usage == nil {
 		return x.reply(http.StatusNoContent)
 	}

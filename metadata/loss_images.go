@@ -222,3 +222,18 @@ func (s *Store) isBroken(v view, repository string, top *proto.Manifest, lacksDi
 	})
 	return broken, err
 }
+
+const (
+	// SourceShardFiles names the source of a refill that reads a blob as clients do.
+	SourceShardFiles = "shard files"
+	// NotStored is part of the failure of a source that has a blob, and is not to blame.
+	NotStored = "that can't be stored"
+)
+
+// MayBeInShardFiles reports whether no attempt has found that a lost blob can't be read from the files of its shards.
+func MayBeInShardFiles(loss *proto.Loss) bool {
+	hasFailed := func(tried *proto.TriedSource) bool {
+		return tried.GetSource() == SourceShardFiles && !strings.Contains(tried.GetFailure(), NotStored)
+	}
+	return !loss.GetUnreadable() && !slices.ContainsFunc(loss.GetTried(), hasFailed)
+}

@@ -20,6 +20,8 @@ const (
 type Losses struct {
 	// Blobs and Uploads count lost blobs and uploads in progress.
 	Blobs, Uploads uint64
+	// AlreadyLost counts those of the blobs that are lost even with the node, and with all others that were not removed.
+	AlreadyLost uint64
 	// First lists the first lost blobs, in the order of the node's extents.
 	First []LostBlob
 }
@@ -37,8 +39,10 @@ type LostBlob struct {
 // every extent with a shard on the node. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) Losses(ctx context.Context, nodeID string, gone func(nodeID string) bool) (*Losses, error) {
 	count := &lossCount{node: nodeID, bad: map[string]bool{"": true, nodeID: true}, losses: &Losses{}, uploads: map[string]bool{}}
+	count.removed = map[string]bool{"": true}
 	for _, node := range s.LocalNodes() {
-		if node.GetState() == proto.NodeState_NODE_STATE_REMOVED || gone(node.GetId()) {
+		count.removed[node.GetId()] = node.GetState() == proto.NodeState_NODE_STATE_REMOVED
+		if count.removed[node.GetId()] || gone(node.GetId()) {
 			count.bad[node.GetId()] = true
 		}
 	}
@@ -54,8 +58,10 @@ func (s *Store) Losses(ctx context.Context, nodeID string, gone func(nodeID stri
 type lossCount struct {
 	node string
 	// bad are the holders whose shards count as missing, including the empty one.
-	bad    map[string]bool
-	losses *Losses
+	bad map[string]bool
+	// removed are those of them that never return.
+	removed map[string]bool
+	losses  *Losses
 	// uploads have been counted.
 	uploads map[string]bool
 }
@@ -80,17 +86,20 @@ func (n *lossCount) extent(v view, id []byte) error {
 	if err := v.MustRecord(bucketBlobs, keyOf(record.GetBlobDigest()), &blob); err != nil {
 		return err
 	}
+	isReached, isAlreadyLost := false, false
 	for _, other := range blob.GetExtentIds() {
-		if bytes.Equal(other, id) {
-			break
-		}
-		var before proto.ExtentRecord
-		if err := v.MustRecord(bucketExtents, other, &before); err != nil {
+		var part proto.ExtentRecord
+		if err := v.MustRecord(bucketExtents, other, &part); err != nil {
 			return err
 		}
-		if n.isLost(before.GetExtent()) {
+		isReached = isReached || bytes.Equal(other, id)
+		if !isReached && n.isLost(part.GetExtent()) {
 			return nil // counted there
 		}
+		isAlreadyLost = isAlreadyLost || missingShards(part.GetExtent(), n.removed) > int(part.GetExtent().GetLayout().GetParityShards())
+	}
+	if isAlreadyLost {
+		n.losses.AlreadyLost++
 	}
 	return n.blob(v, record.GetBlobDigest(), blob.GetSize())
 }

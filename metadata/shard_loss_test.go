@@ -107,3 +107,18 @@ func TestLostBlobIsUnknownToWhoMeansToReferToIt(t *testing.T) {
 		}
 	}
 }
+
+func TestBlobThatIsLostAnywayIsCountedApart(t *testing.T) {
+	s, _ := openStore(t, StoreConfig{})
+	joinNodes(t, s, "n1", "n2")
+	pushBlob(t, s, "app", "rotten", "n1", "n2")
+	pushBlob(t, s, "app", "away", "n1", "n2")
+	id := extentOf("rotten", 6).Id
+	if err := s.ReportShards(t.Context(), []*proto.ShardRef{{ExtentId: id, NodeId: "n1"}, {ExtentId: id, ShardNumber: 1, NodeId: "n2"}}); err != nil {
+		t.Fatal(err)
+	}
+	losses, err := s.Losses(t.Context(), "n1", func(id string) bool { return id == "n2" })
+	if err != nil || losses.Blobs != 2 || losses.AlreadyLost != 1 {
+		t.Errorf("%+v, %v", losses, err)
+	}
+}

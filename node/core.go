@@ -38,6 +38,8 @@ type core struct {
 	guard *outbound.Guard
 	// paces are shared by mirrors and caches.
 	paces outbound.Paces
+	// panics are those of optional work.
+	panics panics
 	// handler serves clients' requests, and untraced the node's own, which begin no traces.
 	handler, untraced lateHandler
 }

@@ -16,6 +16,9 @@ func (n *Node) describe(folder *datafolder.Folder) (*atoll.Node, error) {
 		if _, capacity, err = linux.Space(folder.Path); err != nil {
 			return nil, fmt.Errorf("measure data folder: %w", err)
 		}
+		if capacity == linux.Unbounded {
+			return nil, fmt.Errorf("the file system of %s reports no size: say with the setting capacity how much the node may store there", folder.Path)
+		}
 	}
 	return &atoll.Node{
 		Id: folder.Identity.ID, Name: n.cfg.Name, Zone: n.cfg.Zone, Witness: n.cfg.Witness,

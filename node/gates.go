@@ -35,6 +35,7 @@ func openGates(
 			return other.VerifyFor, gateScanner{finder.Trusting(other)}.scan
 		},
 		FlushPulls: func(ctx context.Context) error { return flushAllPulls(ctx, c) },
+		OnPanic:    c.reportPanics("gates"),
 	})
 	return keeper, capability{
 		routes:   func(a *api.API) { gates.Register(a, c.store, keeper, &c.trail) },

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -89,7 +90,8 @@ func (p *parts) openGateway(seam func(http.Handler) http.Handler) (err error) {
 		pages.Login = web.LoginPage{Banner: p.cfg.Auth.Banner, NoPasswords: auth.NoPasswords}
 	}
 	cfg := gateway.Config{
-		API: a, Pages: pages, Usage: p.store, Want: p.store.Want, AwaitLeader: p.awaitLeader, Logger: logger, Metrics: p.metrics,
+		CheckPush: func() error { return cmp.Or(p.checkLogSpace(), p.blobs.CheckPush()) },
+		API:       a, Pages: pages, Usage: p.store, Want: p.store.Want, AwaitLeader: p.awaitLeader, Logger: logger, Metrics: p.metrics,
 		MaxConcurrentUploads: p.cfg.Limits.Uploads, MaxConcurrentPulls: p.cfg.Limits.Pulls, Places: &p.places,
 		Homes:   homes{p.self.Id, p.peers.Nodes, p.members, p.takesRedirects, p.blobs.AtHand, p.blobs.Keeps, p.peers.Conn, p.cfg.Registry.RedirectAcrossZones},
 		Backlog: &p.backlog, Redirect: gateway.RedirectMode(p.cfg.Registry.Redirect),

@@ -45,7 +45,7 @@ func (p *parts) heartbeat() *atoll.HeartbeatResponse {
 	stats.ProcessorWaitUs = p.replica.ProcessorWait().Microseconds()
 	stats.Apply = p.machine.ApplyReport()
 	stats.LogDiskFull = p.shortages.logSpace.IsFull()
-	stats.Problems = slices.Concat(stats.Problems, p.shortages.problems(), operator.Told(p.optionals.problems()), p.scrubProblems())
+	stats.Problems = slices.Concat(stats.Problems, p.shortages.problems(), operator.Told(p.optionals.problems()), p.scrubProblems(), p.membership.Problems())
 	_, issuerNotes := p.logins.issuerKeys.Findings()
 	stats.Notes = slices.Concat(p.notes, p.logins.stale.Notes(time.Now()), issuerNotes, p.pressure.Notes(), p.operations.Space.EvictionNotes())
 	return stats
@@ -69,7 +69,9 @@ func (p *parts) hear(answer *atoll.HeartbeatResponse) {
 
 func diskReports(blobs *blobstore.Store) (reports []*atoll.DiskReport) {
 	for _, disk := range blobs.Disks() {
-		reports = append(reports, &atoll.DiskReport{Folder: filepath.Dir(disk.Dir), FreeBytes: disk.FreeBytes, CapacityBytes: disk.CapacityBytes, Fault: disk.Fault})
+		reports = append(reports, &atoll.DiskReport{
+			Folder: filepath.Dir(disk.Dir), FreeBytes: disk.FreeBytes, CapacityBytes: disk.CapacityBytes, Fault: disk.Fault, State: string(disk.State),
+		})
 	}
 	return reports
 }

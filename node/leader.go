@@ -12,6 +12,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/operator"
@@ -40,9 +41,11 @@ type leadership struct {
 	peers   *peers.Watcher
 	blobs   *blobstore.Store
 	// acme gets the certificate that clients see; nil if it comes from files.
-	acme     *gateway.ACME
-	upgrades *upgrade.Tracker
-	log      zerolog.Logger
+	acme *gateway.ACME
+	// acmePanics hears of the panics of that work.
+	acmePanics func(*loop.Panic)
+	upgrades   *upgrade.Tracker
+	log        zerolog.Logger
 	// duties are those of the capabilities.
 	duties []func(context.Context)
 	// downAfter is how long a node may be unreachable before its shards are rebuilt elsewhere.
@@ -64,7 +67,7 @@ func (l *leadership) Run(ctx context.Context) {
 		others.Go(func() { duty(ctx) })
 	}
 	if l.acme != nil {
-		others.Go(func() { l.acme.Keep(ctx) })
+		others.Go(func() { loop.Keep(loop.Optional(ctx, l.acmePanics), l.acme.Keep) })
 	}
 	others.Go(func() {
 		if err := l.store.Run(ctx); err != nil && ctx.Err() == nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/internal/scrape"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/peers"
 	"github.com/atollregistry/atoll/node/upgrade"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -95,10 +96,12 @@ func exportHeartbeat(out scrape.Output, member *atoll.Node, stats *atoll.Heartbe
 		Set(float64(stats.FreeBytes), member.Name)
 	out.Gauge("atoll_node_capacity_bytes", "Bytes that a node offers for shards.", "name").Set(float64(stats.CapacityBytes), member.Name)
 	out.Gauge("atoll_node_full", "1 if a node has no space for new shards: its disk is full up to the reserve.", "name").
-		SetBool(stats.FreeBytes == 0, member.Name)
+		SetBool(stats.FreeBytes == 0 && peers.ObstacleOf(stats) == "", member.Name)
 	for _, disk := range stats.Disks {
 		out.Gauge("atoll_disk_in_service", "1 if a disk is in service, 0 if its shards are being rebuilt.", "name", "folder").
 			SetBool(disk.Fault == "", member.Name, disk.Folder)
+		out.Gauge("atoll_disk_state", "1 for the state of a disk, which says whether it takes shards and why not.", "name", "folder", "state").
+			Set(1, member.Name, disk.Folder, string(peers.StateOf(disk)))
 		out.Gauge("atoll_disk_free_bytes", "Space for new shards on a disk, without its reserve.", "name", "folder").
 			Set(float64(disk.FreeBytes), member.Name, disk.Folder)
 	}

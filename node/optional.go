@@ -42,7 +42,7 @@ type optionals struct {
 func (p *parts) openOptionals() {
 	files := slices.DeleteFunc(p.cfg.Files(), func(f settings.File) bool { return f.Key == "token-file" }) // Members need none.
 	p.optionals = &optionals{files: files, faults: make([]atomic.Pointer[error], len(files))}
-	p.optionals.others = []func() string{p.logProblem, p.auditProblem, p.resolverProblem}
+	p.optionals.others = []func() string{p.logProblem, p.auditProblem, p.resolverProblem, p.panics.problem}
 }
 
 func (o *optionals) problems() (problems []string) {

@@ -17,9 +17,12 @@ import (
 func openRefills(c *core, events *timeline.Service, operations *operator.Operations) (*refill.Refiller, capability) {
 	refiller := refill.New(refill.Config{Name: c.self.Name, Store: c.store, Blobs: c.blobs, Peers: c.peers, Tell: events.NoteRefills, Log: c.component("refill")})
 	return refiller, capability{
-		routes:   func(a *api.API) { refiller.Register(a, operations) },
-		rpc:      func(server *grpc.Server) { atoll.RegisterRefillsServer(server, refiller) },
-		gateway:  func(cfg *gateway.Config) { cfg.IsBroken = c.store.IsBroken },
+		routes: func(a *api.API) { refiller.Register(a, operations) },
+		rpc:    func(server *grpc.Server) { atoll.RegisterRefillsServer(server, refiller) },
+		gateway: func(cfg *gateway.Config) {
+			cfg.IsBroken = c.store.IsBroken
+			cfg.CheckRead = refiller.CheckRead
+		},
 		manual:   "docs/recover.md#lost-layers",
 		problems: refiller.Problems,
 		lead:     []func(context.Context){refiller.KeepReading, refiller.KeepRecords, refiller.KeepTrying},

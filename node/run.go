@@ -129,7 +129,7 @@ func (p *parts) join(ctx, work context.Context) error {
 	p.logMembership()
 
 	duties := &leadership{
-		store: p.store, replica: p.replica, peers: p.peers, blobs: p.blobs, acme: p.acme, upgrades: p.upgrades,
+		store: p.store, replica: p.replica, peers: p.peers, blobs: p.blobs, acme: p.acme, acmePanics: p.reportPanics("ACME"), upgrades: p.upgrades,
 		duties: p.capabilities.duties(), downAfter: p.cfg.DownAfter, eraLength: p.eraLength, log: p.component("leadership"),
 	}
 	group, work := errgroup.WithContext(work)

@@ -17,7 +17,7 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// shortageInterval is how often a node checks its disk space, inodes and file descriptors.
+// shortageInterval is how often a node checks its disk space and file descriptors.
 const shortageInterval = time.Second
 
 var errLogDisksFull = fmt.Errorf("too few voters have disk space for the log; 'atoll status' names the full ones: %w", blobstore.ErrNoSpace)
@@ -31,7 +31,7 @@ type shortages struct {
 // openShortages must precede the log and the state, which may need the ballast's space to open.
 func openShortages(c *core) shortages {
 	dir := c.folder.Path
-	files := &shortage.Files{Dirs: c.cfg.Data, Log: c.component("shortage")}
+	files := &shortage.Files{Log: c.component("shortage")}
 	logSpace := &shortage.Space{
 		Dir:       dir,
 		Databases: []string{filepath.Join(dir, datafolder.RaftDir, "raft.db"), statefile.Path(dir)},

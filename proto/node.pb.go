@@ -2408,8 +2408,10 @@ type DiskReport struct {
 	// Bytes free for new shards, without the reserve.
 	FreeBytes     uint64 `protobuf:"varint,2,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
 	CapacityBytes uint64 `protobuf:"varint,3,opt,name=capacity_bytes,json=capacityBytes,proto3" json:"capacity_bytes,omitempty"`
-	// Why the disk takes no shards, however much room it has; empty if it works.
-	Fault         string `protobuf:"bytes,4,opt,name=fault,proto3" json:"fault,omitempty"`
+	// The error of a disk that does not work. A lack of bytes or inodes is none.
+	Fault string `protobuf:"bytes,4,opt,name=fault,proto3" json:"fault,omitempty"`
+	// One of the states in blobstore/layout, like "read-only". It is missing from 0.7.0 and before.
+	State         string `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2468,6 +2470,13 @@ func (x *DiskReport) GetCapacityBytes() uint64 {
 func (x *DiskReport) GetFault() string {
 	if x != nil {
 		return x.Fault
+	}
+	return ""
+}
+
+func (x *DiskReport) GetState() string {
+	if x != nil {
+		return x.State
 	}
 	return ""
 }
@@ -3516,14 +3525,15 @@ const file_node_proto_rawDesc = "" +
 	"\x06issued\x18\x01 \x01(\v2\x1b.atoll.v1.IssuedCertificateR\x06issued\x12\x18\n" +
 	"\arefusal\x18\x02 \x01(\tR\arefusal\x12\x14\n" +
 	"\x05final\x18\x03 \x01(\bR\x05final\x121\n" +
-	"\tpreflight\x18\x04 \x01(\v2\x13.atoll.v1.PreflightR\tpreflight\"\x80\x01\n" +
+	"\tpreflight\x18\x04 \x01(\v2\x13.atoll.v1.PreflightR\tpreflight\"\x96\x01\n" +
 	"\n" +
 	"DiskReport\x12\x16\n" +
 	"\x06folder\x18\x01 \x01(\tR\x06folder\x12\x1d\n" +
 	"\n" +
 	"free_bytes\x18\x02 \x01(\x04R\tfreeBytes\x12%\n" +
 	"\x0ecapacity_bytes\x18\x03 \x01(\x04R\rcapacityBytes\x12\x14\n" +
-	"\x05fault\x18\x04 \x01(\tR\x05fault\"\xb5\x03\n" +
+	"\x05fault\x18\x04 \x01(\tR\x05fault\x12\x14\n" +
+	"\x05state\x18\x05 \x01(\tR\x05state\"\xb5\x03\n" +
 	"\x0eRepairProgress\x12?\n" +
 	"\arunning\x18\x01 \x03(\v2%.atoll.v1.RepairProgress.RunningEntryR\arunning\x12\x12\n" +
 	"\x04done\x18\x02 \x01(\x04R\x04done\x12\x1d\n" +

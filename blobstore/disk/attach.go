@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
@@ -25,7 +26,10 @@ const (
 	disksFile = "disks.json"
 )
 
-var errForeignDisk = errors.New("it belongs to the node with the id")
+var (
+	errForeignDisk  = errors.New("it belongs to the node with the id")
+	errDamagedClaim = errors.New(claimFile + " is damaged")
+)
 
 // diskClaim identifies a disk.
 type diskClaim struct {
@@ -37,7 +41,8 @@ type diskClaim struct {
 
 // volume is what was last mounted at a folder.
 type volume struct {
-	claim diskClaim
+	claim  diskClaim
+	folder fs.FileInfo
 	// device identifies the file system, and pool is the same for all that share their free space.
 	device uint64
 	pool   string
@@ -55,10 +60,32 @@ func readClaim(dir string) (claim diskClaim, err error) {
 	if err != nil {
 		return diskClaim{}, err
 	}
-	if err := json.Unmarshal(content, &claim); err != nil {
-		return diskClaim{}, fmt.Errorf("%s is damaged: %w", claimFile, err)
+	if err := json.Unmarshal(content, &claim); err != nil || claim.ID == "" {
+		return diskClaim{}, errDamagedClaim
 	}
 	return claim, nil
+}
+
+// isStillMounted reports whether the folder is the very one that was attached, and still has what probes write.
+func (d *Disk) isStillMounted() bool {
+	now, err := os.Stat(d.dir)
+	return err == nil && os.SameFile(now, d.volume.Load().folder) && exists(filepath.Join(d.dir, probeFile))
+}
+
+// checkClaim fails unless the disk that was attached is still mounted. It writes a lost label again.
+func (d *Disk) checkClaim() error {
+	claim, err := readClaim(d.dir)
+	if (errors.Is(err, errDamagedClaim) || errors.Is(err, fs.ErrNotExist)) && d.isStillMounted() {
+		claim = d.volume.Load().claim
+		err = writeJSON(filepath.Join(d.dir, claimFile), claim)
+	}
+	if err != nil {
+		return readFault(err)
+	}
+	if expected := d.volume.Load().claim; claim != expected || claim.Node != d.node {
+		return fmt.Errorf("%w: disk %s has taken the place of disk %s", ErrDisk, claim.ID, expected.ID)
+	}
+	return nil
 }
 
 // attach makes the disk that is mounted now ready for shards. One that belongs to another node stays as it is, unless Adopt takes it over.
@@ -75,6 +102,9 @@ func (d *Disk) attach() error {
 			"on it for the node's user: %w", d.dir, known, ErrDisk)
 	case isNew:
 		return d.claimAs(newDiskID())
+	case errors.Is(err, errDamagedClaim):
+		d.logger.Warn().Err(err).Str("folder", d.dir).Msg("writing the disk's label again")
+		return d.claimAs(cmp.Or(known, newDiskID()))
 	case err != nil:
 		return fmt.Errorf("open shard folder %s: %w: %w", d.dir, ErrDisk, err)
 	case claim.Node != d.node:
@@ -139,17 +169,19 @@ func isMountPoint(dir string) bool {
 	return !linux.SameFileSystem(inner, outer)
 }
 
-func loadKnownDisks(dir string) (map[string]string, error) {
-	known := make(map[string]string)
+// loadKnownDisks reads the list in the first folder. If that is damaged, it expects a disk at each of the others, so that none is
+// taken for new while it is not mounted. saveKnown then writes the list again.
+func loadKnownDisks(dir string, others []string) (map[string]string, error) {
 	content, err := os.ReadFile(filepath.Join(dir, disksFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return known, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(content, &known)
-	}
-	if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read the list of disks: %w: %w", ErrDisk, err)
+	}
+	known := map[string]string{}
+	if err == nil && (json.Unmarshal(content, &known) != nil || known == nil) {
+		known = map[string]string{}
+		for _, other := range others {
+			known[other] = newDiskID()
+		}
 	}
 	return known, nil
 }

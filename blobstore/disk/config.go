@@ -27,4 +27,6 @@ type Config struct {
 	WatchSteps func(Step)
 	// WatchReads is called before a disk is read. It may be nil.
 	WatchReads func(folder string, isLookup bool)
+	// ChangeCalls may replace the system calls of a folder before it is opened. It may be nil.
+	ChangeCalls func(folder string, calls *Calls)
 }

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/linux"
 )
 
 const (
@@ -18,6 +20,8 @@ const (
 	crowdWriters = 16
 	// A shard that has waited for its blocks during more than one in waitShare of its time is limited by the disk.
 	waitShare = 4
+	// runBytes are allocated at once. Direct writes get their blocks one by one, so shards that grow together would be interleaved.
+	runBytes = 8 << 20
 )
 
 var directBlocks = sync.Pool{New: func() any { return new(alignedBytes(directBlockBytes)) }}
@@ -32,6 +36,8 @@ type directWriter struct {
 	block  *[]byte
 	offset int64
 	filled int
+	// allocated is the end of the last run. Only the write that is under way uses it.
+	allocated int64
 	// running gets the result of the write that is under way; nil if there is none.
 	running chan error
 	// waited is how long it has waited for such writes.
@@ -86,6 +92,7 @@ func (w *directWriter) startBlock() {
 
 func (w *directWriter) writeBlock(block []byte, offset int64) error {
 	defer w.disk.load.begin(int64(len(block))).end()
+	w.allocateRun(offset)
 	err := w.disk.Calls.Write(w.file, [][]byte{block})
 	if !errors.Is(err, syscall.EINVAL) {
 		return err
@@ -99,6 +106,17 @@ func (w *directWriter) writeBlock(block []byte, offset int64) error {
 		return err
 	}
 	return w.disk.Calls.Write(w.file, [][]byte{block})
+}
+
+// allocateRun allocates the next run once a write has reached its offset, unless space is short.
+func (w *directWriter) allocateRun(offset int64) {
+	if offset < w.allocated {
+		return
+	}
+	w.allocated = offset + runBytes
+	if w.disk.RequireSpace(crowdWriters*runBytes) == nil {
+		_ = linux.Allocate(w.file, offset, runBytes) // The write does not depend on it.
+	}
 }
 
 // await waits for the write that is under way, if there is one.

@@ -59,7 +59,7 @@ func TestDirectWrites(t *testing.T) {
 		"a disk that is the limit":   {blockTime: 400 * time.Millisecond, least: 2, most: 3},
 		"a file system that refuses": {fault: syscall.EINVAL, least: 3, most: 3},
 		"a disk that fails":          {fault: syscall.EIO, least: 3, most: 3, want: ErrDisk},
-		"a disk that is full":        {fault: syscall.ENOSPC, least: 3, most: 3, want: layout.ErrNoSpace},
+		"a disk that is exhausted":   {fault: syscall.ENOSPC, least: 3, most: 3, want: layout.DiskExhausted},
 		"almost a crowd":             {others: crowdWriters - 1, least: 20, most: 20},
 		"a crowd":                    {others: crowdWriters},
 		"a crowd that comes later":   {more: crowdWriters, least: 3, most: 3},

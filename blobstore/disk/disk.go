@@ -15,7 +15,6 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -33,9 +32,6 @@ const (
 	unfinishedFolder = "tmp"
 	// listPageShards is how many shards List passes on at once.
 	listPageShards = 1000
-	// diskRest is how long a disk gets no new shards after an error, so that writes go elsewhere instead of failing here one after
-	// the other.
-	diskRest = 30 * time.Second
 	// endRoomBytes is kept free, besides the reserve, for shards that are being written. A disk reports that it is full while it still has
 	// that much, so that no upload is placed on it only to fail in the middle.
 	endRoomBytes = 16 << 20
@@ -83,6 +79,8 @@ type Disk struct {
 	volume atomic.Pointer[volume]
 	// failure is why the last probe has failed, and retirement why the disk is out of service. Both are nil for a sound disk.
 	failure, retirement atomic.Pointer[error]
+	// shortage is why the last measurement has found no room for shards, unless that is a lack of bytes.
+	shortage atomic.Pointer[error]
 	// unreadable says that the last probe has failed in its read.
 	unreadable atomic.Bool
 	// writtenOff is set once the shards of a disk out of service count as missing.
@@ -143,6 +141,9 @@ func newDisk(cfg Config, expected diskClaim) *Disk {
 		probeInterval: cfg.ProbeInterval,
 		grace:         cfg.Grace,
 	}
+	if cfg.ChangeCalls != nil {
+		cfg.ChangeCalls(d.dir, &d.Calls)
+	}
 	d.volume.Store(&volume{claim: expected})
 	d.cachedHead = cmp.Or(cfg.CachedShardBytes, cachedHeadBytes)
 	d.directBlock = int(min(max(d.cachedHead/4/directAlign, 1)*directAlign, directBlockBytes))
@@ -165,8 +166,17 @@ func (d *Disk) prepare(claim diskClaim) error {
 		return fmt.Errorf("open shard folder %s: %w: %w", d.dir, ErrDisk, err)
 	}
 	device, _ := linux.FileID(info)
-	d.volume.Store(&volume{claim: claim, device: device, pool: cmp.Or(sharedPool(d.dir), fmt.Sprint(device))})
+	d.volume.Store(&volume{claim: claim, folder: info, device: device, pool: cmp.Or(sharedPool(d.dir), fmt.Sprint(device))})
 	return nil
+}
+
+// folders returns the paths of all folders in the disk's own.
+func (d *Disk) folders() []string {
+	paths := []string{filepath.Join(d.dir, unfinishedFolder)}
+	for i := range ShardFolders {
+		paths = append(paths, filepath.Join(d.dir, folderName(byte(i))))
+	}
+	return paths
 }
 
 // makeFolders creates all folders durably, so that no write of a shard has to.
@@ -180,12 +190,8 @@ func (d *Disk) makeFolders() error {
 		return err
 	}
 	made := false
-	for i := range ShardFolders + 1 {
-		name := unfinishedFolder
-		if i < ShardFolders {
-			name = folderName(byte(i))
-		}
-		err := os.Mkdir(filepath.Join(d.dir, name), 0o700)
+	for _, folder := range d.folders() {
+		err := os.Mkdir(folder, 0o700)
 		if err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
@@ -197,6 +203,18 @@ func (d *Disk) makeFolders() error {
 	return d.Calls.SyncDir(d.dir)
 }
 
+// inFolders runs a call that needs the disk's folders. If one is missing although the right disk is mounted, it makes that again.
+func (d *Disk) inFolders(call func() error) error {
+	err := call()
+	if !errors.Is(err, fs.ErrNotExist) || d.checkClaim() != nil {
+		return err
+	}
+	if err := d.makeFolders(); err != nil {
+		return err
+	}
+	return call()
+}
+
 // dropUnfinished deletes unfinished shards. No record names them, since a shard is acknowledged only under its final name.
 func (d *Disk) dropUnfinished() error {
 	dir := filepath.Join(d.dir, unfinishedFolder)
@@ -205,7 +223,11 @@ func (d *Disk) dropUnfinished() error {
 		return err
 	}
 	for _, entry := range left {
-		if err := d.Calls.Remove(filepath.Join(dir, entry.Name())); err != nil {
+		remove := d.Calls.Remove
+		if entry.IsDir() { // Other programs leave such folders, like the indexer of a file server.
+			remove = os.RemoveAll
+		}
+		if err := remove(filepath.Join(dir, entry.Name())); err != nil {
 			return err
 		}
 	}
@@ -249,7 +271,7 @@ func (d *Disk) remove(id layout.ShardID) error {
 func (d *Disk) name(file string, id layout.ShardID) error {
 	d.names.Lock()
 	defer d.names.Unlock()
-	return d.Calls.Rename(file, d.path(id))
+	return d.inFolders(func() error { return d.Calls.Rename(file, d.path(id)) })
 }
 
 // syncName makes the name of a shard durable. Error: ErrDisk.
@@ -329,7 +351,11 @@ func (d *Disk) removeNamed(id layout.ShardID) error {
 // be missing. The slice is valid during the call only. An error of page ends the list. Other errors: ErrDisk, and ErrBusy if the
 // process has too many files open.
 func (d *Disk) List(folder byte, page func([]layout.ShardID) error) error {
-	dir, err := d.Calls.OpenDir(filepath.Join(d.dir, folderName(folder)))
+	var dir *os.File
+	err := d.inFolders(func() (err error) {
+		dir, err = d.Calls.OpenDir(filepath.Join(d.dir, folderName(folder)))
+		return err
+	})
 	if err != nil {
 		return fmt.Errorf("list shards: %w", readFault(err))
 	}
@@ -366,53 +392,6 @@ func (d *Disk) Close() error {
 
 // CloseFiles closes the files kept open for reading, so that later reads open the files that are there by then.
 func (d *Disk) CloseFiles() { d.open.forgetAll() }
-
-// fault classifies the error of a write, and has the disk rest after ErrDisk.
-func (d *Disk) fault(err error) error {
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		return fmt.Errorf("%w: %w", layout.ErrNoSpace, err)
-	}
-	err = readFault(err)
-	if errors.Is(err, ErrDisk) {
-		d.rest(err)
-	}
-	return err
-}
-
-// readFault classifies the error of a read: ErrBusy if the process lacks files or memory, otherwise ErrDisk.
-func readFault(err error) error {
-	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
-		return fmt.Errorf("%w: the node is out of file descriptors, so raise its limit of open files: %w", ErrBusy, err)
-	}
-	if errors.Is(err, syscall.ENOMEM) {
-		return fmt.Errorf("%w: %w", ErrBusy, err)
-	}
-	return fmt.Errorf("%w: %w", ErrDisk, err)
-}
-
-// Rest makes the disk refuse new shards for diskRest.
-func (d *Disk) Rest() { d.rest(ErrDisk) }
-
-func (d *Disk) rest(cause error) {
-	d.restCause.Store(&cause)
-	d.failed.Store(max(1, int64(time.Since(d.opened))))
-}
-
-func (d *Disk) resting() bool { return d.restError() != nil }
-
-// restError returns why the disk takes no new shards, or nil.
-func (d *Disk) restError() error {
-	if err := d.Retired(); err != nil {
-		return err
-	}
-	if err := loadError(&d.failure); err != nil {
-		return err
-	}
-	if failed := time.Duration(d.failed.Load()); failed > 0 && time.Since(d.opened)-failed < diskRest {
-		return fmt.Errorf("the disk failed less than %s ago: %w", diskRest, loadError(&d.restCause))
-	}
-	return nil
-}
 
 // path returns the path of a finished shard.
 func (d *Disk) path(id layout.ShardID) string {

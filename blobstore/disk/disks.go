@@ -26,15 +26,6 @@ type Disks struct {
 	known map[string]string
 }
 
-// DiskStatus is one of the node's folders for shards.
-type DiskStatus struct {
-	Dir string
-	// FreeBytes is the room for new shards, CapacityBytes the room for all.
-	FreeBytes, CapacityBytes uint64
-	// Fault is why the disk takes no shards, however much room it has; empty if it works.
-	Fault string
-}
-
 // OpenAll opens Config.Dir and Config.MoreDirs for a node. It fails without the first folder. Others that can't be opened are
 // out of service, and the node runs without them. Error: ErrDisk.
 func OpenAll(cfg Config, node string) (*Disks, error) {
@@ -52,7 +43,7 @@ func OpenAll(cfg Config, node string) (*Disks, error) {
 	if folders == 1 {
 		return s, nil
 	}
-	if s.known, err = loadKnownDisks(first.dir); err != nil {
+	if s.known, err = loadKnownDisks(first.dir, cfg.MoreDirs); err != nil {
 		return nil, err
 	}
 	cfg.StateBytes = nil
@@ -78,22 +69,6 @@ func OpenAll(cfg Config, node string) (*Disks, error) {
 // Serving returns the disks that are in service.
 func (s *Disks) Serving() []*Disk {
 	return slices.DeleteFunc(slices.Clone(s.All), func(d *Disk) bool { return d.Retired() != nil })
-}
-
-// Status returns the status of every folder, in the order of the configuration.
-func (s *Disks) Status() (status []DiskStatus) {
-	for _, d := range s.All {
-		one := DiskStatus{Dir: d.dir}
-		err := d.restError()
-		if err == nil {
-			one.FreeBytes, one.CapacityBytes, err = d.Space()
-		}
-		if err != nil {
-			one.Fault = err.Error()
-		}
-		status = append(status, one)
-	}
-	return status
 }
 
 // InDoubt reports whether a disk fails whose shards don't count as missing yet.

@@ -276,10 +276,7 @@ func TestDiskRetires(t *testing.T) {
 		})
 	}
 	t.Run("full", func(t *testing.T) {
-		d := openTestDisk(t, testConfig(t.TempDir()))
-		if err := writeJSON(filepath.Join(d.dir, claimFile), diskClaim{}); err != nil {
-			t.Fatal(err)
-		}
+		d := openTestDisks(t, threeDirs(t)).All[0]
 		d.Calls.Write = func(*os.File, [][]byte) error { return syscall.ENOSPC }
 		if err := d.probe(); err != nil {
 			t.Error(err)

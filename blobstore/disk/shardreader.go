@@ -8,8 +8,6 @@ import (
 	"math"
 	"os"
 	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
@@ -79,6 +77,10 @@ func (d *Disk) acquire(id layout.ShardID) (*OpenShard, error) {
 		return nil, err
 	}
 	shard.Disk = d
+	if d.failureError() != nil { // An open file would keep the disk from being unmounted.
+		shard.users = 1
+		return shard, nil
+	}
 	return d.open.keep(shard, generation), nil
 }
 
@@ -93,8 +95,6 @@ type OpenShard struct {
 	announcing chan struct{}
 	// cold is set once announced cells were not in memory, since each such question costs a seek. That token guards it.
 	cold bool
-	// Deprecated: nothing sets Checked, since shards are verified at each read.
-	Checked atomic.Pointer[time.Time]
 	// users counts the reads in progress, and one more while openShards keeps the shard. At 0 the file is closed. It is guarded by
 	// openShards.mu.
 	users int
@@ -113,31 +113,6 @@ func (s *OpenShard) ReadCell(cell int, buf []byte) error {
 	}
 	run := layout.ShardRun{ExtentID: s.id.Extent[:], Layout: s.Layout, Number: int(s.id.Number), First: cell, Cells: 1}
 	return run.Verify(s.checksums[cell:cell+1], buf)
-}
-
-// Reopen opens the same file again, at a position. It fails with ErrShardUnknown if the shard has a new file by now.
-//
-// Deprecated: use ReadCell, which verifies the bytes.
-func (s *OpenShard) Reopen(position int64) (*os.File, error) {
-	file, err := os.Open(s.Disk.path(s.id))
-	if err != nil {
-		return nil, readFault(err)
-	}
-	was, err := s.file.Stat()
-	if err == nil {
-		var is fs.FileInfo
-		if is, err = file.Stat(); err == nil && !os.SameFile(was, is) {
-			err = ErrShardUnknown
-		}
-	}
-	if err == nil {
-		_, err = file.Seek(position, io.SeekStart)
-	}
-	if err != nil {
-		_ = file.Close() // nothing was read
-		return nil, err
-	}
-	return file, nil
 }
 
 // close is called when nobody reads any more.

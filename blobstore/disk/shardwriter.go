@@ -82,11 +82,13 @@ func (w *ShardWriter) begin() error {
 	if err := w.disk.RequireSpace(layout.FooterBytes); err != nil {
 		return err
 	}
-	file, err := w.disk.Calls.Create(filepath.Join(w.disk.dir, unfinishedFolder), w.header.ID.String()+".*")
+	err := w.disk.inFolders(func() (err error) {
+		w.file, err = w.disk.Calls.Create(filepath.Join(w.disk.dir, unfinishedFolder), w.header.ID.String()+".*")
+		return err
+	})
 	if err != nil {
 		return w.disk.fault(err)
 	}
-	w.file = file
 	return nil
 }
 
@@ -278,6 +280,11 @@ func (w *ShardWriter) commit(trailer *proto.ShardTrailer) error {
 	defer w.disk.load.begin(w.offset - w.settled).end()
 	if err := w.write(layout.EncodeTrailer(w.header, trailer.GetExtentSize(), w.sums)); err != nil {
 		return err
+	}
+	if w.pastHead {
+		if err := w.file.Truncate(w.offset); err != nil { // That frees the blocks which were allocated ahead.
+			return w.disk.fault(err)
+		}
 	}
 	if err := w.disk.Calls.Sync(w.file); err != nil {
 		return w.disk.fault(err)

@@ -188,7 +188,7 @@ func TestEveryCallMayFail(t *testing.T) {
 		rests bool
 	}{
 		{syscall.EIO, ErrDisk, true},
-		{syscall.ENOSPC, layout.ErrNoSpace, false},
+		{syscall.ENOSPC, layout.DiskExhausted, true},
 	}
 	for _, test := range tests {
 		t.Run(test.fault.Error(), func(t *testing.T) {
@@ -237,6 +237,7 @@ func TestEveryCallMayFail(t *testing.T) {
 
 func TestDiskBlamesTheRightOne(t *testing.T) {
 	d := openTestDisk(t, testConfig(filepath.Dir(disktest.NewDir(t))))
+	d.Calls.Space = func(string) (uint64, uint64, error) { return 0, 1 << 30, nil }
 	for fault, want := range map[error]error{
 		syscall.EIO: ErrDisk, syscall.EROFS: ErrDisk, syscall.ENXIO: ErrDisk, fs.ErrClosed: ErrDisk,
 		syscall.ENOSPC: layout.ErrNoSpace, syscall.EDQUOT: layout.ErrNoSpace, syscall.EMFILE: ErrBusy, syscall.ENFILE: ErrBusy,

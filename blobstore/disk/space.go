@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/linux"
 	"github.com/atollregistry/atoll/consensus/outside"
 )
 
@@ -38,17 +39,17 @@ func (d *Disk) Space() (free, capacity uint64, err error) {
 	return min(free-min(free, d.endRoom), capacity), capacity, nil
 }
 
-// RequireSpace fails with ErrNoSpace if that many more bytes would use up the reserve. Writers call it before every write: it costs next to
-// nothing, and others write to the file system as well.
+// RequireSpace fails with ErrNoSpace if that many more bytes would use up the reserve, and with ErrDisk without inodes.
+// Writers call it before every write: it costs next to nothing, and others write to the file system as well.
 func (d *Disk) RequireSpace(bytes int) error {
 	free, _, reserve, err := d.room()
 	if err != nil {
 		return err
 	}
+	if err := loadError(&d.shortage); err != nil {
+		return err
+	}
 	if free <= uint64(bytes) {
-		if err := CheckInodes(d.dir); err != nil {
-			return fmt.Errorf("%w: %w", err, layout.ErrNoSpace)
-		}
 		return fmt.Errorf("%d bytes are free besides the reserve of %d: %w", free, reserve, layout.ErrNoSpace)
 	}
 	return nil
@@ -73,14 +74,35 @@ func (d *Disk) room() (free, total, reserve uint64, err error) {
 func (d *Disk) measure() (free, total, reserve uint64, err error) {
 	d.beforeLookup()
 	free, total, err = d.Calls.Space(d.dir)
-	if err != nil {
+	switch {
+	case errors.Is(err, layout.DiskOutOfInodes):
+		d.shortage.Store(&errNoInodes)
+	case err != nil:
 		return 0, 0, 0, d.fault(err)
+	case total == linux.Unbounded && d.capacityBytes == 0:
+		d.shortage.Store(&errNoSize)
+		free, total = 0, 0
+	default:
+		d.shortage.Store(nil)
 	}
 	var state uint64
 	if d.stateBytes != nil {
 		state = d.stateBytes()
 	}
 	return free, total, Reserve(total, d.reserveBytes, state), nil
+}
+
+// reservedInodes are kept for other files, such as those of the log and the state. File systems that create inodes on demand report
+// none at all, or more than that.
+const reservedInodes = 1024
+
+// fileSystemSpace returns the bytes that are free on a folder's file system, and its size. Without inodes it fails, but still has the size.
+func fileSystemSpace(dir string) (free, total uint64, err error) {
+	usage, err := linux.Measure(dir)
+	if usage.Inodes > 0 && usage.FreeInodes <= reservedInodes {
+		return 0, usage.Bytes, layout.DiskOutOfInodes
+	}
+	return usage.FreeBytes, usage.Bytes, err
 }
 
 // measureInTime is measure for heartbeats, which must not wait for a file server.

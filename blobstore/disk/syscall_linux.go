@@ -2,7 +2,6 @@ package disk
 
 import (
 	"errors"
-	"fmt"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -110,39 +109,4 @@ func willRead(f *os.File, offset, length int64) {
 func isInMemory(f *os.File, offset int64) bool {
 	n, err := unix.Preadv2(int(f.Fd()), [][]byte{make([]byte, 1)}, offset, unix.RWF_NOWAIT)
 	return err == nil && n == 1
-}
-
-// reservedInodes are kept for other files, such as those of the log and the state. File systems that create inodes on demand report
-// none at all, or more than that.
-const reservedInodes = 1024
-
-func lacksInodes(stat *unix.Statfs_t) bool { return stat.Files > 0 && stat.Ffree <= reservedInodes }
-
-// CheckInodes fails if a folder's file system is known to have too few inodes for new shards.
-func CheckInodes(dir string) error {
-	var stat unix.Statfs_t
-	if unix.Statfs(dir, &stat) == nil && lacksInodes(&stat) {
-		return fmt.Errorf("the file system of %s is out of inodes: delete files of other programs there, or enlarge it", dir)
-	}
-	return nil
-}
-
-// fileSystemSpace returns the size of a folder's file system, and the bytes that an unprivileged process may still write: none if there
-// are no inodes for more files.
-func fileSystemSpace(dir string) (free, total uint64, err error) {
-	var stat unix.Statfs_t
-	for {
-		err := unix.Statfs(dir, &stat)
-		if errors.Is(err, unix.EINTR) {
-			continue
-		}
-		if err != nil {
-			return 0, 0, fmt.Errorf("statfs %s: %w", dir, err)
-		}
-		free, total = stat.Bavail*uint64(stat.Bsize), stat.Blocks*uint64(stat.Bsize)
-		if lacksInodes(&stat) {
-			free = 0
-		}
-		return free, total, nil
-	}
 }

@@ -10,16 +10,12 @@ import (
 
 // No node runs here. See package linux.
 
-func writeVector(*os.File, [][]byte) error                   { return linux.ErrNeeded }
-func startWriteback(*os.File, int64, int64, bool) error      { return linux.ErrNeeded }
-func openDirect(string) (*os.File, error)                    { return nil, linux.ErrNeeded }
-func readBlocks(*os.File, []byte, int64) (int, error)        { return 0, linux.ErrNeeded }
-func beginDirect(*os.File) error                             { return linux.ErrNeeded }
-func endDirect(*os.File) error                               { return linux.ErrNeeded }
-func dropFromCache(*os.File, int64, int64)                   {}
-func willRead(*os.File, int64, int64)                        {}
-func isInMemory(*os.File, int64) bool                        { return false }
-func fileSystemSpace(string) (free, total uint64, err error) { return 0, 0, linux.ErrNeeded }
-
-// CheckInodes knows nothing here.
-func CheckInodes(string) error { return nil }
+func writeVector(*os.File, [][]byte) error              { return linux.ErrNeeded }
+func startWriteback(*os.File, int64, int64, bool) error { return linux.ErrNeeded }
+func openDirect(string) (*os.File, error)               { return nil, linux.ErrNeeded }
+func readBlocks(*os.File, []byte, int64) (int, error)   { return 0, linux.ErrNeeded }
+func beginDirect(*os.File) error                        { return linux.ErrNeeded }
+func endDirect(*os.File) error                          { return linux.ErrNeeded }
+func dropFromCache(*os.File, int64, int64)              {}
+func willRead(*os.File, int64, int64)                   {}
+func isInMemory(*os.File, int64) bool                   { return false }

@@ -8,18 +8,20 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"syscall"
 	"time"
 
+	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/linux"
 	"github.com/atollregistry/atoll/consensus/loop"
 )
 
 // This file probes a disk, takes it out of service, and takes it back.
 
 const (
-	// probeFile is written by probes, with probeBytes.
-	probeFile  = "probe"
-	probeBytes = 4 << 10
+	// probeFile is written by probes, with probeBytes. An exhausted volume may still have that much, so it gets exhaustedProbeBytes.
+	probeFile           = "probe"
+	probeBytes          = 4 << 10
+	exhaustedProbeBytes = 4 << 20
 )
 
 // Retired returns why the disk is out of service, nil if it is in service.
@@ -49,6 +51,7 @@ func (d *Disk) Watch(ctx context.Context) (lost bool) {
 			d.logger.Warn().Err(err).Str("folder", d.dir).Msg("cannot probe the disk; it stays in service")
 		case d.failure.Swap(&err) == nil:
 			failing = began
+			d.CloseFiles()
 			d.logger.Warn().Err(err).Str("folder", d.dir).Msg("disk fails; it gets no new shards")
 		case time.Since(failing) >= d.grace:
 			d.retire(err)
@@ -63,6 +66,7 @@ func (d *Disk) Watch(ctx context.Context) (lost bool) {
 func (d *Disk) retire(fault error) {
 	d.logger.Error().Err(fault).Str("folder", d.dir).Msg("disk is out of service; its shards are out of reach")
 	d.retirement.Store(&fault)
+	d.CloseFiles()
 }
 
 // AwaitReturn probes a disk that is out of service, and takes it back once it has worked for a trial period. A new disk at its mount
@@ -122,12 +126,8 @@ func (d *Disk) probe() error {
 
 // probeReads checks which disk is mounted, and reads from the disk itself.
 func (d *Disk) probeReads() error {
-	claim, err := readClaim(d.dir)
-	if err != nil {
-		return readFault(err)
-	}
-	if expected := d.volume.Load().claim; claim != expected || claim.Node != d.node {
-		return fmt.Errorf("%w: disk %s has taken the place of disk %s", ErrDisk, claim.ID, expected.ID)
+	if err := d.checkClaim(); err != nil {
+		return err
 	}
 	if err := d.readUncached(claimFile, make([]byte, 1)); err != nil {
 		return readFault(err)
@@ -137,31 +137,40 @@ func (d *Disk) probeReads() error {
 
 // probeWrites ends a failure even if it is overdue by then, so that a disk which is merely slow stays in service.
 func (d *Disk) probeWrites() error {
-	err := d.writeProbe()
-	if err == nil || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		if d.failure.Swap(nil) != nil {
-			d.failed.Store(0)
-		}
-		return nil
+	err := d.inFolders(d.writeProbe)
+	if err != nil && !isOutOfSpace(err) {
+		return readFault(err)
 	}
-	return readFault(err)
+	if d.failure.Swap(nil) != nil {
+		d.failed.Store(0)
+	}
+	if err != nil {
+		_ = d.spaceFault(err) // An exhausted disk rests.
+	}
+	return nil
 }
 
-// writeProbe writes random bytes, syncs them, and reads them back from the disk.
-func (d *Disk) writeProbe() (err error) {
-	file, err := os.OpenFile(filepath.Join(d.dir, probeFile), os.O_CREATE|os.O_RDWR|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
+// writeProbe takes the steps of a shard with random bytes, and reads them back from the disk.
+func (d *Disk) writeProbe() error {
+	written := make([]byte, probeBytes)
+	if stateOf(d.restError()) == layout.DiskExhausted {
+		written = make([]byte, exhaustedProbeBytes)
 	}
-	defer func() { err = errors.Join(err, file.Close()) }()
-	written, read := make([]byte, probeBytes), make([]byte, probeBytes)
 	_, _ = rand.Read(written) // Never fails: see crypto/rand.
-	if err := d.Calls.Write(file, [][]byte{written}); err != nil {
+	unfinished := filepath.Join(d.dir, unfinishedFolder, probeFile)
+	if err := d.writeSynced(unfinished, written); err != nil {
+		_ = os.Remove(unfinished) // Otherwise the next probe overwrites it.
 		return err
 	}
-	if err := d.Calls.Sync(file); err != nil {
+	if err := os.Rename(unfinished, filepath.Join(d.dir, probeFile)); err != nil {
 		return err
 	}
+	for _, folder := range d.folders() {
+		if err := linux.Writable(folder); err != nil {
+			return &os.PathError{Op: "write to", Path: folder, Err: err}
+		}
+	}
+	read := make([]byte, len(written))
 	if err := d.readUncached(probeFile, read); err != nil {
 		return err
 	}
@@ -169,4 +178,16 @@ func (d *Disk) writeProbe() (err error) {
 		return errors.New("it returned other bytes than were written")
 	}
 	return nil
+}
+
+func (d *Disk) writeSynced(path string, content []byte) (err error) {
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, file.Close()) }()
+	if err := d.Calls.Write(file, [][]byte{content}); err != nil {
+		return err
+	}
+	return d.Calls.Sync(file)
 }

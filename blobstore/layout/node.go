@@ -24,6 +24,8 @@ type NodeInfo struct {
 	Draining bool
 	// FreeBytes is the space for new shards, without the node's reserve.
 	FreeBytes uint64
+	// Obstacle is why FreeBytes is 0, unless that is a lack of bytes.
+	Obstacle DiskState
 	// ReturningBytes are those of replaced shards, which will be free in a few seconds.
 	ReturningBytes uint64
 	// WritingBytes are those of the shards that are being written.

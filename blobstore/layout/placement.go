@@ -142,20 +142,26 @@ func holds(nodeID string, extents []*proto.Extent) bool {
 	return slices.ContainsFunc(extents, func(e *proto.Extent) bool { return slices.Contains(e.GetHolders(), nodeID) })
 }
 
-// checkNodes returns an error unless so many nodes take shards. It is ErrNoSpace only if the return of absent nodes
-// could not help.
+// checkNodes returns an error unless so many nodes take shards. It is ErrNoSpace only if neither the return of absent
+// nodes nor that of their disks could help. It wraps the DiskState of a node whose disks are in the way.
 func checkNodes(nodes []NodeInfo, wanted int) error {
-	healthy, roomy, away := 0, 0, 0
+	healthy, roomy, away, hindered := 0, 0, 0, 0
+	var obstacle DiskState
 	for _, n := range nodes {
 		switch {
 		case n.Draining:
 		case takesShards(n):
 			healthy, roomy = healthy+1, roomy+1
+		case n.Healthy && n.Obstacle != "":
+			hindered, obstacle = hindered+1, n.Obstacle
 		case n.Healthy:
 			healthy++
 		case !n.Down && n.FreeBytes > 0:
 			away++
 		}
+	}
+	if roomy+away < wanted && hindered > 0 && (roomy+hindered >= wanted || healthy < wanted) {
+		return fmt.Errorf("%d of %d nodes take shards, %d are needed, and a disk %w: %w", roomy, len(nodes), wanted, obstacle, ErrInsufficientNodes)
 	}
 	if healthy < wanted {
 		return fmt.Errorf("%d of %d nodes are healthy, %d are needed: %w", healthy, len(nodes), wanted, ErrInsufficientNodes)
@@ -229,6 +235,9 @@ func choose(nodes []NodeInfo, small bool, parity int, r Rules, keepsZones bool) 
 		cause := ErrNoSpace
 		if slices.ContainsFunc(nodes, func(n NodeInfo) bool { return !n.Healthy && !n.Down && n.FreeBytes > 0 }) {
 			cause = ErrInsufficientNodes
+		}
+		if at := slices.IndexFunc(nodes, func(n NodeInfo) bool { return n.Healthy && n.Obstacle != "" }); at >= 0 {
+			cause = fmt.Errorf("a disk %w: %w", nodes[at].Obstacle, ErrInsufficientNodes)
 		}
 		return nil, fmt.Errorf("choose layout: only one zone has healthy nodes with space, and redundancy is zone: %w", cause)
 	}

@@ -35,7 +35,7 @@ func freeAtRest(n NodeInfo) int64 {
 func Unaccounted(nodes []NodeInfo) map[string]int64 {
 	taken := make(map[string]int64)
 	for _, n := range nodes {
-		if n.Healthy && n.OverdrawnBytes < math.MaxInt64/2 {
+		if n.Healthy && n.Obstacle == "" && n.OverdrawnBytes < math.MaxInt64/2 {
 			taken[n.ID] = -freeAtRest(n) - int64(n.HeldBytes+n.WritingBytes)
 		}
 	}
@@ -76,9 +76,21 @@ func (c claim) floor(n NodeInfo) int64 {
 
 // fits reports whether a node has room for a claim, at the latest when the work that is under way has ended.
 func (c claim) fits(n NodeInfo) bool {
-	// The disk with the metadata may be small. It stands in for the others only if all the node's shards would leave half of it free.
-	wouldFloodMetadata := n.OnlyFirstDisk && n.HeldBytes > n.CapacityBytes/2
-	return !n.Down && !wouldFloodMetadata && takesShards(n) && freeAtRest(n)-c.bytes > c.floor(n)
+	return !n.Down && !wouldFloodMetadata(n) && takesShards(n) && freeAtRest(n)-c.bytes > c.floor(n)
+}
+
+// wouldFloodMetadata reports whether only the disk with the metadata works, and is too small to stand in for the others. It does so
+// only if all the node's shards would leave half of it free.
+func wouldFloodMetadata(n NodeInfo) bool { return n.OnlyFirstDisk && n.HeldBytes > n.CapacityBytes/2 }
+
+// ForOwnWork returns the nodes with the free space that atoll's own work may take.
+func ForOwnWork(nodes []NodeInfo) []NodeInfo {
+	return withFree(nodes, func(n NodeInfo) int64 {
+		if wouldFloodMetadata(n) {
+			return 0
+		}
+		return int64(n.FreeBytes) - headroom(n)
+	})
 }
 
 // claimOn returns the claim of a new shard on a node, which replaces whatever shard of the extent is there.

@@ -44,7 +44,7 @@ func TestPastedValuesAndSecretsAreExplained(t *testing.T) {
 	write("hook.yaml", "webhooks:\n  hook: {url: 'http://127.0.0.1:1', secret: {file: pasted}}\n")
 	const secret = "Zq7mT2xVb9LkP4wRs8NdY3hCf6JgA1uE"
 	const fenced, quoted, spaced = "```\n" + secret + "\n```\n", "“" + secret + "”\n", secret + "\u200b\n"
-	ofSecret := map[string]string{fenced: "code fence", quoted: "curly quotes", spaced: "invisible character", secret + "\r\n": "!unless it"}
+	ofSecret := map[string]string{fenced: "code fence", quoted: "curly quotes", spaced: "!invisible character", secret + "\r\n": "!unless it"}
 	ofToken := map[string]string{fenced: "code fence", " \n": "is empty"}
 	for command, cases := range map[string]map[string]string{
 		"webhook change none --secret-file pasted NODE":               ofSecret,

@@ -23,7 +23,7 @@ func checkDisk(folder string) error {
 	if stat.Type == unix.TMPFS_MAGIC || stat.Type == unix.RAMFS_MAGIC {
 		return fmt.Errorf("%s is in memory: name a folder on a disk with --folder", folder)
 	}
-	if free := stat.Bavail * uint64(stat.Bsize); free < minFreeBytes {
+	if free := stat.Bavail * uint64(stat.Frsize); free < minFreeBytes {
 		return fmt.Errorf("%s has %d GiB free, %d are needed: name another folder with --folder", folder, free>>30, minFreeBytes>>30)
 	}
 	return nil

@@ -2,7 +2,6 @@ package linux
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"syscall"
@@ -24,11 +23,31 @@ func Writable(path string) error {
 	return unix.Faccessat(unix.AT_FDCWD, path, unix.W_OK, unix.AT_EACCESS)
 }
 
-// Space returns the bytes that an unprivileged process may still write to a path's file system, and its size.
-func Space(path string) (free, total uint64, err error) {
+// Measure returns the usage of a path's file system.
+func Measure(path string) (Usage, error) {
 	var stat unix.Statfs_t
-	err = unix.Statfs(path, &stat)
-	return stat.Bavail * uint64(stat.Bsize), stat.Blocks * uint64(stat.Bsize), err
+	err := unix.Statfs(path, &stat)
+	for errors.Is(err, unix.EINTR) {
+		err = unix.Statfs(path, &stat)
+	}
+	if err != nil {
+		return Usage{}, &fs.PathError{Op: "statfs", Path: path, Err: err}
+	}
+	return usageOf(&stat), nil
+}
+
+func usageOf(stat *unix.Statfs_t) Usage {
+	block := uint64(stat.Frsize) // Bsize is only the preferred size of a transfer.
+	usage := Usage{FreeBytes: stat.Bavail * block, Bytes: stat.Blocks * block, FreeInodes: stat.Ffree, Inodes: stat.Files}
+	if usage.Bytes == 0 {
+		usage.FreeBytes, usage.Bytes = Unbounded, Unbounded
+	}
+	return usage
+}
+
+// Allocate gives blocks to a range of a file, which may lie beyond its end.
+func Allocate(file *os.File, offset, length int64) error {
+	return unix.Fallocate(int(file.Fd()), unix.FALLOC_FL_KEEP_SIZE, offset, length)
 }
 
 // FileID returns the numbers of a file's file system and inode; 0 if they are unknown.
@@ -52,23 +71,6 @@ func FileLimit() (uint64, error) {
 	var files unix.Rlimit
 	err := unix.Getrlimit(unix.RLIMIT_NOFILE, &files)
 	return files.Cur, err
-}
-
-// DropMapped takes pages of a shared mapping of a file out of the process's resident memory. They stay in the page cache.
-//
-// Deprecated: atoll leaves mapped pages to the kernel.
-func DropMapped(address uintptr, bytes int64) {
-	_, _, _ = unix.Syscall(unix.SYS_MADVISE, address, uintptr(bytes), unix.MADV_DONTNEED) // It is only advice.
-}
-
-// Mapped returns how many bytes of files count as the process's resident memory; 0 if that is unknown.
-//
-// Deprecated: atoll leaves the mapped pages of its state to the kernel.
-func Mapped() int64 {
-	text, _ := os.ReadFile("/proc/self/statm")
-	var size, resident, pages int64
-	_, _ = fmt.Sscan(string(text), &size, &resident, &pages)
-	return pages * int64(os.Getpagesize())
 }
 
 // Unlock ends a lock. Closing the file does not while a child that is being started still has a copy of it.

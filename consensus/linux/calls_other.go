@@ -13,8 +13,11 @@ func Lock(*os.File) error { return ErrNeeded }
 // Writable fails here.
 func Writable(string) error { return ErrNeeded }
 
-// Space fails here.
-func Space(string) (free, total uint64, err error) { return 0, 0, ErrNeeded }
+// Measure fails here.
+func Measure(string) (Usage, error) { return Usage{}, ErrNeeded }
+
+// Allocate fails here.
+func Allocate(*os.File, int64, int64) error { return ErrNeeded }
 
 // FileID knows nothing here.
 func FileID(fs.FileInfo) (device, inode uint64) { return 0, 0 }
@@ -24,14 +27,6 @@ func Owner(fs.FileInfo) uint32 { return 0 }
 
 // FileLimit fails here.
 func FileLimit() (uint64, error) { return 0, ErrNeeded }
-
-// DropMapped does nothing here.
-//
-// Deprecated: atoll leaves mapped pages to the kernel.
-func DropMapped(uintptr, int64) {}
-
-// Mapped knows nothing here.
-func Mapped() int64 { return 0 }
 
 // Unlock fails with ErrNeeded.
 func Unlock(*os.File) error { return ErrNeeded }

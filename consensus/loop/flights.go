@@ -3,6 +3,7 @@ package loop
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"sync"
 	"time"
@@ -18,9 +19,12 @@ type Background struct {
 	running sync.WaitGroup
 }
 
-// NewBackground returns a Background, which must be closed.
-func NewBackground() *Background {
+// NewBackground returns a Background, which must be closed. With report, its work is optional, but does not begin again after a panic.
+func NewBackground(report func(*Panic)) *Background {
 	ctx, cancel := context.WithCancel(context.Background())
+	if report != nil {
+		ctx = Optional(ctx, report)
+	}
 	return &Background{ctx: ctx, cancel: cancel}
 }
 
@@ -29,7 +33,7 @@ func (b *Background) Go(work func(context.Context)) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.ctx.Err() == nil {
-		b.running.Go(func() { work(b.ctx) })
+		b.running.Go(func() { _ = runOnce(b.ctx, work) }) // It has been reported.
 	}
 	return b.ctx.Err()
 }
@@ -89,12 +93,9 @@ func (f *Flights[K, V]) JoinFor(party share.Party, key K, work func(context.Cont
 	err = f.Background.Go(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(share.WithParty(ctx, party), f.Timeout)
 		defer cancel()
+		defer f.land(key, flight, place.Release)
+		flight.err = errPanicked
 		flight.value, flight.err = work(ctx)
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		delete(f.running, key)
-		place.Release()
-		close(flight.done)
 	})
 	if err != nil {
 		place.Release()
@@ -102,6 +103,17 @@ func (f *Flights[K, V]) JoinFor(party share.Party, key K, work func(context.Cont
 	}
 	f.running[key] = flight
 	return flight
+}
+
+var errPanicked = errors.New("the work was ended by a fault in atoll, which the node's log has")
+
+// land ends a flight, also after a panic.
+func (f *Flights[K, V]) land(key K, flight *Flight[V], release func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.running, key)
+	release()
+	close(flight.done)
 }
 
 // Wait returns the work's result, or why it was refused. If ctx ends first, Wait returns its cause, and the work goes on.

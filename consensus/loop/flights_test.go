@@ -13,7 +13,7 @@ var errTooManyFlights = errors.New("too many flights")
 // withFlights runs a test in virtual time, with room for two flights of an hour.
 func withFlights(t *testing.T, test func(*testing.T, *Flights[string, int])) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &Flights[string, int]{Background: NewBackground(), Timeout: time.Hour, Max: 2, Busy: func() error { return errTooManyFlights }}
+		f := &Flights[string, int]{Background: NewBackground(nil), Timeout: time.Hour, Max: 2, Busy: func() error { return errTooManyFlights }}
 		defer f.Background.Close()
 		test(t, f)
 	})

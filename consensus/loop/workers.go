@@ -9,7 +9,10 @@ import (
 func Start(ctx context.Context, work func(context.Context)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	running.Go(func() { work(ctx) })
+	running.Go(func() {
+		defer Contain(ctx)
+		work(ctx)
+	})
 	return func() {
 		cancel()
 		running.Wait()
@@ -20,6 +23,7 @@ func Start(ctx context.Context, work func(context.Context)) (stop func()) {
 //
 // It calls wanted again whenever the channel from changed is ready. The workers of keys that are gone have returned before those of
 // new keys start. While a key stays, its worker is not started again, even if it has returned or the key's value has changed.
+// In optional work, a panic ends only its own worker.
 func ForEach[K comparable, V any](ctx context.Context, changed func() <-chan struct{}, wanted func() map[K]V, work func(context.Context, V)) {
 	running := map[K]func(){} // how to stop each worker
 	for ctx.Err() == nil {
@@ -33,7 +37,9 @@ func ForEach[K comparable, V any](ctx context.Context, changed func() <-chan str
 		}
 		for key, value := range values {
 			if running[key] == nil {
-				running[key] = Start(ctx, func(ctx context.Context) { work(ctx, value) })
+				running[key] = Start(ctx, func(ctx context.Context) {
+					Keep(ctx, func(ctx context.Context) { work(ctx, value) })
+				})
 			}
 		}
 		select {

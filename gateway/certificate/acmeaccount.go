@@ -22,7 +22,7 @@ func ReadBindingKey(file string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	key, err := base64.RawURLEncoding.DecodeString(strings.NewReplacer("+", "-", "/", "_", "=", "", " ", "").Replace(text))
+	key, err := base64.RawURLEncoding.DecodeString(strings.NewReplacer("+", "-", "/", "_", "=", "", " ", "").Replace(textfile.Trim(text)))
 	if err != nil || len(key) < minBindingKeyBytes {
 		return nil, fmt.Errorf("%s has no whole key in Base64: put the HMAC key there as the CA has given it", file)
 	}

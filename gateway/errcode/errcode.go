@@ -8,6 +8,7 @@ import (
 	"net/http"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/login"
@@ -167,6 +168,8 @@ var replies = []Reply{
 	{Err: metadata.ErrRetentionPaused, Status: http.StatusInternalServerError, Code: Unknown, Message: "internal error"},
 	{Err: metadata.ErrExtentUnknown, Status: http.StatusInternalServerError, Code: Unknown, Message: "internal error"},
 
+	diskReply(layout.DiskOutOfInodes), diskReply(layout.DiskExhausted), diskReply(layout.DiskReadOnly),
+	diskReply(layout.DiskNotPermitted), diskReply(layout.DiskFailed), diskReply(layout.DiskHanging),
 	{Err: blobstore.ErrNoSpace, Status: http.StatusInsufficientStorage, Code: Unavailable, Message: "the cluster is out of space: an operator must add capacity or delete images", RetryAfter: retryOperator},
 	{Err: blobstore.ErrInsufficientNodes, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "too few healthy nodes to store a blob safely: try again, or tell an operator", RetryAfter: retryElection},
 	{Err: blobstore.ErrTooFewShards, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "too many nodes are down or shards damaged: part of the blob cannot be read or stored", RetryAfter: retryElection},
@@ -181,6 +184,12 @@ var replies = []Reply{
 	// From calls with deadlines of their own: a client that disconnects is handled before this table.
 	{Err: context.DeadlineExceeded, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "the cluster did not answer in time: try again", RetryAfter: retryElection},
 	{Err: context.Canceled, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "this node is shutting down: try again, another node will answer", RetryAfter: retrySoon},
+}
+
+// diskReply is for a push that finds too few nodes because of a disk in that state.
+func diskReply(state layout.DiskState) Reply {
+	message := "the blob can't be stored, since a disk " + state.Error() + ": tell an operator, to whom 'atoll status' names it"
+	return Reply{Err: state, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: message, RetryAfter: retryOperator}
 }
 
 // Body is the body of every error response (OCI distribution specification, "Error Codes").

@@ -59,6 +59,7 @@ func (r *runner) followFrom(ctx context.Context, cursor string) error {
 	coming := make(chan events.Event)
 	go func() { // dispatch waits for it
 		defer close(coming)
+		defer loop.Contain(ctx)
 		err = e.feed.follow(ctx, cursor, func(event events.Event) bool {
 			coming <- event
 			return true
@@ -94,8 +95,9 @@ func (r *runner) dispatch(ctx context.Context, e *ends, coming <-chan events.Eve
 					busy[name], count = true, count-len(batch)
 					delete(waiting, name)
 					go func() {
+						defer func() { done <- name }()
+						defer loop.Contain(ctx)
 						r.copyChanges(ctx, e, name, batch)
-						done <- name
 					}()
 				}
 			}

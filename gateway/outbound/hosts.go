@@ -80,6 +80,12 @@ func checkTunnel(_ context.Context, proxy *url.URL, connect *http.Request, respo
 		connect.Host, response.StatusCode, http.StatusText(response.StatusCode)))
 }
 
+// IsOfProxy reports whether a client of NewHTTPClient has failed because the proxy refuses the connection.
+func IsOfProxy(err error) bool {
+	_, isBlamed := errors.AsType[*hostError](err)
+	return isBlamed
+}
+
 // blameAnswer turns a refusal that is not the registry's into an error, and has a body from elsewhere name its host.
 func (c *Client) blameAnswer(r *http.Request, response *http.Response) (*http.Response, error) {
 	at, status := response.Request.URL, response.StatusCode

@@ -1,7 +1,6 @@
 package outbound
 
 import (
-	"cmp"
 	"net/http"
 	"strconv"
 	"strings"
@@ -29,10 +28,14 @@ func (c *Client) Limits() Limits {
 	return c.transport.limits
 }
 
-// PausedUntil returns the end of the pause that the Client keeps after a 429; the zero time if it keeps none.
+// PausedUntil returns the end of the pause that the Client keeps after a 429, or that the background keeps for the sake of a cache's
+// clients; the zero time if there is none.
 func (c *Client) PausedUntil() time.Time {
 	limits := c.Limits()
 	if end := limits.Refused.Add(limits.Pause); c.transport.waits && time.Now().Before(end) {
+		return end
+	}
+	if end := c.transport.quota.waitsUntil(); time.Now().Before(end) {
 		return end
 	}
 	return time.Time{}
@@ -48,14 +51,11 @@ func (t *transport) pauseLeft() time.Duration {
 // noteLimits records what an answer says about the rate limit.
 func (t *transport) noteLimits(response *http.Response) {
 	if remaining, _, ok := parseRate(response.Header.Get("Ratelimit-Remaining")); ok {
-		t.mu.Lock()
-		isCounted := remaining < t.limits.Remaining || response.Request.Method == http.MethodGet // Docker Hub counts no HEAD.
 		limit, window, _ := parseRate(response.Header.Get("Ratelimit-Limit"))
+		t.mu.Lock()
 		t.limits.Limit, t.limits.Window, t.limits.Remaining, t.limits.Seen = limit, window, remaining, time.Now()
+		t.quota.note(t.limits)
 		t.mu.Unlock()
-		if isCounted && remaining < limit/2 && t.pace.hasClients.Load() && IsBackground(response.Request.Context()) {
-			t.pace.pause(2*cmp.Or(window, time.Hour)/time.Duration(limit), false) // That leaves half of the rate to clients.
-		}
 	}
 	if response.StatusCode != http.StatusTooManyRequests {
 		return
@@ -79,12 +79,12 @@ func (t *transport) beginPause(response *http.Response) {
 	}
 }
 
-// parseRate reads "100;w=21600". The window may be missing.
+// parseRate reads "100;w=21600". The window may be missing. Some limiters count below zero, which is read as 0.
 func parseRate(text string) (count int64, window time.Duration, ok bool) {
 	number, rest, _ := strings.Cut(text, ";w=")
 	count, err := strconv.ParseInt(number, 10, 64)
 	seconds, _ := strconv.ParseUint(rest, 10, 32)
-	return count, time.Duration(seconds) * time.Second, err == nil
+	return max(count, 0), time.Duration(seconds) * time.Second, err == nil
 }
 
 // RetryAfter reads Retry-After, in seconds or as a date; 0 for none.

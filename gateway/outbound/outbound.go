@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"path"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -69,6 +70,8 @@ type Config struct {
 	TokenService string
 	// CA has certificates in PEM, which are trusted beside the system's: blobs often come from another host.
 	CA string
+	// OnlyCA says that the system's are not trusted if CA has any.
+	OnlyCA bool
 	// Guard, if set, judges every request and connection, also those for tokens and after redirects.
 	Guard *Guard
 	// Stall is how long the registry may be silent; 30 s if zero.
@@ -114,17 +117,19 @@ func New(cfg Config) (*Client, error) {
 	if (cfg.User == "") != (cfg.Password == "" && cfg.ReadPassword == nil) {
 		return nil, errors.New("a login has a user and a password: give both, or neither")
 	}
-	roots, err := trusted(cfg.CA)
+	roots, err := trusted(cfg.CA, cfg.OnlyCA)
 	if err != nil {
 		return nil, err
 	}
 	t := &transport{guard: cfg.Guard, stall: cmp.Or(cfg.Stall, defaultStall), waits: cfg.Role == Source || cfg.Role == Target, onPause: cfg.OnPause}
 	t.onResponse = cfg.OnResponse
 	t.role = cfg.Role
-	shared, _ := cmp.Or(cfg.Paces, &Paces{}).byHost.LoadOrStore(strings.ToLower(HostPort(base)), &pace{})
-	t.pace = shared.(*pace)
+	paces, host := cmp.Or(cfg.Paces, &Paces{}), strings.ToLower(HostPort(base))
+	sharedPace, _ := paces.byHost.LoadOrStore(host, &pace{})
+	sharedQuota, _ := paces.quotas.LoadOrStore(host+" "+cfg.User, &quota{})
+	t.pace, t.quota = sharedPace.(*pace), sharedQuota.(*quota)
 	if cfg.Role == Upstream {
-		t.pace.hasClients.Store(true)
+		t.quota.hasClients.Store(true)
 	}
 	connect := dial.Within(connectTimeout)
 	var network dial.Network
@@ -202,13 +207,13 @@ func CheckCA(ca string) error {
 	return nil
 }
 
-// trusted returns the system's authorities and those in ca; nil stands for the system's.
-func trusted(ca string) (*x509.CertPool, error) {
+// trusted returns the authorities in ca, with the system's unless isAlone; nil stands for the system's.
+func trusted(ca string, isAlone bool) (*x509.CertPool, error) {
 	if err := CheckCA(ca); err != nil || ca == "" {
 		return nil, err
 	}
 	roots, err := x509.SystemCertPool()
-	if err != nil {
+	if err != nil || isAlone {
 		roots = x509.NewCertPool()
 	}
 	roots.AppendCertsFromPEM([]byte(ca))
@@ -261,6 +266,13 @@ func (c *Client) Do(r *http.Request) (*http.Response, error) {
 func (c *Client) send(r *http.Request) (*http.Response, error) {
 	if err := c.AwaitTurn(r.Context()); err != nil { // Not later: clients wait for a token that is being fetched.
 		return nil, err
+	}
+	if to := c.routeOf(r); r.Method == http.MethodGet && to.kind == "manifests" {
+		release, err := c.bookPull(r.Context(), to.repository, path.Base(r.URL.Path))
+		if err != nil {
+			return nil, err
+		}
+		defer release()
 	}
 	scopes := auth.GetAllScopesForHost(r.Context(), c.base.Host)
 	if to := c.routeOf(r); c.role == Target && to.repository != "" {

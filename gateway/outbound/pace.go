@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/loop"
@@ -31,14 +30,11 @@ func InBackground(ctx context.Context) context.Context {
 // IsBackground reports whether ctx is from InBackground.
 func IsBackground(ctx context.Context) bool { return ctx.Value(backgroundKey{}) != nil }
 
-// Paces has a node's pace for each registry. The zero value is ready for use.
-type Paces struct{ byHost sync.Map }
+// Paces has a node's pace for each registry, and its quotas. The zero value is ready for use.
+type Paces struct{ byHost, quotas sync.Map }
 
 // pace spaces the requests in the background. It holds up none until the registry has answered with 429.
 type pace struct {
-	// hasClients says that clients pull through a cache of that registry.
-	hasClients atomic.Bool
-
 	mu   sync.Mutex
 	gap  time.Duration
 	next time.Time

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -88,17 +87,15 @@ func (f PasswordFolder) read(name string) (string, error) {
 	case !info.Mode().IsRegular() || info.Size() > maxPasswordBytes:
 		return "", fmt.Errorf("%s is not a regular file of at most %d KiB", name, maxPasswordBytes>>10)
 	}
-	text, err := textfile.ReadText(path)
-	switch password := strings.TrimSpace(text); {
-	case err != nil:
+	content, err := textfile.Read(path)
+	if err != nil {
 		return "", err
-	case password == "" && isNew(path):
-		return "", fmt.Errorf("%s: %w", name, errRewritten)
-	case password == "", strings.Contains(password, "\n") && password[0] != '{': // Google's keys are JSON on several lines.
-		return "", textfile.Explain(text, fmt.Errorf("%s must have the password on one line, and nothing else: check the program that renews it", name))
-	default:
-		return password, nil
 	}
+	password, err := textfile.Secret(name, content)
+	if errors.Is(err, textfile.ErrNoSecret) && isNew(path) {
+		return "", fmt.Errorf("%s: %w", name, errRewritten)
+	}
+	return password, err
 }
 
 func isNew(path string) bool {

@@ -32,6 +32,7 @@ type transport struct {
 	stall time.Duration
 	role  Role
 	pace  *pace
+	quota *quota
 	// waits says that no request is sent during the pause that a 429 has asked for.
 	waits      bool
 	onPause    func(time.Duration)

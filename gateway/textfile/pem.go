@@ -56,7 +56,7 @@ func parseBlock(text string) (*pem.Block, error) {
 	text = strings.NewReplacer(`\r`, "", `\n`, "\n").Replace(text) // line ends in JSON and env files
 	var tidy strings.Builder
 	for line := range strings.Lines(boundary.ReplaceAllString(text, "\n$0\n")) {
-		if line = trimInvisible(line); line != "" {
+		if line = Trim(line); line != "" {
 			tidy.WriteString(line + "\n")
 		}
 	}

@@ -3,6 +3,7 @@
 package textfile
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -78,24 +79,40 @@ const quotes = "\"'“”„‘’"
 // Unquote removes white space and quotes around a value. A shell does that, but 'docker run --env-file' and lists in
 // compose files do not.
 func Unquote(value string) string {
-	return trimInvisible(strings.Trim(trimInvisible(value), quotes))
+	return Trim(strings.Trim(Trim(value), quotes))
 }
 
-func trimInvisible(text string) string { return strings.TrimFunc(text, isInvisible) }
+// Trim removes white space and invisible characters around a text.
+func Trim(text string) string { return strings.TrimFunc(text, isInvisible) }
 
 func isInvisible(r rune) bool { return unicode.IsSpace(r) || unicode.Is(unicode.Cf, r) }
 
-// ReadSecret returns the password or secret that a file has, without the end of its line.
+// ReadSecret returns the password or secret that a file has.
 func ReadSecret(name string) (string, error) {
-	text, err := ReadText(name)
+	content, err := Read(name)
 	if err != nil {
 		return "", err
 	}
-	text = strings.TrimSuffix(text, "\n")
-	if text == "" || strings.Contains(text, "\n") {
-		return "", Explain(text, fmt.Errorf("%s must have only the secret, on one line", name))
+	return Secret(name, content)
+}
+
+// ErrNoSecret says that a file or standard input is empty where a secret should be.
+var ErrNoSecret = errors.New("is empty: give it the secret, or check the program that writes it")
+
+// Secret returns the password or secret in the content of a file or of standard input, which source names. White space around it is
+// what an editor or a paste leaves, and does not count.
+func Secret(source string, content []byte) (string, error) {
+	text, err := Decode(content)
+	secret := Trim(text)
+	switch {
+	case err != nil:
+		return "", fmt.Errorf("%s: %w", source, err)
+	case secret == "":
+		return "", fmt.Errorf("%s %w", source, ErrNoSecret)
+	case strings.Contains(secret, "\n") && secret[0] != '{': // Google's keys are JSON on several lines.
+		return "", Explain(text, fmt.Errorf("%s must have only the secret, on one line", source))
 	}
-	return text, nil
+	return secret, nil
 }
 
 // Explain adds to the error about a text that it has a Markdown fence, if it has one. It returns nil for nil.

@@ -66,7 +66,8 @@ func TestWord(t *testing.T) {
 func TestReadSecret(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "secret")
 	for name, c := range map[string]struct{ content, want string }{
-		"a line": {" pass word\"\n", " pass word\""}, "no line end": {"secret", "secret"}, "as Windows has it": {"\ufeffsecret\r\n", "secret"},
+		"a line": {" pass word\"\n", "pass word\""}, "pasted": {"\n\tsecret\u00a0\u200b \n\n", "secret"}, "JSON": {"{\n}\n", "{\n}"},
+		"spaces": {" \n", ""}, "no line end": {"secret", "secret"}, "as Windows has it": {"\ufeffsecret\r\n", "secret"},
 		"empty": {"", ""}, "an empty line": {"\n", ""}, "two lines": {"one\ntwo\n", ""},
 	} {
 		if err := os.WriteFile(file, []byte(c.content), 0o600); err != nil {

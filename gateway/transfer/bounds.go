@@ -67,6 +67,7 @@ func (p places) each(ctx context.Context, n int, work func(i int)) {
 		p <- struct{}{}
 		group.Go(func() {
 			defer func() { <-p }()
+			defer loop.Contain(ctx)
 			work(i)
 		})
 	}

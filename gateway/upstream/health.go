@@ -219,6 +219,9 @@ func (u *Upstreams) Problems(ctx context.Context) (problems, notes []string) {
 				r.GetName(), h.GetRefusal()))
 		case h.GetRemaining() < h.GetLimit()/10 && h.GetLimitUnixMs() > lately:
 			notes = append(notes, fmt.Sprintf("upstream %s allows %d more of %d pulls: a login there may raise the limit", r.GetName(), h.GetRemaining(), h.GetLimit()))
+		case h.GetLimit() > 0 && h.GetRemaining() <= h.GetLimit()/2 && h.GetLimitUnixMs() > lately:
+			notes = append(notes, fmt.Sprintf("upstream %s allows %d more of %d pulls, which are kept for clients: mirrors and other work in the background wait",
+				r.GetName(), h.GetRemaining(), h.GetLimit()))
 		}
 		notes = append(notes, r.watchNotes()...)
 		if r.hasUndecidedLogin() && u.Store.Level() >= metadata.PrivacyLevel {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -111,23 +112,37 @@ func (u *Upstreams) enter(ctx context.Context, key transferKey) (*transfer, erro
 	return t, err
 }
 
+var errPanicked = errors.New("the transfer was ended by a fault in atoll, which the node's log has")
+
 // run carries out a transfer. It takes it off the list before anybody hears of an error, so that a retry begins anew.
 func (u *Upstreams) run(ctx context.Context, t *transfer) {
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
 	defer t.release()
+	opened := sync.OnceFunc(func() { close(t.opened) })
+	isOver := false
+	end := func(err error) {
+		isOver = true
+		u.unlist(t)
+		t.end(err)
+		opened()
+	}
+	defer func() {
+		if !isOver { // Its readers must not wait for ever after a panic.
+			end(errPanicked)
+		}
+	}()
+	t.err = errPanicked
 	from, err := u.openSupply(ctx, t)
 	if err == nil {
 		defer from.Close()
 		err = u.makeSpool(t, from.size)
 	}
 	if t.err = err; err != nil {
-		u.unlist(t)
-		t.end(err)
-		close(t.opened)
+		end(err)
 		return
 	}
-	close(t.opened)
+	opened()
 
 	kept := make(chan struct{})
 	go func() {
@@ -141,8 +156,7 @@ func (u *Upstreams) run(ctx context.Context, t *transfer) {
 		<-kept
 		impatient.Stop()
 	}
-	u.unlist(t)
-	t.end(err)
+	end(err)
 	<-kept
 }
 

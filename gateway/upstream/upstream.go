@@ -9,6 +9,7 @@
 package upstream
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"sync"
@@ -39,6 +40,8 @@ type Config struct {
 	Peers Peers
 	Guard *outbound.Guard
 	Paces *outbound.Paces
+	// OnPanic, if set, is told of a panic in a fetch, which then ends only that.
+	OnPanic func(*loop.Panic)
 	// Passwords has the files that upstreams name.
 	Passwords outbound.PasswordFolder
 	// Dir holds blobs while they arrive. Room returns the bytes that are free there, beside the disk's reserve.
@@ -83,7 +86,7 @@ func Open(cfg Config) (*Upstreams, error) {
 	}
 	u := &Upstreams{
 		Config: cfg, metrics: newMetrics(cfg.Metrics), memory: newMemory(), layers: make(chan blobName, maxWaitingLayers),
-		sources: map[string]*source{}, transfers: map[transferKey]*transfer{}, background: loop.NewBackground(),
+		sources: map[string]*source{}, transfers: map[transferKey]*transfer{}, background: loop.NewBackground(cfg.OnPanic),
 		places: share.NewPool("transfers from upstreams", maxTransfers), rangePlaces: share.NewPool("ranges from upstreams", maxRanges),
 	}
 	u.nameChecks = &loop.Flights[question, bool]{Background: u.background, Timeout: answerTimeout, Name: "checks of names", Max: maxNameChecks, Busy: u.refuseBusy}
@@ -92,7 +95,7 @@ func Open(cfg Config) (*Upstreams, error) {
 	u.storing = limit.New(maxStoring, transferTimeout, errBusy, limit.Metrics{InUse: u.metrics.storing, Refused: u.metrics.refused})
 	u.storing.MaxWaiting = maxTransfers
 	u.buffers.New = func() any { return new(make([]byte, pieceBytes)) }
-	return u, u.background.Go(u.completeImages)
+	return u, u.background.Go(func(ctx context.Context) { loop.Keep(ctx, u.completeImages) })
 }
 
 // refuseBusy counts work that is refused because too much is under way, and returns its error.

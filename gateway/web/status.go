@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,6 +17,15 @@ type disk struct {
 	FreeBytes     uint64 `json:"free_bytes"`
 	CapacityBytes uint64 `json:"capacity_bytes"`
 	Fault         string `json:"fault"`
+	State         string `json:"state"`
+}
+
+// Trouble says why the disk takes no shards, unless that is a lack of bytes.
+func (d disk) Trouble() string {
+	if d.Fault == "" && !slices.Contains([]string{"", "sound", "out of bytes"}, d.State) {
+		return "it is " + d.State
+	}
+	return d.Fault
 }
 
 // UsedBytes is how much of the disk is in use, by whomever.
@@ -57,7 +67,7 @@ func (n node) Away() bool { return n.State == "down" || n.State == "unreachable"
 
 // Parts are the node's disks. One that is all right needs no name.
 func (n node) Parts() []disk {
-	if len(n.Disks) > 1 || len(n.Disks) == 1 && n.Disks[0].Fault != "" {
+	if len(n.Disks) > 1 || len(n.Disks) == 1 && n.Disks[0].Trouble() != "" {
 		return n.Disks
 	}
 	return []disk{{FreeBytes: n.FreeBytes, CapacityBytes: n.CapacityBytes}}

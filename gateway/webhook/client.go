@@ -2,11 +2,11 @@ package webhook
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/sha256"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -33,8 +33,7 @@ const (
 const (
 	// requestTimeout bounds a request, from resolving the name to the end of the answer.
 	requestTimeout = 10 * time.Second
-	idleTimeout    = time.Minute
-	// maxAnswerBytes bounds an answer's header, and what is read of its body to keep the connection.
+	// maxAnswerBytes bounds what is read of an answer's body to keep the connection.
 	maxAnswerBytes = 64 << 10
 	// maxErrorBytes bounds the text of a failure in the state.
 	maxErrorBytes = 256
@@ -44,26 +43,25 @@ const (
 type client struct {
 	hook *proto.Webhook
 	http *http.Client
+	// fault is why this node can send it nothing.
+	fault error
 }
 
 func (w *Webhooks) newClient(hook *proto.Webhook) client {
-	config := &tls.Config{MinVersion: tls.VersionTLS12}
-	if hook.GetCa() != "" {
-		config.RootCAs = x509.NewCertPool()
-		config.RootCAs.AppendCertsFromPEM([]byte(hook.GetCa()))
+	c := client{hook: hook}
+	c.http, c.fault = outbound.NewHTTPClient(outbound.Config{URL: Endpoint(hook), CA: hook.GetCa(), OnlyCA: true, Guard: &w.Guard})
+	if c.fault == nil {
+		c.http.Timeout = requestTimeout
 	}
-	return client{hook, &http.Client{
-		Transport: &http.Transport{ // without a proxy, which would connect past the guard
-			DialContext:     w.Guard.Dialer(requestTimeout),
-			TLSClientConfig: config, TLSHandshakeTimeout: requestTimeout, IdleConnTimeout: idleTimeout,
-			MaxResponseHeaderBytes: maxAnswerBytes, DisableCompression: true,
-		},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		Timeout:       requestTimeout,
-	}}
+	c.fault = cmp.Or(checkSecrets(hook), c.fault)
+	return c
 }
 
-func (c client) close() { c.http.CloseIdleConnections() }
+func (c client) close() {
+	if c.http != nil {
+		c.http.CloseIdleConnections()
+	}
+}
 
 // attempt is how a request ended.
 type attempt struct {
@@ -79,8 +77,8 @@ func (c client) send(ctx context.Context, e event) attempt {
 	a := attempt{verdict: failed, WebhookAnswer: &proto.WebhookAnswer{
 		TimeUnixMs: began.UnixMilli(), EventId: e.id, Action: e.action, Repository: e.GetRepository(), Tag: e.GetTag(), Digest: e.digest(),
 	}}
-	if err := checkSecrets(c.hook); err != nil {
-		a.Error = err.Error()
+	if c.fault != nil {
+		a.Error = c.fault.Error()
 		return a
 	}
 	response, err := c.post(ctx, e)
@@ -138,6 +136,8 @@ func explain(err error) string {
 		return network.Error()
 	}
 	switch {
+	case outbound.IsOfProxy(err):
+		return outbound.Cause(err)
 	case os.IsTimeout(err):
 		return fmt.Sprintf("no answer within %s", requestTimeout)
 	case errors.Is(err, http.ErrSchemeMismatch):

@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"regexp"
@@ -21,7 +22,7 @@ var changingFigure = regexp.MustCompile(`(^|[ (])\d[\w.:-]*`)
 
 // ProblemSource is a node's view of the cluster's problems. It needs no quorum, since the lack of one is the worst of them.
 type ProblemSource interface {
-	// AnnouncesProblems reports whether it is this node's turn, among those that it reaches.
+	// AnnouncesProblems reports whether it is this node's turn: it leads, or stands in for a leader that is missing.
 	AnnouncesProblems() bool
 	CurrentProblems(ctx context.Context) ([]string, error)
 }
@@ -32,9 +33,8 @@ func (w *Webhooks) SendProblems(ctx context.Context, source ProblemSource) {
 		if !slices.Contains(hook.GetActions(), metadata.TopicProblem) {
 			return
 		}
-		c := w.newClient(hook)
-		defer c.close()
 		var news problemNews
+		hasFailed := false // Only a message that arrives ends the failure on record, even if its problem is over.
 		for loop.Sleep(ctx, problemInterval) == nil {
 			announces := source.AnnouncesProblems() && w.Store.IsPrimary()
 			if !announces && len(news.told) == 0 { // A node that has told of problems also tells of their end.
@@ -45,20 +45,89 @@ func (w *Webhooks) SendProblems(ctx context.Context, source ProblemSource) {
 				problems = []string{"the status can't be read: " + err.Error()}
 			}
 			lasting, isNews := news.notice(problems)
-			if !isNews || !announces && len(lasting) > 0 {
+			isUnsettled := len(lasting) == 0 && len(problems) > 0 // All is well only if the status says so.
+			if !isNews && !hasFailed || isUnsettled || !announces && len(lasting) > 0 {
 				continue
 			}
 			e := w.newEvent(uuid.New().String(), metadata.TopicProblem, &proto.Change{TimeUnixMs: time.Now().UnixMilli()})
 			e.problems = slices.SortedFunc(maps.Values(lasting), func(a, b string) int { // as in the status, which has the worst first
 				return slices.Index(problems, a) - slices.Index(problems, b)
 			})
-			if a := c.send(ctx, e); a.verdict == delivered {
+			a := w.announce(ctx, hook, e)
+			if hasFailed = a.verdict != delivered; !hasFailed {
 				news.told = lasting
 			} else if ctx.Err() == nil {
 				w.Log.Warn().Str("webhook", hook.GetName()).Str("answer", a.GetError()).Msg("cannot send the problems of the status, will try again")
 			}
 		}
 	})
+}
+
+// announcement is a message about problems on its way to a webhook's sender.
+type announcement struct {
+	event  event
+	result chan attempt
+}
+
+// announce has the webhook's sender put a message before all events. A node that does not lead has no sender, and no record to keep.
+func (w *Webhooks) announce(ctx context.Context, hook *proto.Webhook, e event) attempt {
+	if running, found := w.senders.Load(hook.GetId()); found {
+		message := announcement{e, make(chan attempt, 1)}
+		select {
+		case running.(*sender).announcements <- message:
+			return <-message.result
+		case <-ctx.Done():
+		case <-time.After(2 * requestTimeout): // It waits for a quorum.
+		}
+	}
+	c := w.newClient(hook)
+	defer c.close()
+	return c.insist(ctx, e, func(attempt) {})
+}
+
+// insist repeats a message that has failed, for a part of the time until the next look at the status.
+func (c client) insist(ctx context.Context, e event, note func(attempt)) (last attempt) {
+	giveUp := time.Now().Add(problemInterval / 2)
+	for failures := 1; ; failures++ {
+		last = c.send(ctx, e)
+		note(last)
+		pause := max(last.wait, pauseAfter(failures))
+		if last.verdict != failed || pause > time.Until(giveUp) || loop.Sleep(ctx, pause) != nil {
+			return last
+		}
+	}
+}
+
+// tell sends an announcement, and puts its answers on record.
+func (s *sender) tell(ctx context.Context, message announcement) {
+	last := attempt{verdict: failed}
+	defer func() { message.result <- last }()
+	last = s.client.insist(ctx, message.event, func(a attempt) {
+		s.untoldSince = cmp.Or(s.untoldSince, a.GetTimeUnixMs())
+		if a.verdict == delivered {
+			s.untoldSince = 0
+		}
+		s.note(a, a.verdict == delivered)
+	})
+}
+
+// wait returns when an event may be sent after a pause, or when wake is ready if it is not nil. Announcements go first.
+func (s *sender) wait(ctx context.Context, pause time.Duration, wake <-chan struct{}) error {
+	var over <-chan time.Time
+	if wake == nil {
+		over = time.After(pause)
+	}
+	for {
+		select {
+		case message := <-s.announcements:
+			s.tell(ctx, message)
+			continue
+		case <-ctx.Done():
+		case <-over:
+		case <-wake:
+		}
+		return context.Cause(ctx)
+	}
 }
 
 // problemNews knows what a webhook has heard. It has problems by their text without figures.

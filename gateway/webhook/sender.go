@@ -29,12 +29,18 @@ type sender struct {
 	client client
 	log    zerolog.Logger
 	own    *proto.WebhookProgress
+	// announcements brings the messages about problems. untoldSince is when they began to fail, in Unix milliseconds; 0 if they don't.
+	announcements chan announcement
+	untoldSince   int64
 }
 
 // send works for a webhook until ctx ends.
 func (l *leader) send(ctx context.Context, hook *proto.Webhook) {
 	s := &sender{leader: l, hook: hook, filter: l.filterOf(hook), client: l.newClient(hook), log: l.Log.With().Str("webhook", hook.GetName()).Logger()}
 	defer s.client.close()
+	s.announcements = make(chan announcement)
+	l.senders.Store(hook.GetId(), s)
+	defer l.senders.CompareAndDelete(hook.GetId(), s)
 	for {
 		err := s.run(ctx)
 		if err == nil || loop.Sleep(ctx, recordInterval) != nil {
@@ -61,9 +67,8 @@ func (s *sender) run(ctx context.Context) (err error) {
 		if err := loop.Sleep(ctx, time.Duration(crowd)*lookPause); err != nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-		case <-further:
+		if err := s.wait(ctx, 0, further); err != nil {
+			return err
 		}
 	}
 }
@@ -168,9 +173,11 @@ func (s *sender) reportDropped(ctx context.Context) error {
 
 // deliver sends an event until it is delivered or refused for good. It fails only when ctx ends.
 func (s *sender) deliver(ctx context.Context, e event, mayGiveUp func() bool) (last attempt, err error) {
+	var yield time.Duration
 	if s.writes.isBusy(time.Now(), s.Store.NewestPlace().LogIndex) && time.Since(e.time()) < maxYield {
-		err = loop.Sleep(ctx, busyPause)
+		yield = busyPause
 	}
+	err = s.wait(ctx, yield, nil)
 	for failures, refusals := 1, 0; err == nil; failures++ {
 		if last = s.client.send(ctx, e); last.verdict != delivered && ctx.Err() != nil {
 			break // not the endpoint's fault
@@ -185,7 +192,7 @@ func (s *sender) deliver(ctx context.Context, e event, mayGiveUp func() bool) (l
 		if failures == maxRefusals {
 			s.log.Warn().Str("answer", last.GetError()).Msg("webhook keeps failing; its events wait")
 		}
-		err = loop.Sleep(ctx, max(last.wait, pauseAfter(failures)))
+		err = s.wait(ctx, max(last.wait, pauseAfter(failures)), nil)
 	}
 	return last, ctx.Err()
 }
@@ -203,7 +210,7 @@ func (s *sender) note(a attempt, final bool) {
 	}
 	p.FailingSinceUnixMs = cmp.Or(p.FailingSinceUnixMs, a.GetTimeUnixMs())
 	if final {
-		p.FailingSinceUnixMs = 0
+		p.FailingSinceUnixMs = s.untoldSince
 	}
 }
 
@@ -212,6 +219,6 @@ func (s *sender) pass(place metadata.ChangePlace, serial, dropped uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.own
-	p.LogIndex, p.Number, p.Serial, p.FailingSinceUnixMs = place.LogIndex, place.Number, serial, 0
+	p.LogIndex, p.Number, p.Serial, p.FailingSinceUnixMs = place.LogIndex, place.Number, serial, s.untoldSince
 	p.Dropped += dropped
 }

@@ -4,12 +4,14 @@
 // time. The place moves past an event only once it is delivered or set aside in the state, and is recorded once a second. So
 // whoever leads next misses nothing and repeats at most that second, and an endpoint that is down takes no memory.
 //
-// Pulls are not on record: the node that serves one sends it, once (pulls.go). Nor are the problems of the status (problems.go).
+// Pulls are not on record: the node that serves one sends it, once (pulls.go). Nor are the problems of the status, which go before
+// all events (problems.go).
 package webhook
 
 import (
 	"context"
 	"fmt"
+	"sync"
 
 	"github.com/rs/zerolog"
 
@@ -34,6 +36,8 @@ type Config struct {
 type Webhooks struct {
 	Config
 	pulls pullQueues
+	// senders has the *sender of each webhook by its id, while this node leads.
+	senders sync.Map
 }
 
 // New returns Webhooks for Lead and SendPulls. It starts nothing.

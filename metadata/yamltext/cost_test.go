@@ -1,6 +1,7 @@
 package yamltext
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -34,4 +35,15 @@ func FuzzDocuments(f *testing.F) {
 		_, err := Documents(text)
 		_ = Explain(text, err)
 	})
+}
+
+func TestEntriesAreCountedBeforeParsing(t *testing.T) {
+	for _, entry := range []string{"- [0, 1]\n", "a: b\n", "\n", "---\n", "? a\u2028", "-\u0085"} {
+		if _, err := Documents(strings.Repeat(entry, MaxEntries+1)); !errors.Is(err, ErrTooManyEntries) {
+			t.Errorf("%q: %v", entry, err)
+		}
+	}
+	if got := CountEntries("members: {user:ann-lee: owner, group:a-team: reader}\n"); got != 5 {
+		t.Errorf("%d entries", got)
+	}
 }

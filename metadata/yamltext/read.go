@@ -13,6 +13,9 @@ import (
 
 // Documents returns the root of each document in a text, up to the first that is not valid YAML.
 func Documents(text string) (roots []*yaml.Node, err error) {
+	if CountEntries(text) > MaxEntries {
+		return nil, ErrTooManyEntries
+	}
 	if longTagPrefix.MatchString(text) {
 		return nil, errors.New("a %TAG directive has a prefix of more than 128 characters: remove it")
 	}

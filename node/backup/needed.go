@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/verify"
 )
@@ -28,7 +29,11 @@ func eachBlobInParallel(ctx context.Context, archive *metadata.Archive, visit fu
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(backupConcurrency)
 	listErr := eachBlob(ctx, archive, func(digest string, size uint64) {
-		group.Go(func() error { return visit(ctx, digest, size) })
+		group.Go(func() (err error) {
+			defer loop.Contain(ctx)
+			err = context.Canceled // That stays after a panic, so the blob does not count as visited.
+			return visit(ctx, digest, size)
+		})
 	})
 	return cmp.Or(group.Wait(), listErr)
 }

@@ -106,9 +106,11 @@ func (s *Schedule) Run(ctx context.Context) error {
 	ended := make(chan struct{})
 	go func() { // ends with ctx, once the folder's disk answers
 		defer close(ended)
-		for ctx.Err() == nil {
-			await.Signal(ctx, s.asked, s.step(ctx))
-		}
+		loop.Keep(ctx, func(ctx context.Context) {
+			for ctx.Err() == nil {
+				await.Signal(ctx, s.asked, s.step(ctx))
+			}
+		})
 	}()
 	<-ctx.Done()
 	select {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -65,6 +66,8 @@ type Service struct {
 	Joining *sync.Mutex // held during a join on the leader, and while the level rises
 	// complained is when a node that is not at its stated address was last logged, in Unix nanoseconds.
 	complained atomic.Int64
+	// refusal is why a node was last kept from taking the place of its namesake.
+	refusal atomic.Pointer[refusal]
 
 	// spreading has the ids of the nodes whose requests are being passed on.
 	spreading sync.Map
@@ -325,20 +328,21 @@ func (m *Service) admit(ctx context.Context, request *atoll.JoinRequest) error {
 	}
 	replaces, err := m.replaced(ctx, nodes, joining)
 	if err != nil {
-		return err
+		return m.noteRefusal(err)
 	}
 	if err := m.freeAddress(ctx, nodes, joining); err != nil {
 		return err
 	}
 	if replaces != "" && !m.isAwaySinceRecovery(nodes, replaces) {
 		if err := m.checkReplaceable(ctx, joining.Name, replaces); err != nil {
-			return err
+			return m.noteRefusal(err)
 		}
 	}
 	if err := m.Store.PutNode(ctx, joining, replaces); err != nil {
 		return fmt.Errorf("admit node %s: %w", joining.Name, err)
 	}
 	if replaces != "" {
+		m.refusal.Store(nil)
 		m.Log.Warn().Str("name", joining.Name).Str("old", replaces).Str("new", joining.Id).Msg("node replaced: it came back with an empty data folder")
 		if err := m.Replica.RemoveNode(ctx, replaces); err != nil {
 			return fmt.Errorf("replace node %s: %w", joining.Name, err)
@@ -368,16 +372,22 @@ func (m *Service) isAwaySinceRecovery(nodes []*atoll.Node, id string) bool {
 // checkReplaceable refuses to replace a node that holds data which no other node has.
 // Most likely its disk is just not mounted, and replacing the node would void that data.
 // Nodes that don't answer count as gone, and so do those replaced earlier whose shards are
-// not rebuilt yet.
+// not rebuilt yet. A blob that is lost anyway does not count.
 func (m *Service) checkReplaceable(ctx context.Context, name, id string) error {
 	losses, err := m.Store.Losses(ctx, id, func(other string) bool { return !m.Peers.HasItsShards(other) })
 	if err != nil {
 		return fmt.Errorf("admit node %s: %w", name, err)
 	}
-	if losses.Blobs > 0 {
+	needed := losses.Blobs
+	lacking := m.Peers.LackingDisks()
+	delete(lacking, id)                                               // Its successor takes its disks over.
+	if !slices.Contains(slices.Collect(maps.Values(lacking)), true) { // Otherwise lost shards may return.
+		needed -= losses.AlreadyLost
+	}
+	if needed > 0 {
 		return fmt.Errorf("admit node %s: the former node of that name has data without which %d blobs can't be read: "+
 			"check that its disk is mounted and start it with its data; or wait until the other nodes are back and 'atoll status' shows no degraded blobs; "+
-			"or run 'atoll node remove %s --force', which gives up the shards that are not on this node's disks", name, losses.Blobs, name)
+			"or run 'atoll node remove %s --force', which gives up the shards that are not on this node's disks", name, needed, name)
 	}
 	return nil
 }

@@ -7,11 +7,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/peers"
 )
 
 // copyOf returns a member, not started, on a copy of the folder of one that is stopped meanwhile.
@@ -87,7 +89,9 @@ func resetTo(t *testing.T, m, copied *Member) {
 }
 
 // awaitKnown waits until a member has surely heard of another's present start, which it asks for as often as for heartbeats.
+// A status asks at once, and so proves nothing about that. It is for virtual time.
 func awaitKnown(c *Cluster, by, other *Member) {
+	defer time.Sleep(peers.HealthyFor)
 	c.Eventually(FormTimeout, by.Config.Name+" knows of the start of "+other.Config.Name, func() error {
 		status, err := by.Status()
 		if err != nil {

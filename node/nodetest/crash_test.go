@@ -62,6 +62,7 @@ type crashOperation struct {
 func crashOperations() []crashOperation {
 	return []crashOperation{
 		{name: "push", prepare: func(*crashTrial) {}, do: (*crashTrial).push, diskStep: "rename"},
+		{name: "push of copies", prepare: func(*crashTrial) {}, do: (*crashTrial).pushCopies, diskStep: "rename"},
 		{name: "repair", prepare: (*crashTrial).harm, do: (*crashTrial).mend, diskStep: "rename"},
 		{name: "drain", prepare: func(x *crashTrial) { x.pushAnother(2) }, do: (*crashTrial).drain, diskStep: "rename"},
 		{name: "collect", prepare: func(x *crashTrial) { x.pushAnother(1) }, do: (*crashTrial).collect, deletes: true, diskStep: "remove shard"},

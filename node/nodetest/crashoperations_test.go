@@ -14,6 +14,8 @@ import (
 const (
 	// crashLayer is the size of an image's layer: two stripes of three data shards.
 	crashLayer = 900 << 10
+	// crashCopiedLayer is the size of one that is stored as whole copies.
+	crashCopiedLayer = 300 << 10
 	// crashHarmed is how many shards of one node are harmed.
 	crashHarmed = 3
 )
@@ -25,8 +27,13 @@ func (x *crashTrial) nextImage() {
 }
 
 // push pushes the trial's image through the subject.
-func (x *crashTrial) push() error {
-	if _, err := x.PushImage(x.image, x.image, [][]byte{Bytes(x.seed, crashLayer)}, x.subject.Member); err != nil {
+func (x *crashTrial) push() error { return x.pushLayer(crashLayer) }
+
+// pushCopies is push for a small layer.
+func (x *crashTrial) pushCopies() error { return x.pushLayer(crashCopiedLayer) }
+
+func (x *crashTrial) pushLayer(bytes int) error {
+	if _, err := x.PushImage(x.image, x.image, [][]byte{Bytes(x.seed, bytes)}, x.subject.Member); err != nil {
 		return err
 	}
 	if !slices.Contains(x.images, x.image) {

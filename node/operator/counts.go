@@ -45,7 +45,26 @@ func CountBlobs(ctx context.Context, store *metadata.Store, peers *peers.Watcher
 	if err != nil {
 		return BlobCounts{}, fmt.Errorf("count blobs: %w", err)
 	}
-	return BlobCounts{Whole: counts.Whole, Degraded: counts.Degraded, Lost: counts.OutOfReach + counts.Gone, OutOfReach: counts.OutOfReach}, nil
+	readable, err := StillRead(store, peers)
+	spared := min(uint64(len(readable)), counts.OutOfReach)
+	counts.Degraded, counts.OutOfReach = counts.Degraded+spared, counts.OutOfReach-spared
+	return BlobCounts{Whole: counts.Whole, Degraded: counts.Degraded, Lost: counts.OutOfReach + counts.Gone, OutOfReach: counts.OutOfReach}, err
+}
+
+// StillRead returns the blobs that are lost by the records, while clients read them from a disk that is out of service.
+func StillRead(store *metadata.Store, peers *peers.Watcher) (map[string]bool, error) {
+	if !peers.FailingDisksAreRead() {
+		return nil, nil
+	}
+	losses, err := store.AllLocalLosses()
+	readable := map[string]bool{}
+	for _, loss := range losses {
+		isBeyondDisks, _ := store.BreaksImages(loss.GetDigest()) // A damaged state ends the node.
+		if !isBeyondDisks && metadata.MayBeInShardFiles(loss) {
+			readable[loss.GetDigest()] = true
+		}
+	}
+	return readable, err
 }
 
 // pageWait is how long a page waits for a count. Most take much less.

@@ -102,18 +102,11 @@ func (s *Status) judgePlacement(in situation) {
 
 // judgeDisks adds the disks that have failed or are full. Slow ones are only noted, since everything works with them.
 func (s *Status) judgeDisks() {
-	remedy := "no blob lacks shards: mount it again or replace it"
-	if s.Blobs.Degraded+s.Blobs.Lost > 0 || s.Blobs.AgeMS < 0 || slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.diskInDoubt }) {
-		remedy = "it may have last copies, so keep it until no blob lacks shards: mount it again if you can"
-	}
 	for _, n := range s.Nodes {
 		for _, disk := range n.Disks {
-			if disk.Fault != "" {
-				s.worsen(HealthDegraded, seeFailedDisk, "disk %s of node %s is out of service: %s; %s, and it is used again as soon as it works",
-					disk.Folder, n.ID, disk.Fault, remedy)
-			}
+			s.judgeDisk(n, disk)
 		}
-		if n.isFull() && !n.lacksDisk() {
+		if n.isFull() && !slices.ContainsFunc(n.Disks, DiskStatus.isHindered) {
 			s.worsen(HealthDegraded, seeFullDisk, "node %s takes no new shards: its disk is full up to the reserve: add nodes or space, "+
 				"or delete images forever and run 'atoll cluster gc --skip-grace'", n.ID)
 		}

@@ -19,7 +19,6 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/addresses"
 	"github.com/atollregistry/atoll/gateway/proxies"
-	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/operator/access"
@@ -46,10 +45,6 @@ type Operations struct {
 	Ready func() error
 	// Upgrades tracks the cluster's level and upgrades to the next.
 	Upgrades *upgrade.Tracker
-	// Upstreams knows how other registries answer.
-	//
-	// Deprecated: it is not used. Upstreams report through Problems.
-	Upstreams *upstream.Upstreams
 	// Problems, if set, returns the lines that the node's capabilities add to the status.
 	Problems func(context.Context) (problems, notes []string, err error)
 	// Space applies retention, and knows usage.
@@ -90,16 +85,18 @@ type Operations struct {
 	Addresses func() ([]addresses.FloatingAddress, error)
 }
 
-// Status gathers what this node knows. It needs no quorum: operators need it most when
+// Status asks the other nodes, and gathers what this one knows then. It needs no quorum: operators need it most when
 // there is none.
-func (o *Operations) Status(ctx context.Context) (*Status, error) { return o.status(ctx, statusWait) }
+func (o *Operations) Status(ctx context.Context) (*Status, error) {
+	return o.status(ctx, statusWait, o.Peers.FindSilent(ctx)...)
+}
 
 // statusWait is how long a status waits for the count of blobs: some minutes are enough for tens of millions.
 const statusWait = 10 * time.Minute
 
-// status is Status with as much patience for counts that take long.
-func (o *Operations) status(ctx context.Context, patience time.Duration) (*Status, error) {
-	status := &Status{Cluster: o.Store.ClusterID(), Node: o.Self.Name, Nodes: o.nodeStatuses(), Standby: !o.Store.IsPrimary()}
+// status is Status with as much patience for counts that take long. The silent nodes have just failed to answer.
+func (o *Operations) status(ctx context.Context, patience time.Duration, silent ...string) (*Status, error) {
+	status := &Status{Cluster: o.Store.ClusterID(), Node: o.Self.Name, Nodes: o.nodeStatuses(silent...), Standby: !o.Store.IsPrimary()}
 	if o.Store.IsFrozen() {
 		status.Frozen = o.Store.LocalFreeze().GetReason()
 	}
@@ -114,7 +111,10 @@ func (o *Operations) status(ctx context.Context, patience time.Duration) (*Statu
 	}
 	status.Space = spaceOf(status.Nodes)
 	o.describeRoom(status)
-	in := situation{writes: o.Ready(), placement: o.Blobs.CheckPush(), staleTags: o.Store.AvailableReads(), downAfter: o.DownAfter}
+	in := situation{writes: o.Ready(), placement: o.Blobs.CheckPush(silent...), staleTags: o.Store.AvailableReads(), downAfter: o.DownAfter}
+	if v := votesOf(status.Nodes); len(silent) > 0 && v.present < v.needed() { // Raft has not noticed yet.
+		in.writes = cmp.Or(in.writes, ErrNoMajority)
+	}
 	in.unaudited = o.Trail.Audit != nil && o.Trail.Audit.Fault() != nil
 	in.auditsPulls = o.AuditPulls
 	in.onlyMaintenance = o.onlyMaintenance(status.Nodes)
@@ -170,11 +170,11 @@ func (o *Operations) status(ctx context.Context, patience time.Duration) (*Statu
 }
 
 // nodeStatuses describes the members, sorted by name, without what they hold.
-func (o *Operations) nodeStatuses() []NodeStatus {
+func (o *Operations) nodeStatuses(silent ...string) []NodeStatus {
 	raft, nodes := o.Replica.Status(), []NodeStatus{}
 	faults := o.Peers.Links().Faults
 	for _, member := range o.Peers.Members() {
-		n := o.nodeStatus(member, raft)
+		n := o.nodeStatus(member, raft, o.Peers.Reachable(member.Id) && !slices.Contains(silent, member.Id))
 		n.losesPackets = n.isSilent() && faults[member.Id].GetKind() == atoll.LinkFault_KIND_LOSES_LARGE_PACKETS
 		nodes = append(nodes, n)
 	}
@@ -197,8 +197,7 @@ func addLinks(nodes []NodeStatus, reports map[string]peers.Report) {
 	}
 }
 
-func (o *Operations) nodeStatus(member *atoll.Node, raft consensus.Status) NodeStatus {
-	reachable := o.Peers.Reachable(member.Id)
+func (o *Operations) nodeStatus(member *atoll.Node, raft consensus.Status, reachable bool) NodeStatus {
 	s := NodeStatus{
 		ID: member.Name, UUID: member.Id, Zone: member.Zone, Witness: member.Witness, LostWrites: api.OptionalTime(member.LostWritesUnixMs),
 		Cluster: member.ClusterAddress, Registry: member.RegistryUrl, Redirect: member.RedirectUrl, Operations: member.OperationsAddress,
@@ -234,7 +233,9 @@ func (o *Operations) nodeStatus(member *atoll.Node, raft consensus.Status) NodeS
 			s.Voter, s.suspended = false, s.Voter
 		}
 		for _, disk := range stats.Disks {
-			s.Disks = append(s.Disks, DiskStatus{Folder: disk.Folder, FreeBytes: disk.FreeBytes, CapacityBytes: disk.CapacityBytes, Fault: disk.Fault})
+			s.Disks = append(s.Disks, DiskStatus{
+				Folder: disk.Folder, State: peers.StateOf(disk), FreeBytes: disk.FreeBytes, CapacityBytes: disk.CapacityBytes, Fault: disk.Fault,
+			})
 		}
 	}
 	return s

@@ -180,10 +180,17 @@ func (s *Status) judgeConfig(configFault *ConfigFault) {
 	}
 }
 
-// AnnouncesProblems reports whether this node has the first name among the data nodes that it reaches. That needs no leader.
+// leaderAnnouncesLevel is the level from which on all nodes leave the problems to the leader.
+const leaderAnnouncesLevel = 8
+
+// AnnouncesProblems reports whether this node leads. Without a leader that answers, the first name among the data nodes stands in.
 func (o *Operations) AnnouncesProblems() bool {
-	comesFirst := func(n NodeStatus) bool { return n.ID < o.Self.Name && !n.Witness && !n.isSilent() }
-	return !slices.ContainsFunc(o.nodeStatuses(), comesFirst)
+	nodes := slices.DeleteFunc(o.nodeStatuses(), func(n NodeStatus) bool { return n.Witness || n.isSilent() })
+	turn := max(0, slices.IndexFunc(nodes, func(n NodeStatus) bool { return n.Leader }))
+	if o.Store.Level() < leaderAnnouncesLevel {
+		turn = 0
+	}
+	return len(nodes) > 0 && nodes[turn].ID == o.Self.Name
 }
 
 // CurrentProblems returns those of the status.

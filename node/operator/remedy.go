@@ -78,6 +78,9 @@ func (s *Status) reachRemedy() string {
 
 // placementRemedy says how new blobs find nodes again.
 func (s *Status) placementRemedy(in situation) string {
+	if _, isOfDisk := errors.AsType[blobstore.DiskState](in.placement); isOfDisk && s.diskRemedy() != "" {
+		return s.diskRemedy()
+	}
 	if errors.Is(in.placement, blobstore.ErrNoSpace) {
 		if filled := s.namesOf(func(n NodeStatus) bool { return n.filledByOthers }); len(filled) > 0 {
 			return fmt.Sprintf("delete files of other programs on %s, or enlarge the disks", listOf(filled, "and"))
@@ -100,6 +103,9 @@ func (s *Status) waitingRemedy(reason string) string {
 		return "'atoll cluster repair' shows the last error"
 	}
 	var steps []string
+	if remedy := s.diskRemedy(); remedy != "" {
+		steps = append(steps, remedy)
+	}
 	if down := s.namesOf(func(n NodeStatus) bool { return n.isSilent() && n.Shards > 0 }); len(down) > 0 {
 		steps = append(steps, "bring "+listOf(down, "and")+" back")
 	}

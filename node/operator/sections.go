@@ -9,6 +9,7 @@ const (
 	seeNodeAddress        = "docs/operations.md#addresses-change"
 	seeSettings           = "docs/operations.md#changing-settings"
 	seeOutage             = "docs/operations.md#during-an-outage"
+	seeDiskStates         = "docs/operations.md#why-a-disk-takes-nothing"
 	seeFullDisk           = "docs/operations.md#full-disks"
 	seeQuorum             = "docs/operations.md#most-voters-are-gone"
 	seeFailedDisk         = "docs/operations.md#one-of-several-disks-is-lost"

@@ -3,6 +3,7 @@ package operator
 import (
 	"time"
 
+	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/gateway/api/addresses"
 	"github.com/atollregistry/atoll/gateway/api/trends"
 )
@@ -209,7 +210,8 @@ type NodeStatus struct {
 
 // DiskStatus is one of a node's folders for shards.
 type DiskStatus struct {
-	Folder string `json:"folder"`
+	Folder string              `json:"folder"`
+	State  blobstore.DiskState `json:"state" doc:"sound, out of bytes, out of inodes, exhausted, read-only, not permitted, failed or hanging."`
 	// FreeBytes is the space for new shards, without the reserve.
 	FreeBytes     uint64 `json:"free_bytes"`
 	CapacityBytes uint64 `json:"capacity_bytes"`

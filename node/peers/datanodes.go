@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -38,7 +39,7 @@ func (p *Watcher) Nodes() []blobstore.NodeInfo {
 			setSpace(&info, blobstore.NodeInfo{
 				FreeBytes: known.stats.FreeBytes, CapacityBytes: known.stats.CapacityBytes,
 				ReturningBytes: known.stats.ReturningBytes, OverdrawnBytes: known.stats.OverdrawnBytes, WritingBytes: known.stats.WritingBytes,
-				DiskInDoubt: known.stats.DiskInDoubt, OnlyFirstDisk: known.stats.OnlyFirstDisk,
+				DiskInDoubt: known.stats.DiskInDoubt, OnlyFirstDisk: known.stats.OnlyFirstDisk, Obstacle: ObstacleOf(known.stats),
 			})
 			info.Stopping = known.stats.Closing
 			info.RoundTrip = known.roundTrip
@@ -61,12 +62,51 @@ func (p *Watcher) ownInfo() blobstore.NodeInfo {
 // setSpace sets what a node has measured. The capacity on record stays only if it has no working disk.
 func setSpace(info *blobstore.NodeInfo, measured blobstore.NodeInfo) {
 	info.FreeBytes = measured.FreeBytes
+	info.Obstacle = measured.Obstacle
 	info.WritingBytes = measured.WritingBytes
 	info.DiskInDoubt = measured.DiskInDoubt
 	info.OnlyFirstDisk = measured.OnlyFirstDisk
 	info.ReturningBytes = measured.ReturningBytes
 	info.OverdrawnBytes = measured.OverdrawnBytes
 	info.CapacityBytes = cmp.Or(measured.CapacityBytes, info.CapacityBytes)
+}
+
+// StateOf returns the state of a disk. A node of 0.7.0 reports none.
+func StateOf(disk *atoll.DiskReport) blobstore.DiskState {
+	switch {
+	case disk.GetState() != "":
+		return blobstore.DiskState(disk.GetState())
+	case disk.GetFault() != "":
+		return layout.DiskFailed
+	case disk.GetFreeBytes() == 0:
+		return layout.DiskOutOfBytes
+	}
+	return layout.DiskSound
+}
+
+// ObstacleOf returns what keeps a node from taking shards, unless that is a lack of bytes.
+func ObstacleOf(stats *atoll.HeartbeatResponse) blobstore.DiskState {
+	if stats.GetFreeBytes() > 0 {
+		return ""
+	}
+	var states []blobstore.DiskState
+	for _, disk := range stats.GetDisks() {
+		states = append(states, StateOf(disk))
+	}
+	return layout.ObstacleOf(states)
+}
+
+// FailingDisksAreRead reports whether a disk fails, and all that do still return their shards.
+func (p *Watcher) FailingDisksAreRead() (areRead bool) {
+	for id, report := range p.Reports() {
+		for _, disk := range report.Stats.GetDisks() {
+			if disk.GetFault() != "" && (!StateOf(disk).CanBeRead() || !p.Reachable(id)) {
+				return false
+			}
+			areRead = areRead || disk.GetFault() != ""
+		}
+	}
+	return areRead
 }
 
 // HasItsShards reports whether a node answers, and can read the shards that the records count there.

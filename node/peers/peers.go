@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -132,6 +133,24 @@ func (p *Watcher) AskAll(ctx context.Context) {
 			asking.Go(func() { p.ask(ctx, member) })
 		}
 	}
+}
+
+// FindSilent asks the nodes that count as reachable now, and returns the ids of those that give no answer.
+func (p *Watcher) FindSilent(ctx context.Context) []string {
+	asked := time.Now()
+	members := slices.DeleteFunc(p.Members(), func(member *atoll.Node) bool { return member.Id == p.id || !p.Reachable(member.Id) })
+	var asking sync.WaitGroup
+	for _, member := range members {
+		asking.Go(func() { p.ask(ctx, member) })
+	}
+	asking.Wait()
+	var silent []string
+	for _, member := range members {
+		if _, age, _ := p.LastHeartbeat(member.Id); age > time.Since(asked) {
+			silent = append(silent, member.Id)
+		}
+	}
+	return silent
 }
 
 // begin claims the right to ask a node: one request at a time.

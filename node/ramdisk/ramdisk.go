@@ -24,7 +24,7 @@ func Use() {
 		return
 	}
 	var fs syscall.Statfs_t
-	if syscall.Statfs(dir, &fs) == nil && fs.Bavail*uint64(fs.Bsize) >= room {
+	if syscall.Statfs(dir, &fs) == nil && fs.Bavail*uint64(fs.Frsize) >= room {
 		_ = os.Setenv("TMPDIR", dir) // Without it the files are on the disk, as ever.
 	}
 }

@@ -116,7 +116,7 @@ func Path(id layout.ShardID) string {
 func Files(t testing.TB, dir string) (shards, unfinished []string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
+		if err != nil || entry.IsDir() || path == filepath.Join(dir, Unfinished, "probe") {
 			return err
 		}
 		if filepath.Dir(path) == filepath.Join(dir, Unfinished) {

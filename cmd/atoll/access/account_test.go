@@ -15,13 +15,13 @@ import (
 
 func TestReadPassword(t *testing.T) {
 	for text, want := range map[string]node.Secret{
-		"secret": "secret", "secret\n": "secret", "secret\r\n": "secret", " spaces \n": " spaces ", "two\nlines\n": "two\nlines",
+		"secret": "secret", "secret\n": "secret", "secret\r\n": "secret", " two words \n": "two words",
 	} {
 		if got, err := readPassword(strings.NewReader(text), true); err != nil || got != want {
 			t.Errorf("%q is %q (%v)", text, string(got), err)
 		}
 	}
-	for _, text := range []string{"", "\n"} {
+	for _, text := range []string{"", "\n", "two\nlines\n"} {
 		if got, err := readPassword(strings.NewReader(text), true); err == nil {
 			t.Errorf("%q is the password %q", text, string(got))
 		}

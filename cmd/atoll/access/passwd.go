@@ -56,11 +56,11 @@ func pipedPasswords(cmd *cobra.Command) (current, next string, err error) {
 		return "", "", fmt.Errorf("read passwords: %w", err)
 	}
 	text, err := textfile.Decode(content)
-	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
+	lines := strings.Split(textfile.Trim(text), "\n")
 	if err != nil || len(lines) != 2 {
 		return "", "", errors.New("standard input must have two lines: the current password and the new one")
 	}
-	return lines[0], lines[1], nil
+	return textfile.Trim(lines[0]), textfile.Trim(lines[1]), nil
 }
 
 func typedPasswords(cmd *cobra.Command) (current, next string, err error) {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -94,7 +93,7 @@ func newUserPasswordCommand() *cobra.Command {
 // maxPasswordInput bounds what is read. The node checks the password's length.
 const maxPasswordInput = 4 << 10
 
-// readPassword reads a password without the line break that echo adds. Without wanted it is empty, and the node makes one.
+// readPassword reads a password. Without wanted it is empty, and the node makes one.
 func readPassword(from io.Reader, wanted bool) (node.Secret, error) {
 	if !wanted {
 		return "", nil
@@ -103,15 +102,8 @@ func readPassword(from io.Reader, wanted bool) (node.Secret, error) {
 	if err != nil {
 		return "", fmt.Errorf("read the password: %w", err)
 	}
-	text, err := textfile.Decode(content)
-	if err != nil {
-		return "", fmt.Errorf("read the password: %w", err)
-	}
-	password := strings.TrimSuffix(text, "\n")
-	if password == "" {
-		return "", errors.New("no password on standard input")
-	}
-	return node.Secret(password), nil
+	password, err := textfile.Secret("standard input", content)
+	return node.Secret(password), err
 }
 
 // pipedPassword reads a password from standard input, and warns of what pasting may have left around it.

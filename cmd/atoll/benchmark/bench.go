@@ -212,11 +212,11 @@ func benchPassword(path string) (string, error) {
 	if path == "" {
 		return "", nil
 	}
-	text, err := textfile.ReadText(path)
+	password, err := textfile.ReadSecret(path)
 	if err != nil {
 		return "", fmt.Errorf("read password: %w", err)
 	}
-	return strings.TrimRight(text, "\n"), nil
+	return password, nil
 }
 
 // measure runs the workload, prints the result, and fails if too many operations failed.

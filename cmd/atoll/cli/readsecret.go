@@ -10,13 +10,13 @@ import (
 	"github.com/atollregistry/atoll/metadata/yamltext"
 )
 
-// ReadSecret reads the file of a flag with one of textfile's readers, and warns of what pasting may have left around the secret.
+// ReadSecret reads the file of a flag, and warns of what pasting may have left around the secret.
 // It returns nothing for a flag without a file.
-func ReadSecret(cmd *cobra.Command, flag, path string, read func(path string) (string, error)) (string, error) {
+func ReadSecret(cmd *cobra.Command, flag, path string) (string, error) {
 	if path == "" {
 		return "", nil
 	}
-	secret, err := read(path)
+	secret, err := textfile.ReadSecret(path)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", flag, err)
 	}

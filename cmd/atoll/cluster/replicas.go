@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"go.yaml.in/yaml/v3"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/metadata/yamltext"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
@@ -67,7 +67,10 @@ func readPodAddresses(file string) ([]string, error) {
 		return nil, err
 	}
 	var settings struct{ Join []string }
-	err = yaml.Unmarshal(text, &settings)
+	root, err := yamltext.Document(string(text))
+	if root != nil {
+		err = root.Decode(&settings)
+	}
 	return settings.Join, err
 }
 

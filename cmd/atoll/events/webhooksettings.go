@@ -84,7 +84,7 @@ func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
 	if f.Headers, err = webhooks.ParseHeaders(f.headers); err != nil {
 		return err
 	}
-	if f.Secret, err = cli.ReadSecret(cmd, "--secret-file", f.secretFile, readSecret); err != nil {
+	if f.Secret, err = cli.ReadSecret(cmd, "--secret-file", f.secretFile); err != nil {
 		return err
 	}
 	if f.caFile != "" {
@@ -93,13 +93,4 @@ func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
 		}
 	}
 	return nil
-}
-
-func readSecret(name string) (string, error) {
-	text, err := textfile.ReadText(name)
-	secret := strings.TrimSpace(text)
-	if err == nil && (secret == "" || strings.Contains(secret, "\n")) {
-		err = textfile.Explain(text, fmt.Errorf("%s must have the secret on one line, and nothing else", name))
-	}
-	return secret, err
 }

@@ -119,7 +119,7 @@ func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
 	if cmd.Flags().Changed("default") {
 		f.Default = &f.isDefault
 	}
-	if f.Password, err = cli.ReadSecret(cmd, "--password-file", f.passwordFile, readPassword); err != nil {
+	if f.Password, err = cli.ReadSecret(cmd, "--password-file", f.passwordFile); err != nil {
 		return err
 	}
 	if f.caFile != "" {
@@ -128,14 +128,4 @@ func (f *settingFlags) complete(cmd *cobra.Command, _ []string) (err error) {
 		}
 	}
 	return nil
-}
-
-func readPassword(name string) (string, error) {
-	text, err := textfile.ReadText(name)
-	password := strings.TrimSpace(text)
-	isJSON := strings.HasPrefix(password, "{") // Google's keys have several lines.
-	if err == nil && (password == "" || strings.Contains(password, "\n") && !isJSON) {
-		err = textfile.Explain(text, fmt.Errorf("%s must have the password on one line, and nothing else", name))
-	}
-	return password, err
 }

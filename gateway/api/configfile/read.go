@@ -14,10 +14,20 @@ import (
 	"github.com/atollregistry/atoll/metadata/yamltext"
 )
 
+// TooManyEntries is the mistake of the file with which the files pass yamltext.MaxEntries.
+var TooManyEntries = yamltext.ErrTooManyEntries.Error() + ": leave out files that are no configuration, or apply them in parts, without --prune"
+
 // Read reads files as one, as far as they can be read. Input.Mistakes has what is wrong with their form. No mistake quotes a secret.
 func Read(sources ...ConfigSource) *Input {
 	in := &Input{places: map[string]Place{}, damaged: map[string]bool{}, ruleLines: map[string]map[int]int{}}
+	entries := 0
 	for _, source := range sources {
+		text, _ := textfile.Decode([]byte(source.Text)) // The reader reports the error.
+		if entries += yamltext.CountEntries(text); entries > yamltext.MaxEntries {
+			in.Unparsed = true
+			in.mistakes = append(in.mistakes, Mistake{Place{source.Name, 0}, TooManyEntries})
+			break
+		}
 		(&reader{Input: in, source: source}).file()
 	}
 	return in

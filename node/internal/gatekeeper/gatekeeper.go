@@ -55,7 +55,9 @@ type Config struct {
 	Hurry func(repository, digest string)
 	// FlushPulls puts the pulls on record that the nodes have gathered.
 	FlushPulls func(context.Context) error
-	Log        zerolog.Logger
+	// OnPanic, if set, is told of a panic in a verdict, which then ends only that.
+	OnPanic func(*loop.Panic)
+	Log     zerolog.Logger
 }
 
 // Keeper judges manifests. It is safe for concurrent use.
@@ -75,7 +77,7 @@ func New(cfg Config) *Keeper {
 	k := &Keeper{
 		Config: cfg, metrics: newMetrics(),
 		pending: loop.Flights[verdictKey, *gate.Verdict]{
-			Background: loop.NewBackground(), Timeout: judgeTimeout, Name: "verdicts", Max: maxPending, Busy: func() error { return errBusy },
+			Background: loop.NewBackground(cfg.OnPanic), Timeout: judgeTimeout, Name: "verdicts", Max: maxPending, Busy: func() error { return errBusy },
 		},
 		verifying: share.NewPool("verifications for gates", maxVerifying), reading: share.NewPool("reads for gates", maxVerifying),
 	}

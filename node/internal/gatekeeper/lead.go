@@ -149,6 +149,7 @@ func (w *worker) tryAll(ctx context.Context, subjects []subject) {
 	}
 	for _, queue := range byRepository {
 		group.Go(func() error {
+			defer loop.Contain(ctx)
 			for _, s := range queue {
 				w.try(ctx, s)
 			}

@@ -52,6 +52,7 @@ func (b *bucket) lock(ctx context.Context) (Lock, error) {
 	ctx, l.stop = context.WithCancel(ctx)
 	go func() { // Release waits for it.
 		defer close(l.stopped)
+		defer loop.Contain(ctx)
 		for loop.Sleep(ctx, leaseRenewal) == nil && l.Check() == nil {
 			_ = l.renew(ctx) // Check tells once it matters.
 		}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -86,6 +87,14 @@ func (r *Refiller) judge(ctx context.Context, digest string, depth depth, isLast
 		_ = r.Store.NoteUnreadable(ctx, digest, !readable) // It fails below its level. The next read tries again.
 	}
 	return readable
+}
+
+// CheckRead fails as the pull of a stored blob would, as far as the beginning of each extent shows that.
+func (r *Refiller) CheckRead(ctx context.Context, digest string) error {
+	if err := r.probe(ctx, digest, firstStripes); !metadata.IsAbsent(err) { // A cache fetches what it lacks.
+		return err
+	}
+	return nil
 }
 
 // probe reads a blob.

@@ -23,7 +23,7 @@ import (
 // The names of the sources are stored, and are part of the API.
 const (
 	Caches     = "caches"
-	ShardFiles = "shard files"
+	ShardFiles = metadata.SourceShardFiles
 	Backups    = "backups"
 	Primary    = "primary"
 	Standbys   = "standbys"
@@ -101,7 +101,7 @@ func (r *Refiller) attempt(ctx context.Context, digest string, sources []Source)
 				result.awaitsOthers = true
 				failure := "asked, but nothing has arrived"
 				if err := r.Blobs.CheckPush(); err != nil {
-					failure = fmt.Sprintf("it may have a copy, but %s: %v", notStored, err)
+					failure = fmt.Sprintf("it may have a copy, but %s: %v", metadata.NotStored, err)
 				}
 				note(source, "", failure)
 			}

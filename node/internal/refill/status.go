@@ -11,6 +11,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -20,17 +21,14 @@ const (
 	maxNamed    = 5
 )
 
-// notStored is part of the failure of a source that is not to blame.
-const notStored = "that can't be stored"
-
 func wasNotStored(source *proto.TriedSource) bool {
-	return strings.Contains(source.GetFailure(), notStored)
+	return strings.Contains(source.GetFailure(), metadata.NotStored)
 }
 
 // describeObstacle names the first source that may well have a blob, but stands still or can't be stored from; empty if there is none.
 func describeObstacle(loss *proto.Loss) string {
 	for _, line := range metadata.DescribeTried(loss.GetTried()) {
-		if strings.Contains(line, notStored) || strings.Contains(line, flow.ErrStandstill.Error()) {
+		if strings.Contains(line, metadata.NotStored) || strings.Contains(line, flow.ErrStandstill.Error()) {
 			return "the refill waits at " + line
 		}
 	}
@@ -49,11 +47,15 @@ func (r *Refiller) Problems(context.Context) (problems, notes []string, err erro
 }
 
 func (r *Refiller) lostLayers() ([]string, error) {
-	losses, err := r.Store.LocalLosses("", maxExamined)
+	readable, err := operator.StillRead(r.Store, r.Peers)
+	if err != nil {
+		return nil, err
+	}
+	losses, err := r.Store.LocalLosses("", maxExamined+len(readable))
 	var names, tried []string
 	var obstacle string
 	for i := 0; i < len(losses) && err == nil; i++ {
-		if !r.Store.IsLost(losses[i].GetDigest()) {
+		if readable[losses[i].GetDigest()] || !r.Store.IsLost(losses[i].GetDigest()) {
 			continue
 		}
 		var more []string

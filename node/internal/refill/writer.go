@@ -14,6 +14,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/push"
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/verify"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -50,9 +51,14 @@ func (w *writer) store(ctx context.Context, source string, blob *proto.Blob, con
 	if _, err := buffered.Peek(1); err != nil { // Most sources fail at once, before any node has to open a file.
 		return err
 	}
+	release, err := w.Blobs.Book(blob.GetSize())
+	if err != nil {
+		return fmt.Errorf("it has a copy, but %s: %w", metadata.NotStored, err)
+	}
+	defer release()
 	receiver := push.NewReceiver(w.Store.AsRefill(source), unaskedBlobs{w.Blobs}, w.turns, &w.buffers, w.Log)
 	if err := receiver.StoreBlob(ctx, uploadRepository, blob.GetDigest(), buffered); err != nil {
-		return cmp.Or(checked.failure, fmt.Errorf("it has a copy, but %s: %w", notStored, err))
+		return cmp.Or(checked.failure, fmt.Errorf("it has a copy, but %s: %w", metadata.NotStored, err))
 	}
 	w.Log.Info().Str("blob", blob.GetDigest()).Str("source", source).Msg("a lost blob was stored again")
 	return w.Store.CatchUp(ctx)

@@ -9,18 +9,14 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
-
-	"github.com/atollregistry/atoll/blobstore/disk"
 )
 
 // descriptorMemory is how long a lack of file descriptors is reported. It comes and goes, and nobody can connect to ask meanwhile.
 const descriptorMemory = time.Minute
 
-// Files notices that the node can't open or create files.
+// Files notices that the node can't open files.
 type Files struct {
-	// Dirs are the data folders.
-	Dirs []string
-	Log  zerolog.Logger
+	Log zerolog.Logger
 
 	// lackedDescriptors is when a Check last got no file descriptor.
 	lackedDescriptors time.Time
@@ -43,14 +39,9 @@ func (f *Files) Check() {
 		problems = append(problems, "the node ran out of file descriptors in the last minute: "+
 			"raise its limit of open files (LimitNOFILE, ulimit -n) or that of the machine (fs.file-max)")
 	}
-	for _, dir := range f.Dirs {
-		if err := disk.CheckInodes(dir); err != nil {
-			problems = append(problems, err.Error())
-		}
-	}
 	for _, problem := range problems {
 		if !slices.Contains(f.Problems(), problem) {
-			f.Log.Error().Str("error", problem).Msg("cannot open or create files")
+			f.Log.Error().Str("error", problem).Msg("cannot open files")
 		}
 	}
 	f.problems.Store(problems)

@@ -1,5 +1,5 @@
 // Package shortage keeps a node running when its machine runs out of disk space (space.go), and notices when it runs out of file
-// descriptors or inodes (files.go).
+// descriptors (files.go).
 package shortage
 
 import (
@@ -118,7 +118,7 @@ func (s *Space) allocateBeyond(path string, bytes int64) error {
 		return err
 	}
 	start := max(0, info.Size()-sparseBytes)
-	if err := allocate(file, start, info.Size()+bytes-start); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+	if err := linux.Allocate(file, start, info.Size()+bytes-start); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 		return err
 	}
 	if s.allocated == nil {

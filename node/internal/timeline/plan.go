@@ -9,6 +9,7 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/peers"
 	"github.com/atollregistry/atoll/proto"
@@ -138,6 +139,8 @@ func (m member) diskFaults() (full, failed []string) {
 		switch {
 		case disk.Fault != "":
 			failed = append(failed, disk.Folder+": "+disk.Fault)
+		case layout.DiskState(disk.State).IsObstacle():
+			failed = append(failed, disk.Folder+": it "+layout.DiskState(disk.State).Error())
 		case !m.Witness && (disk.FreeBytes == 0 || m.stats.FreeBytes == 0):
 			full = append(full, "shards in "+disk.Folder)
 		}

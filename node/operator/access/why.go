@@ -40,6 +40,8 @@ type WhyAnswer struct {
 	Allowed bool     `json:"allowed"`
 	Reason  string   `json:"reason,omitempty" doc:"What refuses it first, and what to do."`
 	Notes   []string `json:"notes,omitempty"`
+	// digest is that of the manifest which a pull would get.
+	digest string
 }
 
 func (o *Access) why(ctx context.Context, a *api.API, question WhyQuestion) (*WhyAnswer, error) {
@@ -67,19 +69,53 @@ func (o *Access) why(ctx context.Context, a *api.API, question WhyQuestion) (*Wh
 	if question.Push {
 		method = http.MethodPut
 	}
-	request, err := http.NewRequestWithContext(ctx, method, inprocess.URL+"/v2/"+image.Repository+"/manifests/"+target, nil)
-	if err != nil {
+	if err := o.try(ctx, who, method, image.Repository, target, answer); err != nil {
 		return nil, err
+	}
+	if answer.Allowed && !question.Push {
+		if err := o.tryParts(ctx, who, image.Repository, answer); err != nil {
+			return nil, err
+		}
+	}
+	return answer, o.noteWhoseName(ctx, a, image.Repository, answer)
+}
+
+// try has the registry answer a trial of a request for a manifest.
+func (o *Access) try(ctx context.Context, who login.Identity, method, repository, target string, answer *WhyAnswer) error {
+	request, err := http.NewRequestWithContext(ctx, method, inprocess.URL+"/v2/"+repository+"/manifests/"+target, nil)
+	if err != nil {
+		return err
 	}
 	response, err := inprocess.Transport{Handler: o.Gateway, Who: who, Trial: true}.RoundTrip(request)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer response.Body.Close()
-	if err := answer.read(response); err != nil {
-		return nil, err
+	return answer.read(response)
+}
+
+// tryParts goes on as clients do with an index: it tries each part by its digest, until one is refused. It fetches none from an upstream,
+// since that would use up the upstream's quota.
+func (o *Access) tryParts(ctx context.Context, who login.Identity, repository string, answer *WhyAnswer) error {
+	parts, err := o.Store.PartsOf(ctx, repository, answer.digest, metadata.MaxRulingParts)
+	if metadata.IsAbsent(err) { // A frozen cache passes images on without keeping them.
+		return nil
 	}
-	return answer, o.noteWhoseName(ctx, a, image.Repository, answer)
+	for i := 0; i < len(parts) && err == nil && answer.Allowed; i++ {
+		if _, absent := o.Store.Manifest(ctx, repository, parts[i]); metadata.IsAbsent(absent) && !o.isBanned(parts[i]) {
+			continue
+		}
+		var part WhyAnswer
+		if err = o.try(ctx, who, http.MethodGet, repository, parts[i], &part); err == nil && !part.Allowed {
+			answer.Allowed = false
+			answer.Reason = fmt.Sprintf("the index is served, but not its part %s: %s", parts[i], part.Reason)
+		}
+	}
+	return err
+}
+
+func (o *Access) isBanned(digest string) bool {
+	return slices.ContainsFunc(o.Store.LocalRulings().All(), func(r *atoll.Ruling) bool { return r.GetBan() && r.GetDigest() == digest })
 }
 
 // noteWhoseName tells those who may pull a name whether the cluster or an upstream has it.
@@ -151,6 +187,7 @@ func (w *WhyAnswer) read(response *http.Response) error {
 		text, _ := strconv.Unquote(strings.TrimPrefix(warning, "299 - ")) // The gateway has quoted it.
 		w.Notes = append(w.Notes, text)
 	}
+	w.digest = response.Header.Get("Docker-Content-Digest")
 	if w.Allowed = response.StatusCode == http.StatusNoContent; w.Allowed {
 		return nil
 	}

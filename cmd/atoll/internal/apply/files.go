@@ -45,12 +45,15 @@ func readAll(stdin io.Reader, paths []string) (files []configfile.ConfigSource, 
 		}
 		names = append(names, found...)
 	}
-	size := 0
+	size, entries := 0, 0
 	var faults []error
 	for _, name := range names {
 		file, err := read(stdin, name)
 		if size += len(file.Text); size > configfile.MaxBytes {
 			return nil, errTooLarge
+		}
+		if entries += yamltext.CountEntries(file.Text); entries > yamltext.MaxEntries {
+			return nil, fmt.Errorf("%s: %s", file.Name, configfile.TooManyEntries)
 		}
 		files, faults = append(files, file), append(faults, err)
 	}
@@ -108,9 +111,10 @@ func read(stdin io.Reader, name string) (file configfile.ConfigSource, err error
 	if err != nil {
 		return file, fmt.Errorf("%s: %w", file.Name, err)
 	}
-	for i, line := range strings.Split(file.Text, "\n") { // JSON would replace such bytes without a word.
-		if !utf8.ValidString(line) {
-			return file, fmt.Errorf("%s:%d: this line is not UTF-8: save the file as UTF-8", file.Name, i+1)
+	number := 0
+	for line := range strings.Lines(file.Text) { // JSON would replace such bytes without a word.
+		if number++; !utf8.ValidString(line) {
+			return file, fmt.Errorf("%s:%d: this line is not UTF-8: save the file as UTF-8", file.Name, number)
 		}
 	}
 	return file, nil
@@ -138,7 +142,7 @@ func lookUp(folder, reference string) (value string, err error) {
 		}
 		value, err = textfile.ReadText(name)
 	}
-	switch value = strings.TrimRight(value, "\r\n"); {
+	switch value = textfile.Trim(value); {
 	case err != nil:
 		return "", err
 	case value == "":

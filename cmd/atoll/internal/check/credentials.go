@@ -51,7 +51,7 @@ func (o *options) findCredentials(cmd *cobra.Command, c *check) (err error) {
 		return errors.New("--user and --password-file belong together: give both, or neither")
 	case o.user != "":
 		c.login.user = o.user
-		if c.login.password, err = cli.ReadSecret(cmd, "--password-file", o.passwordFile, textfile.ReadSecret); err != nil {
+		if c.login.password, err = cli.ReadSecret(cmd, "--password-file", o.passwordFile); err != nil {
 			return err
 		}
 	case o.anonymous:

@@ -25,7 +25,7 @@ type Login struct{ User, Password, CA string }
 
 // ReadLoginFiles reads the files of the flags --password-file and --ca, each of which may be missing.
 func ReadLoginFiles(cmd *cobra.Command, passwordFile, caFile string) (password, ca string, err error) {
-	if password, err = cli.ReadSecret(cmd, "--password-file", passwordFile, textfile.ReadSecret); err != nil {
+	if password, err = cli.ReadSecret(cmd, "--password-file", passwordFile); err != nil {
 		return "", "", err
 	}
 	if caFile != "" {
