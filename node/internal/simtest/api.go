@@ -132,10 +132,11 @@ func (w *world) calmDump(at *machine) *dump {
 	return &dump{made.Text, stirs}
 }
 
-// These match the lines of a dump that a standby has for itself, and those that a restore pauses.
+// These match the lines of a dump that a standby has for itself, and those that a restore pauses. A webhook's URL is a secret, which a
+// backup in the clear leaves out, and which a standby keeps if the restored primary lacks it.
 var (
-	ownSettings = regexp.MustCompile(`(?m)^(settings:.*|  redundancy: .*|)\n`)
-	pauses      = regexp.MustCompile(`(?m)^(settings:.*|  retention.paused: .*|    paused: true|)\n`)
+	ownSettings = regexp.MustCompile(`(?m)^(settings:.*|  redundancy: .*|    url: .*\(hidden\)|)\n`)
+	pauses      = regexp.MustCompile(`(?m)^(settings:.*|  retention.paused: .*|    paused: true|    url: .*\(hidden\)|)\n`)
 )
 
 // compareCopy says how the dump of a standby or of a restored site differs from the original, apart from some lines.

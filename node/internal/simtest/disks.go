@@ -106,6 +106,7 @@ func (s *step) startWithoutDisk() {
 	if err != nil || !m.isFree() || m.site.isDamagedBeside(m) || !m.hasJoined() {
 		return
 	}
+	m.site.noteDamage(m) // What it stores meanwhile goes with the mount point.
 	s.outage([]*machine{m}, func(m *machine) func() {
 		m.stop()
 		mounted := m.volumes[0]
@@ -116,6 +117,7 @@ func (s *step) startWithoutDisk() {
 		return func() {
 			m.unplug()
 			s.await(endTimeout, func() bool { return p.ended })
+			m.site.noteDamage(m)
 			s.must(os.RemoveAll(m.config.Home()))
 			s.must(mounted.moveTo(m.mountPoint(0)))
 		}

@@ -14,6 +14,7 @@ import (
 var transferKinds = []kind{
 	{name: "push", weight: 8, take: (*step).push},
 	{name: "pull", weight: 9, take: (*step).pull},
+	{name: "ask why, and pull", weight: 2, take: (*step).askWhy},
 	{name: "crowd of pulls", weight: 2, take: (*step).pullInCrowd},
 	{name: "copy", weight: 1, take: (*step).copyImage, routes: []string{copies.CopyImage.ID}},
 	{name: "abandon a push", weight: 1, take: (*step).abandonPush},

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -40,6 +41,8 @@ type machine struct {
 	// troubles counts its faults that have not ended.
 	troubles    int
 	hasHadFault bool
+	// refusals has the present refusal of each disk. The node's goroutines read it out of turn.
+	refusals [maxDisks]atomic.Pointer[refusal]
 	// floods counts the faults that fill its disks, and flooded is when the last one has ended.
 	floods  int
 	flooded time.Time

@@ -65,6 +65,7 @@ var mirrorKinds = []kind{
 		} else {
 			added.To = s.hubURL()
 			added.Repositories = []string{"blue/**"}
+			added.PublishPrivate = new(true)
 		}
 		return api.WithBody(added)
 	}),

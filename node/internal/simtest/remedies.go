@@ -37,6 +37,7 @@ var tornAdvice = regexp.MustCompile(`'atoll image restore \S+@sha256:\w+`)
 
 var remedies = []remedy{
 	{regexp.MustCompile(`'atoll node remove (m\d+)'`), (*step).remove},
+	{regexp.MustCompile(`waits to join: .*'atoll node remove (m\d+) --force'`), (*step).giveUpNamesake},
 	{regexp.MustCompile(`'atoll cluster refill`), (*step).refill},
 	{regexp.MustCompile(`'atoll node rescue' with the configuration of (m\d+)`), (*step).rescueNode},
 	{regexp.MustCompile(`'atoll node drain (m\d+) --cancel'`), (*step).cancelDrain},
@@ -87,6 +88,15 @@ func (s *step) followAdvice(at *site) {
 			s.tell("%s says %q: %s", asked.name, match[0], told(err))
 		}
 	}
+}
+
+// giveUpNamesake removes the former node of a machine that waits to join. That is only needed after more damage than a site survives.
+func (s *step) giveUpNamesake(m *machine) error {
+	if !s.closing || !m.site.overwhelmed {
+		return errAvoided
+	}
+	other := s.dice.oneOf(those(m.site.machines, func(other *machine) bool { return other != m })...)
+	return s.request(bySocket(other), operator.RemoveNodeOp, operator.RemoveNodeInput{Node: m.name, Force: true})()
 }
 
 // refill has a node try all sources, and shows it the disks of the removed machines.

@@ -13,6 +13,7 @@ import (
 var stallKinds = []kind{
 	{name: "a disk stalls", weight: 3, take: func(s *step) { s.stallDisks(false, 1) }},
 	{name: "a disk of each node stalls", weight: 1, take: func(s *step) { s.stallDisks(true, 1) }},
+	{name: "a disk refuses shards", weight: 4, take: (*step).refuseAtDisks},
 	stopOfAnyNode,
 	{name: "all disks stall", weight: 1, take: func(s *step) { s.stallDisks(true, maxDisks) }},
 }
@@ -40,6 +41,7 @@ type stalls [maxDisks]atomic.Pointer[stall]
 
 // watchDisks has the calls of a node wait for its stalls.
 func (m *machine) watchDisks(cfg *blobstore.Config) {
+	cfg.ChangeCalls = m.refuseWrites
 	second := m.mountPoint(1)
 	stallAt := func(path string) *stall {
 		if strings.HasPrefix(path, second) {
