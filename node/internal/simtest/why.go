@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"errors"
 	"net/http"
 	"time"
 
@@ -31,7 +32,7 @@ func (s *step) askWhy() {
 		}
 		err = s.clientOf(asking.at, wanted.scope, asking.login).pullWithParts(wanted.name)
 		isCalm := s.faults == 0 && s.lastFault.Before(began)
-		if !isCalm || answer.Allowed == (err == nil) {
+		if !isCalm || answer.Allowed == (err == nil) || errors.Is(err, errPartIsMissing) {
 			s.tell("%s %s: allowed is %t, and the pull: %s", question.Image, asking, answer.Allowed, told(err))
 			return
 		}
@@ -43,14 +44,20 @@ func (s *step) askWhy() {
 	}
 }
 
-// pullWithParts pulls an image as the clients of all its platforms do. Like why, it passes over those that an index has never had.
+// errPartIsMissing leaves why its choice: a missing platform breaks an image that is tagged or runs, and no other.
+var errPartIsMissing = errors.New("a platform is missing")
+
+// pullWithParts pulls an image as the clients of all its platforms do.
 func (c registryClient) pullWithParts(reference string) error {
 	served, _, err := c.getManifest(reference)
 	if err != nil {
 		return err
 	}
 	for _, part := range served.parts {
-		if err := c.pullWithParts(part.digest); err != nil && statusOf(err) != http.StatusNotFound {
+		switch err := c.pullWithParts(part.digest); {
+		case statusOf(err) == http.StatusNotFound:
+			return errPartIsMissing
+		case err != nil:
 			return err
 		}
 	}
