@@ -31,7 +31,7 @@ type extentPlan struct {
 	layout *proto.Layout
 	// patient writers wait for every holder that makes progress, since nobody waits for them.
 	patient bool
-	// unasked extents are no client's, and leave the nodes' headroom.
+	// unasked extents are no client's, and leave the nodes' margins.
 	unasked bool
 	// avoid are nodes that have just failed, and full those without room for the extent.
 	avoid, full []string

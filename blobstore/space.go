@@ -94,7 +94,7 @@ func (s *Store) PushableBeforeEviction() uint64 {
 	return layout.NewSurvey(s.rules(), s.nodes()).PushableBeforeEviction()
 }
 
-// Book sets space aside for a blob that no client has pushed, until release is called. Like a repair, it leaves the nodes' headroom and
+// Book sets space aside for a blob that no client has pushed, until release is called. Like a repair, it leaves the nodes' margins and
 // what repair was promised. Errors: those of CheckPush.
 func (s *Store) Book(bytes uint64) (release func(), err error) {
 	if err := s.CheckPush(); err != nil {
@@ -108,7 +108,7 @@ func (s *Store) Book(bytes uint64) (release func(), err error) {
 	release = func() { s.booked.Add(-int64(bytes)) }
 	if uint64(s.booked.Add(int64(bytes))) > layout.NewSurvey(s.rules(), nodes).Pushable() {
 		release()
-		return nil, fmt.Errorf("%d bytes don't fit beside the room that is kept for pushes: %w", bytes, ErrNoSpace)
+		return nil, fmt.Errorf("%d bytes don't fit beside the room that is kept for pushes, so add nodes or space: %w", bytes, ErrNoSpace)
 	}
 	return release, nil
 }
