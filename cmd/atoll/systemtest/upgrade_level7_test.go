@@ -16,7 +16,6 @@ func (c *releasedCluster) fillLevel7() {
 func (c *releasedCluster) checkLevel7() {
 	c.t.Helper()
 	c.wantShown(`"no_watch": true`, "upstream list --json")
-	c.wantShown(`"ttl": "1d"`, "upstream list --json")
 	c.wantShown(`"format": "chat"`, "webhook list --json")
 }
 
@@ -26,4 +25,5 @@ func (c *releasedCluster) checkUnsafeChoices() {
 	c.wantShown("atoll upstream change hub.example --public-only", "status")
 	c.wantShown("atoll mirror change west --publish-private=false", "status")
 	c.wantShown(`"ttl": "10s"`, "upstream list --json")
+	c.wantShown(`"ttl": "1d"`, "upstream list --json")
 }

@@ -75,7 +75,8 @@ func TestUpstreamsOfTheManual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	here := strings.NewReplacer("https://registry-1.docker.io", hub.URL, "registry.example.net", c.host(""))
+	// Unlike Docker Hub, this one has no public images, so its repositories must be named.
+	here := strings.NewReplacer("https://registry-1.docker.io", hub.URL+" --repositories '**'", "registry.example.net", c.host(""))
 	const prefixInURL = `[host."https://registry.example.net/v2/docker.io"]
 		capabilities = ["pull", "resolve"]
 		override_path = true`
