@@ -48,8 +48,7 @@ func (p *publicCheck) check(r *http.Request, to route) (*http.Response, error) {
 	if p == nil || to.repository == "" {
 		return nil, nil
 	}
-	seen, wasPublic := p.seen.Get(to.repository)
-	if wasPublic && time.Since(seen) < publicLife {
+	if seen, wasPublic := p.seen.Get(to.repository); wasPublic && time.Since(seen) < publicLife {
 		return nil, nil
 	}
 	trial := r.Clone(r.Context())
@@ -64,29 +63,27 @@ func (p *publicCheck) check(r *http.Request, to route) (*http.Response, error) {
 		_ = response.Body.Close()
 		response.Body = io.NopCloser(strings.NewReader(""))
 	}
-	switch {
-	case status == http.StatusOK:
+	if status == http.StatusTooManyRequests { // This limit is what the login is for.
+		status = p.tagListStatus(r.Context(), to.repository)
+	}
+	switch status {
+	case http.StatusOK:
 		p.seen.Add(strings.Clone(to.repository), time.Now())
 		return nil, nil
-	case status == http.StatusTooManyRequests && p.listsTags(r.Context(), to.repository): // This limit is what the login is for.
-		p.seen.Add(strings.Clone(to.repository), time.Now())
-		return nil, nil
-	case status == http.StatusTooManyRequests && wasPublic:
-		return nil, nil
-	case status == http.StatusUnauthorized, status == http.StatusForbidden:
-		p.seen.Remove(to.repository)
+	case http.StatusUnauthorized, http.StatusForbidden:
 		return nil, ErrNotPublic
 	}
 	return response, err
 }
 
-// listsTags asks in a way that limits on pulls don't count.
-func (p *publicCheck) listsTags(ctx context.Context, repository string) (lists bool) {
-	_ = p.anonymous.Repository(repository).Tags(ctx, "", func([]string) error { // Its only result is whether a page has come.
-		lists = true
-		return io.EOF
-	})
-	return lists
+// tagListStatus asks in a way that limits on pulls don't count.
+func (p *publicCheck) tagListStatus(ctx context.Context, repository string) int {
+	errFirstPage := errors.New("the first page is enough")
+	err := p.anonymous.Repository(repository).Tags(ctx, "", func([]string) error { return errFirstPage })
+	if errors.Is(err, errFirstPage) {
+		return http.StatusOK
+	}
+	return Status(err)
 }
 
 // HasNothingPublic reports whether the error of an anonymous request says that the registry wants a password for everything.
