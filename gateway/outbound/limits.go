@@ -49,12 +49,12 @@ func (t *transport) pauseLeft() time.Duration {
 }
 
 // noteLimits records what an answer says about the rate limit.
-func (t *transport) noteLimits(response *http.Response) {
+func (t *transport) noteLimits(response *http.Response, sentAfter uint64) {
 	if remaining, _, ok := parseRate(response.Header.Get("Ratelimit-Remaining")); ok {
 		limit, window, _ := parseRate(response.Header.Get("Ratelimit-Limit"))
 		t.mu.Lock()
 		t.limits.Limit, t.limits.Window, t.limits.Remaining, t.limits.Seen = limit, window, remaining, time.Now()
-		t.quota.note(t.limits)
+		t.quota.note(t.limits, sentAfter)
 		t.mu.Unlock()
 	}
 	if response.StatusCode != http.StatusTooManyRequests {

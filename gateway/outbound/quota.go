@@ -3,6 +3,7 @@ package outbound
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -11,14 +12,23 @@ import (
 	"github.com/atollregistry/atoll/consensus/loop"
 )
 
-// The pause between two looks at a quota that is half used has these bounds.
-const minQuotaPause, maxQuotaPause = time.Second, 10 * time.Minute
+const (
+	// The pause between two looks at a quota that is half used has these bounds.
+	minQuotaPause, maxQuotaPause = time.Second, 10 * time.Minute
+	// maxQuotaWait is how long a pull waits in all, which is twice the window of Docker Hub.
+	maxQuotaWait = 12 * time.Hour
+)
+
+var errQuotaInUse = errors.New("clients keep using more than half of that registry's rate limit: give this work another login, or raise the limit")
 
 // quota keeps half of the pulls that a registry announces for the clients of its cache. A pull is the GET of a manifest.
 // Registries count for each login, so a node has one quota for each host and user.
 type quota struct {
 	// hasClients says that clients pull through a cache with that login.
 	hasClients atomic.Bool
+
+	// notes counts the announcements that were taken.
+	notes atomic.Uint64
 
 	mu        sync.Mutex
 	announced Limits
@@ -28,10 +38,15 @@ type quota struct {
 	nextLook time.Time
 }
 
-func (q *quota) note(announced Limits) {
+// note takes the announcement in the answer to a request that was sent after so many notes. Answers overtake each other, so one
+// whose request is older than the last note may have the older count, and can only lower what is left.
+func (q *quota) note(announced Limits, sentAfter uint64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.announced = announced
+	if sentAfter == q.notes.Load() || announced.Remaining < q.announced.Remaining {
+		q.announced = announced
+		q.notes.Add(1)
+	}
 }
 
 // book takes a pull from the background's half. If that is used up, it returns how long to wait, and whether to look first.
@@ -75,7 +90,7 @@ func (c *Client) bookPull(ctx context.Context, repository, reference string) (re
 	if !IsBackground(ctx) || !shared.hasClients.Load() {
 		return func() {}, nil
 	}
-	for {
+	for began := time.Now(); time.Since(began) < maxQuotaWait; {
 		wait, isToLook := shared.book()
 		switch {
 		case wait == 0:
@@ -88,6 +103,7 @@ func (c *Client) bookPull(ctx context.Context, repository, reference string) (re
 			}
 		}
 	}
+	return nil, errQuotaInUse
 }
 
 // look has the registry announce its quota. After a failure, the next look tries again.

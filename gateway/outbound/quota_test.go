@@ -38,6 +38,9 @@ func TestBackgroundLeavesHalfOfAQuota(t *testing.T) {
 			if r.Method == http.MethodGet {
 				remaining = left.Add(-1)
 			}
+			if remaining < 99 && remaining >= 50 {
+				time.Sleep(time.Duration(remaining) * time.Millisecond) // The answers with the older counts arrive last.
+			}
 			return fmt.Sprintf("HTTP/1.1 200 OK\r\nConnection: close\r\nRatelimit-Limit: 100;w=21600\r\nRatelimit-Remaining: %d;w=21600\r\n\r\n", remaining)
 		})})
 		if err != nil {
@@ -68,6 +71,23 @@ func TestBackgroundLeavesHalfOfAQuota(t *testing.T) {
 		left.Store(100)
 		if mirror.Wait(); time.Since(began) > maxQuotaPause+time.Minute {
 			t.Errorf("the mirror goes on only after %s", time.Since(began))
+		}
+	})
+}
+
+func TestBackgroundGivesUpOnAQuotaThatClientsNeed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, err := New(Config{URL: "http://hub.invalid", Role: Upstream, Dial: answering(func(*http.Request) string {
+			return "HTTP/1.1 200 OK\r\nConnection: close\r\nRatelimit-Limit: 100;w=21600\r\nRatelimit-Remaining: 40;w=21600\r\n\r\n"
+		})})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.look(t.Context(), "app", "1")
+		ctx, cancel := context.WithTimeout(InBackground(t.Context()), 48*time.Hour)
+		defer cancel()
+		if _, err := c.bookPull(ctx, "app", "1"); !strings.Contains(Explain(err), "another login") {
+			t.Errorf("the wait ends with: %v", err)
 		}
 	})
 }

@@ -60,13 +60,14 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Body != nil && r.Body != http.NoBody {
 		r.Body = sentBody{r.Body, watchdog, patience}
 	}
+	sentAfter := t.quota.notes.Load()
 	response, err := t.next.RoundTrip(r)
 	watchdog.Disarm()
 	if err != nil {
 		cancel(nil)
 		return nil, err
 	}
-	t.noteLimits(response)
+	t.noteLimits(response, sentAfter)
 	if t.onResponse != nil {
 		t.onResponse(response)
 	}
