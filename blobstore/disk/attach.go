@@ -1,7 +1,6 @@
 package disk
 
 import (
-	"cmp"
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
@@ -102,9 +101,10 @@ func (d *Disk) attach() error {
 			"on it for the node's user: %w", d.dir, known, ErrDisk)
 	case isNew:
 		return d.claimAs(newDiskID())
+	case errors.Is(err, errDamagedClaim) && (known == "" || d.volume.Load().claim.Node != d.node):
+		return fmt.Errorf("open shard folder %s: %w: delete that file if no other node or cluster needs this disk: %w", d.dir, err, ErrDisk)
 	case errors.Is(err, errDamagedClaim):
-		d.logger.Warn().Err(err).Str("folder", d.dir).Msg("writing the disk's label again")
-		return d.claimAs(cmp.Or(known, newDiskID()))
+		return d.claimAs(known)
 	case err != nil:
 		return fmt.Errorf("open shard folder %s: %w: %w", d.dir, ErrDisk, err)
 	case claim.Node != d.node:

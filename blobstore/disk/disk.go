@@ -179,8 +179,11 @@ func (d *Disk) folders() []string {
 	return paths
 }
 
-// makeFolders creates all folders durably, so that no write of a shard has to.
-func (d *Disk) makeFolders() error {
+// makeFolders creates all folders durably, so that no write of a shard has to. Until a new folder is durable, no shard may get a name
+// in it, since a power cut would take both.
+func (d *Disk) makeFolders() (err error) {
+	d.names.Lock()
+	defer d.names.Unlock()
 	switch err := os.Mkdir(d.dir, 0o700); {
 	case err == nil:
 		if err := d.Calls.SyncDir(filepath.Dir(d.dir)); err != nil {
@@ -189,18 +192,24 @@ func (d *Disk) makeFolders() error {
 	case !errors.Is(err, fs.ErrExist):
 		return err
 	}
-	made := false
+	var made []string
 	for _, folder := range d.folders() {
-		err := os.Mkdir(folder, 0o700)
-		if err != nil && !errors.Is(err, fs.ErrExist) {
-			return err
+		if failure := os.Mkdir(folder, 0o700); failure == nil {
+			made = append(made, folder)
+		} else if !errors.Is(failure, fs.ErrExist) {
+			err = failure
 		}
-		made = made || err == nil
 	}
-	if !made {
-		return nil
+	if len(made) == 0 {
+		return err
 	}
-	return d.Calls.SyncDir(d.dir)
+	if err := d.Calls.SyncDir(d.dir); err != nil {
+		for _, folder := range made {
+			_ = os.Remove(folder) // The next use makes it again.
+		}
+		return err
+	}
+	return err
 }
 
 // inFolders runs a call that needs the disk's folders. If one is missing although the right disk is mounted, it makes that again.
@@ -269,9 +278,11 @@ func (d *Disk) remove(id layout.ShardID) error {
 
 // name renames a finished file to the name of its shard.
 func (d *Disk) name(file string, id layout.ShardID) error {
-	d.names.Lock()
-	defer d.names.Unlock()
-	return d.inFolders(func() error { return d.Calls.Rename(file, d.path(id)) })
+	return d.inFolders(func() error {
+		d.names.Lock()
+		defer d.names.Unlock()
+		return d.Calls.Rename(file, d.path(id))
+	})
 }
 
 // syncName makes the name of a shard durable. Error: ErrDisk.

@@ -34,6 +34,9 @@ func OpenAll(cfg Config, node string) (*Disks, error) {
 	cfg.MaxOpenShards = max(1, cfg.MaxOpenShards/folders)
 	first := newDisk(cfg, diskClaim{Node: node})
 	err := first.attach()
+	if errors.Is(err, errDamagedClaim) { // The node's own data folder has it, so it is nobody else's.
+		err = first.claimAs(newDiskID())
+	}
 	if errors.Is(err, errForeignDisk) {
 		first.retire(err)
 	} else if err != nil {

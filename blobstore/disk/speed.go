@@ -3,10 +3,8 @@ package disk
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"sync/atomic"
 	"time"
@@ -115,19 +113,11 @@ func (d *Disk) timeProbe(ctx context.Context, speed Speed, soFar func(Speed), pr
 	}
 }
 
-func (d *Disk) writeSpeedFile(content []byte) (err error) {
+func (d *Disk) writeSpeedFile(content []byte) error {
 	if err := d.RequireSpace(len(content)); err != nil {
 		return err
 	}
-	file, err := os.OpenFile(filepath.Join(d.dir, speedFile), os.O_CREATE|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, file.Close()) }()
-	if err := d.Calls.Write(file, [][]byte{content}); err != nil {
-		return err
-	}
-	return d.Calls.Sync(file)
+	return d.writeSynced(filepath.Join(d.dir, speedFile), content)
 }
 
 // readUncached reads the beginning of a file in the folder from the disk itself.

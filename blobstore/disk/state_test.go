@@ -42,6 +42,26 @@ func TestMissingFoldersAreMadeAgain(t *testing.T) {
 	}
 }
 
+func TestNoShardEntersAFolderThatIsNotDurable(t *testing.T) {
+	d, shard := openFolders(t, t.TempDir()).All[0], disktest.NewShard(1, 64, 100)
+	folder := filepath.Dir(d.path(shard.ID()))
+	if err := os.Remove(folder); err != nil {
+		t.Fatal(err)
+	}
+	syncs := 0
+	d.Calls.SyncDir = func(string) error {
+		syncs++
+		if d.names.TryLock() {
+			d.names.Unlock()
+			t.Error("a shard can get its name while the new folder is being synced")
+		}
+		return syscall.EIO
+	}
+	if err := d.probe(); err == nil || syncs != 1 || exists(folder) {
+		t.Errorf("after %d failed syncs, the folder exists: %t, and the probe says: %v", syncs, exists(folder), err)
+	}
+}
+
 func TestNoFolderIsMadeOnAnEmptyMountPoint(t *testing.T) {
 	d := openFolders(t, t.TempDir()).All[0]
 	for _, path := range append(d.folders(), filepath.Join(d.dir, claimFile)) {
@@ -72,6 +92,17 @@ func TestDebrisStopsNoStart(t *testing.T) {
 	disks := openFolders(t, first, second)
 	if err := shard.Check(disks, 0, 1); err != nil || len(disks.Serving()) != 2 {
 		t.Errorf("%d disks serve: %v", len(disks.Serving()), err)
+	}
+}
+
+func TestUnknownDiskWithADamagedLabelIsNotTaken(t *testing.T) {
+	first, unknown := t.TempDir(), t.TempDir()
+	if err := os.WriteFile(filepath.Join(unknown, claimFile), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	err := openFolders(t, first, unknown).All[1].Retired()
+	if files, _ := os.ReadDir(unknown); !errors.Is(err, errDamagedClaim) || len(files) != 1 {
+		t.Errorf("the disk has %d files, and is out of service because of: %v", len(files), err)
 	}
 }
 

@@ -181,7 +181,7 @@ func (d *Disk) writeProbe() error {
 }
 
 func (d *Disk) writeSynced(path string, content []byte) (err error) {
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
