@@ -31,8 +31,8 @@ type extentPlan struct {
 	layout *proto.Layout
 	// patient writers wait for every holder that makes progress, since nobody waits for them.
 	patient bool
-	// unasked extents are no client's, and leave the nodes' margins.
-	unasked bool
+	// refill extents are no client's, and leave the nodes' margins.
+	refill bool
 	// avoid are nodes that have just failed, and full those without room for the extent.
 	avoid, full []string
 	// replaces is the id of the extent whose bytes it has from offset on; nil for new bytes.
@@ -123,7 +123,7 @@ func (s *Store) planExtent(ctx context.Context, plan extentPlan) (placement, err
 		switch _, isOfDisk := errors.AsType[DiskState](err); {
 		case errors.Is(err, ErrInsufficientNodes) && !isOfDisk:
 			plan.avoid = nil
-		case errors.Is(err, ErrNoSpace) && !plan.patient && !plan.unasked && (expectsRoom || s.expectsRoom(plan)):
+		case errors.Is(err, ErrNoSpace) && !plan.patient && !plan.refill && (expectsRoom || s.expectsRoom(plan)):
 			expectsRoom, pause = true, roomPoll
 			plan.avoid, plan.full = nil, nil
 		default:
@@ -189,8 +189,8 @@ const nodePoll, roomPoll = 100 * time.Millisecond, time.Second
 // still count for the redundancy.
 func (s *Store) nodesWithout(plan extentPlan) []NodeInfo {
 	nodes := s.nodes()
-	if plan.unasked {
-		nodes = layout.ForOwnWork(nodes)
+	if plan.refill {
+		nodes = layout.ForRefill(nodes)
 	}
 	for i := range nodes {
 		if slices.Contains(plan.full, nodes[i].ID) {

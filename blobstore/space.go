@@ -100,7 +100,7 @@ func (s *Store) Book(bytes uint64) (release func(), err error) {
 	if err := s.CheckPush(); err != nil {
 		return nil, err
 	}
-	nodes := layout.ForOwnWork(s.nodes())
+	nodes := layout.ForRefill(s.nodes())
 	status, _ := s.RepairStatus()
 	for i, n := range nodes {
 		nodes[i].FreeBytes -= min(n.FreeBytes, uint64(status.Promised[n.ID]))

@@ -62,11 +62,11 @@ func (s *Store) Append(ctx context.Context, from Progress, r io.Reader, record f
 	return s.append(ctx, from, r, record, uint64(s.cfg.InlineBlobBytes), extentPlan{})
 }
 
-// AppendUnasked is Append for bytes that no client has pushed. They are never inline, and leave the room that is kept for pushes.
-func (s *Store) AppendUnasked(ctx context.Context, from Progress, r io.Reader, record func(context.Context, Recorded) error) (
+// AppendRefill is Append for the bytes of a lost blob. They are never inline, and leave the margin below which history is evicted.
+func (s *Store) AppendRefill(ctx context.Context, from Progress, r io.Reader, record func(context.Context, Recorded) error) (
 	to Progress, tail []*proto.Extent, tailFrom uint64, err error,
 ) {
-	return s.append(ctx, from, r, record, 0, extentPlan{unasked: true})
+	return s.append(ctx, from, r, record, 0, extentPlan{refill: true})
 }
 
 // WriteShards stores content as shards, however small it is, and returns the durable extents for the caller to record. Errors: those

@@ -83,9 +83,9 @@ func (c claim) fits(n NodeInfo) bool {
 // only if all the node's shards would leave half of it free.
 func wouldFloodMetadata(n NodeInfo) bool { return n.OnlyFirstDisk && n.HeldBytes > n.CapacityBytes/2 }
 
-// ForOwnWork returns the nodes with the free space that a refill may take. Like a repair that replaces shards, it may borrow from the
+// ForRefill returns the nodes with the free space that a refill may take. Like a repair that replaces shards, it may borrow from the
 // headroom, but not from the margin, where it would cost history.
-func ForOwnWork(nodes []NodeInfo) []NodeInfo {
+func ForRefill(nodes []NodeInfo) []NodeInfo {
 	return withFree(nodes, func(n NodeInfo) int64 {
 		if wouldFloodMetadata(n) {
 			return 0

@@ -212,7 +212,7 @@ func TestRepairDoesNotFloodTheDiskWithTheMetadata(t *testing.T) {
 }
 
 func TestRefillBorrowsAllButTheMargin(t *testing.T) {
-	nodes := ForOwnWork([]NodeInfo{
+	nodes := ForRefill([]NodeInfo{
 		{CapacityBytes: 1000, FreeBytes: 80}, {CapacityBytes: 1000, FreeBytes: 40}, {CapacityBytes: 1000, FreeBytes: 400, HeldBytes: 600, OnlyFirstDisk: true},
 	})
 	if nodes[0].FreeBytes != 30 || nodes[1].FreeBytes != 0 || nodes[2].FreeBytes != 0 {

@@ -69,7 +69,7 @@ type unaskedBlobs struct{ *blobstore.Store }
 func (b unaskedBlobs) Append(ctx context.Context, from blobstore.Progress, r io.Reader, record func(context.Context, blobstore.Recorded) error) (
 	blobstore.Progress, []*proto.Extent, uint64, error,
 ) {
-	return b.AppendUnasked(ctx, from, r, record)
+	return b.AppendRefill(ctx, from, r, record)
 }
 
 // checkedReader reads no more than a blob's size, and its last bytes only if all match the digest. Shards of a wrong copy with the right
