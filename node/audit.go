@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/audit"
 	"github.com/atollregistry/atoll/node/internal/auditexport"
 	"github.com/atollregistry/atoll/node/internal/scrape"
@@ -61,7 +62,8 @@ func (p *parts) auditExportCapability() capability {
 	send := func(ctx context.Context) error {
 		var senders sync.WaitGroup
 		for _, queue := range p.auditQueues {
-			senders.Go(func() { queue.Run(ctx, p.component("audit")) })
+			run := func(ctx context.Context) { queue.Run(ctx, p.component("audit")) }
+			senders.Go(func() { loop.Keep(ctx, run) })
 		}
 		senders.Wait()
 		return nil

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/certificate"
 	"github.com/atollregistry/atoll/gateway/directory"
@@ -127,7 +128,7 @@ func (l *logins) follow(work context.Context, group *errgroup.Group) {
 		group.Go(func() error { return l.revocations.Run(work) })
 	}
 	for _, issuer := range l.issuers {
-		group.Go(func() error { issuer.Watch(work); return nil })
+		group.Go(func() error { loop.Keep(work, issuer.Watch); return nil })
 	}
 }
 

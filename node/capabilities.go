@@ -45,7 +45,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		p.optionalCapability(),
 		stateFileCapability(c, p.compactor),
 		c.contained("backups", backupCapability),
-		standbyCapability(c, refiller, p.issuer, &p.upgrades.Standbys),
+		c.contained("other sites", standbyCapability(c, refiller, p.issuer, &p.upgrades.Standbys)),
 		clientPathCapability(c, p.prober),
 		freezeCapability(c),
 		tombstoneCapability(c),

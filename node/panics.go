@@ -28,7 +28,7 @@ type pastPanic struct {
 // reportPanics returns what hears of the panics in one kind of work. They must not end the node, since other servers can cause them.
 func (c *core) reportPanics(what string) func(*loop.Panic) {
 	return func(cause *loop.Panic) {
-		c.log.Error().Str("work", what).Err(cause).Bytes("stack", cause.Stack).Msg("optional work has ended, and begins again later")
+		c.log.Error().Str("work", what).Err(cause).Bytes("stack", cause.Stack).Msg("a panic has ended optional work")
 		c.panics.mu.Lock()
 		defer c.panics.mu.Unlock()
 		if c.panics.last == nil {
@@ -62,8 +62,8 @@ func (p *panics) problem() string {
 	defer p.mu.Unlock()
 	for _, what := range slices.Sorted(maps.Keys(p.last)) {
 		if last := p.last[what]; time.Since(last.at) < panicLasts {
-			return fmt.Sprintf("this node's work on %s was ended by %.200s; it begins again within %s: report that with the stack in the node's log",
-				what, last.cause.Error(), loop.PanicPause)
+			return fmt.Sprintf("this node's work on %s was ended by %.200s: report that with the stack in the node's log",
+				what, last.cause.Error())
 		}
 	}
 	return ""

@@ -15,7 +15,10 @@ import (
 
 // openRefills stores lost blobs again. The capabilities that know more places add them as sources.
 func openRefills(c *core, events *timeline.Service, operations *operator.Operations) (*refill.Refiller, capability) {
-	refiller := refill.New(refill.Config{Name: c.self.Name, Store: c.store, Blobs: c.blobs, Peers: c.peers, Tell: events.NoteRefills, Log: c.component("refill")})
+	refiller := refill.New(refill.Config{
+		Name: c.self.Name, Store: c.store, Blobs: c.blobs, Peers: c.peers, Tell: events.NoteRefills,
+		OnPanic: c.reportPanics("refills"), Log: c.component("refill"),
+	})
 	return refiller, capability{
 		routes: func(a *api.API) { refiller.Register(a, operations) },
 		rpc:    func(server *grpc.Server) { atoll.RegisterRefillsServer(server, refiller) },

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/connection"
 	"github.com/atollregistry/atoll/node/debug"
 	"github.com/atollregistry/atoll/node/identity"
@@ -47,7 +48,7 @@ func (p *parts) run(ctx context.Context, listenOperator listenFunc) error {
 	group.Go(func() error { return p.replica.Run(work) })
 	group.Go(func() error { return p.peers.Run(work) })
 	group.Go(func() error { return p.ready.Run(work) })
-	group.Go(func() error { return p.operations.Tasks.Run(work) })
+	group.Go(func() error { return p.operations.Tasks.Run(loop.Optional(work, p.reportPanics("tasks"))) })
 	for _, c := range p.capabilities {
 		if c.serve != nil {
 			group.Go(func() error { return c.serve(work) })
@@ -56,7 +57,7 @@ func (p *parts) run(ctx context.Context, listenOperator listenFunc) error {
 	group.Go(func() error { return serveUntilClosed(operations.Serve(p.operationsListener())) })
 	group.Go(func() error { return serveUntilClosed(adminServer.Serve(listener)) })
 	clients := p.serveClients(work, group)
-	p.logins.follow(work, group)
+	p.logins.follow(loop.Optional(work, p.reportPanics("logins")), group)
 	group.Go(func() error { return p.join(ctx, work) })
 	group.Go(func() error { return p.awaitSuperseded(work) })
 	group.Go(func() error { return p.membership.WatchTwins(work) })

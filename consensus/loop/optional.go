@@ -22,7 +22,8 @@ type reportKey struct{}
 
 type runKey struct{}
 
-// Optional marks work that a process can do without. A panic in Keep below this context goes to report, and ends only that work.
+// Optional marks work that a process can do without. A panic in Keep or Try below this context goes to report, and
+// ends only that work.
 func Optional(ctx context.Context, report func(*Panic)) context.Context {
 	return context.WithValue(ctx, reportKey{}, report)
 }
@@ -32,6 +33,15 @@ func Keep(ctx context.Context, work func(context.Context)) {
 	for runOnce(ctx, work) != nil && Sleep(ctx, PanicPause) == nil {
 		continue
 	}
+}
+
+// Try runs work once. If that is optional, a panic ends its context, and is returned as a *Panic.
+func Try(ctx context.Context, work func(context.Context) error) error {
+	err := errPanicked
+	if ended := runOnce(ctx, func(ctx context.Context) { err = work(ctx) }); ended != nil {
+		return ended
+	}
+	return err
 }
 
 // runOnce returns the panic that has ended the work, or nil.

@@ -7,7 +7,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -76,7 +76,7 @@ type Task struct {
 	faultBytes int
 }
 
-// Run runs the tasks that are started until ctx ends, and they with it.
+// Run runs the tasks that are started until ctx ends, and they with it. If ctx is optional, a panic ends only its task.
 func (s *Tasks) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -185,7 +185,7 @@ func (t *Task) run(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}()
-	err := t.try(ctx)
+	err := loop.Try(ctx, func(ctx context.Context) error { return t.work(ctx, t) })
 	t.of.mu.Lock()
 	defer t.of.mu.Unlock()
 	t.record.EndedUnixMs = time.Now().UnixMilli()
@@ -194,17 +194,6 @@ func (t *Task) run(ctx context.Context) {
 		t.record.Error = err.Error()
 	}
 	t.of.log.Info().Err(err).Str("task", t.record.Id).Str("kind", t.record.Kind).Bool("cancelled", t.record.Cancelled).Uint64("faults", t.record.Faults).Msg("task ended")
-}
-
-// try turns a panic into an error: a fault of one task must not end the node.
-func (t *Task) try(ctx context.Context) (err error) {
-	defer func() {
-		if value := recover(); value != nil {
-			err = fmt.Errorf("panic: %v", value)
-			t.of.log.Error().Err(err).Bytes("stack", debug.Stack()).Str("task", t.record.Id).Msg("task panicked")
-		}
-	}()
-	return t.work(ctx, t)
 }
 
 // Progress says what the task has gone through so far.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -18,7 +19,7 @@ func run(t *testing.T) *Tasks {
 	s := New("n1", zerolog.Nop())
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	go func() { done <- s.Run(ctx) }()
+	go func() { done <- s.Run(loop.Optional(ctx, func(*loop.Panic) {})) }()
 	t.Cleanup(func() {
 		cancel()
 		if err := <-done; err != nil {
@@ -71,7 +72,11 @@ func TestTasksEnd(t *testing.T) {
 	}{
 		{"done", "", func(context.Context, *Task) error { return nil }},
 		{"failed", "disk on fire", func(context.Context, *Task) error { return errors.New("disk on fire") }},
-		{"panicked", "panic: oops", func(context.Context, *Task) error { panic("oops") }},
+		{"panicked", "a fault in atoll: oops", func(context.Context, *Task) error { panic("oops") }},
+		{"panicked in a goroutine", "a fault in atoll: oops", func(ctx context.Context, _ *Task) error {
+			loop.Start(ctx, func(context.Context) { panic("oops") })()
+			return nil
+		}},
 	} {
 		if record := ended(t, s, start(t, s, test.work)); record.Cancelled || !strings.HasPrefix(record.Error, test.err) || (record.Error == "") != (test.err == "") {
 			t.Errorf("%s: %v", test.name, record)

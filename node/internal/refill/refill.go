@@ -15,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/brief"
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/peers"
 	"github.com/atollregistry/atoll/proto"
@@ -52,7 +53,9 @@ type Config struct {
 	Peers *peers.Watcher
 	// Tell records refills in the timeline.
 	Tell func(context.Context, []*proto.Loss) error
-	Log  zerolog.Logger
+	// OnPanic hears of a panic in a source outside the cluster.
+	OnPanic func(*loop.Panic)
+	Log     zerolog.Logger
 }
 
 // Refiller is a node's part in refilling blobs. Safe for concurrent use.
@@ -74,12 +77,22 @@ type Refiller struct {
 // New returns a Refiller with the sources inside the cluster.
 func New(cfg Config) *Refiller {
 	r := &Refiller{Config: cfg, writer: newWriter(cfg), copying: map[string]int{}, receivers: semaphore.NewWeighted(maxReceived)}
-	r.Add(Source{Name: Caches, Copy: r.copyFromCache, OnEachNode: true}, Source{Name: ShardFiles, Copy: r.copyFromShardFiles})
+	r.sources = []Source{{Name: Caches, Copy: r.copyFromCache, OnEachNode: true}, {Name: ShardFiles, Copy: r.copyFromShardFiles}}
 	return r
 }
 
-// Add appends to the sources, which are tried in order. It must come before all other calls.
-func (r *Refiller) Add(sources ...Source) { r.sources = append(r.sources, sources...) }
+// Add appends sources outside the cluster, which are tried in order. It must come before all other calls.
+// A panic in such a source fails only its copy.
+func (r *Refiller) Add(sources ...Source) {
+	for _, source := range sources {
+		if bare := source.Copy; bare != nil {
+			source.Copy = func(ctx context.Context, blob *proto.Blob, to io.Writer) error {
+				return loop.Try(loop.Optional(ctx, r.OnPanic), func(ctx context.Context) error { return bare(ctx, blob, to) })
+			}
+		}
+		r.sources = append(r.sources, source)
+	}
+}
 
 // outcome is that of one attempt on a blob.
 type outcome struct {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -58,4 +59,14 @@ func TestCallEndsWithItsNode(t *testing.T) {
 			t.Errorf("it has ended after %s", time.Since(began))
 		}
 	})
+}
+
+func TestPanicOfASourceIsItsFailure(t *testing.T) {
+	panics := 0
+	r := &Refiller{OnPanic: func(*loop.Panic) { panics++ }}
+	r.Add(Source{Name: Upstreams, Copy: func(context.Context, *proto.Blob, io.Writer) error { panic("an odd header") }})
+	err := r.sources[0].Copy(t.Context(), &proto.Blob{}, io.Discard)
+	if _, isPanic := errors.AsType[*loop.Panic](err); !isPanic || panics != 1 {
+		t.Errorf("after %d panics, the source fails with %v", panics, err)
+	}
 }

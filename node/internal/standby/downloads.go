@@ -129,6 +129,7 @@ func (d *downloads) problem() error {
 }
 
 func (d *downloads) keepFetching(ctx context.Context, blob *download, turns *semaphore.Weighted) {
+	defer loop.Contain(ctx)
 	defer blob.done.Store(true)
 	defer blob.cancel()
 	for failures := 1; !d.Store.LocalHasSoundBlob(blob.digest) && turns.Acquire(ctx, 1) == nil; failures++ {

@@ -73,7 +73,10 @@ func (s *Site) remindOthers(ctx context.Context, site *proto.Site) {
 		var greetings sync.WaitGroup
 		for url := range urls {
 			to := &proto.SitePartner{Url: url, Ca: known.GetCa(), Token: known.GetToken()}
-			greetings.Go(func() { _, _ = s.greet(ctx, site, to) }) // The status shows a site that is away.
+			greetings.Go(func() {
+				defer loop.Contain(ctx)
+				_, _ = s.greet(ctx, site, to) // The status shows a site that is away.
+			})
 		}
 		greetings.Wait()
 	}

@@ -36,7 +36,9 @@ type world struct {
 	// hosts has a *cluster for each name that answers, and held has the digests of the blobs that don't arrive.
 	hosts, held sync.Map
 	// cuts has the links that are down.
-	cuts      sync.Map
+	cuts sync.Map
+	// panicsAt, if set, is a part of the paths whose requests panic.
+	panicsAt  atomic.Pointer[string]
 	sentBytes atomic.Int64
 }
 
@@ -93,6 +95,9 @@ func linkOf(one, other string) string { return min(one, other) + " " + max(one, 
 
 // RoundTrip takes 100 ms, and breaks each blob after 1,000 bytes.
 func (w uplink) RoundTrip(r *http.Request) (*http.Response, error) {
+	if part := w.panicsAt.Load(); part != nil && strings.Contains(r.URL.Path, *part) {
+		panic("an odd answer")
+	}
 	blob, isBlob := strings.CutPrefix(path.Dir(r.URL.Path), pathBlobs)
 	for held := true; held; _, held = w.held.Load(blob) {
 		if err := loop.Sleep(r.Context(), 100*time.Millisecond); err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api/standbys"
 	"github.com/atollregistry/atoll/metadata"
@@ -44,6 +46,25 @@ func TestNothingWaitsBehindALayer(t *testing.T) {
 		w.held.Clear()
 		w.awaitEqual(w.main, w.second)
 	})
+}
+
+func TestFollowingBeginsAgainAfterAPanic(t *testing.T) {
+	for name, part := range map[string]string{"in a download": pathBlobs, "in every request": "/"} {
+		t.Run(name, func(t *testing.T) {
+			run(t, func(w *world) {
+				w.pair()
+				var panics atomic.Int32
+				w.second.stop()
+				optional := loop.Optional(w.Context(), func(*loop.Panic) { panics.Add(1) })
+				w.second.stop = loop.Start(optional, w.second.site.Lead)
+				w.panicsAt.Store(&part)
+				w.main.Image("app", "v1")
+				w.within(time.Minute, "the panic is reported", func() bool { return panics.Load() > 0 })
+				w.panicsAt.Store(nil)
+				w.within(2*loop.PanicPause, "the image arrives", func() bool { return w.second.has("app", "v1") })
+			})
+		})
+	}
 }
 
 func TestWaitingManifestBringsNoDeletedBlobBack(t *testing.T) {

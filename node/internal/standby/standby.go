@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"sync"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -152,17 +151,16 @@ func (s *Site) Lead(ctx context.Context) {
 		return map[uint64]*proto.Site{site.GetRevision(): site}
 	}
 	loop.ForEach(ctx, s.Store.SiteChanged, current, func(ctx context.Context, site *proto.Site) {
-		var duties sync.WaitGroup
-		defer duties.Wait()
-		duties.Go(func() { s.keepReviewing(ctx, site) })
+		defer loop.Start(ctx, func(ctx context.Context) { s.keepReviewing(ctx, site) })()
 		switch {
 		case site.GetRole() == roleStandby:
-			duties.Go(func() { s.keepSendingWanted(ctx, site) })
+			defer loop.Start(ctx, func(ctx context.Context) { s.keepSendingWanted(ctx, site) })()
 			s.keepFollowing(ctx, site)
 		case site.GetRole() == rolePrimary && site.GetPredecessor() != nil:
-			duties.Go(func() { s.remindOthers(ctx, site) })
+			defer loop.Start(ctx, func(ctx context.Context) { s.remindOthers(ctx, site) })()
 			s.fenceOldPrimary(ctx, site)
 		}
+		<-ctx.Done()
 	})
 }
 
