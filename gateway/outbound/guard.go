@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -35,7 +36,7 @@ func (g Guard) Dialer(timeout time.Duration) dial.Func {
 // ErrForbidden is wrapped by a Guard's refusals.
 var ErrForbidden = errors.New("atoll does not connect there")
 
-// lookupTimeout bounds the search for the addresses of the cluster's names.
+// lookupTimeout bounds the search for the addresses of a name, or of all the cluster's names.
 const lookupTimeout = time.Second
 
 // cloudServices tell a machine its credentials, as others do on link-local addresses.
@@ -46,7 +47,7 @@ func HostPort(u *url.URL) string {
 	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme]))
 }
 
-// CheckURL refuses early what Control would refuse. Where a name leads is judged only there.
+// CheckURL refuses early what Control would refuse. It does not look names up.
 func (g Guard) CheckURL(u *url.URL) error {
 	to := HostPort(u)
 	host, number, _ := net.SplitHostPort(to)
@@ -70,6 +71,32 @@ func (g Guard) CheckURL(u *url.URL) error {
 	return nil
 }
 
+// CheckRequest is CheckURL for a transport with this Proxy, which may be nil. Control sees only a proxy's address, so the
+// addresses of a name behind one are judged here. A name that only the proxy can resolve passes.
+func (g Guard) CheckRequest(r *http.Request, proxyFor func(*http.Request) (*url.URL, error)) error {
+	if err := g.CheckURL(r.URL); err != nil || proxyFor == nil {
+		return err
+	}
+	if proxy, err := proxyFor(r); err != nil || proxy == nil {
+		return err
+	}
+	host, port, _ := net.SplitHostPort(HostPort(r.URL))
+	for _, address := range g.lookUp(r.Context(), host) {
+		if err := g.Control(r.Context(), "tcp", net.JoinHostPort(address.String(), port), nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// lookUp returns no address for a name that does not resolve in time, like that of a node that is down.
+func (g Guard) lookUp(ctx context.Context, host string) []netip.Addr {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	found, _ := g.Network.LookUp(ctx, host)
+	return found
+}
+
 // Control is net.Dialer's ControlContext, which is called after a name is resolved and before a connection is made.
 func (g Guard) Control(ctx context.Context, _, address string, _ syscall.RawConn) error {
 	to, err := netip.ParseAddrPort(address)
@@ -84,8 +111,7 @@ func (g Guard) Control(ctx context.Context, _, address string, _ syscall.RawConn
 	defer cancel()
 	for _, own := range g.cluster() {
 		if host, port, _ := net.SplitHostPort(own); port == strconv.Itoa(int(to.Port())) {
-			found, _ := g.Network.LookUp(ctx, host) // A node that is down may have no address.
-			if slices.ContainsFunc(found, func(a netip.Addr) bool { return a.Unmap() == to.Addr().Unmap() }) {
+			if slices.ContainsFunc(g.lookUp(ctx, host), func(a netip.Addr) bool { return a.Unmap() == to.Addr().Unmap() }) {
 				return ofCluster(address)
 			}
 		}

@@ -1,14 +1,20 @@
 package outbound
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"io"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/gateway/registrytest"
 )
 
@@ -27,6 +33,40 @@ func TestErrorsNameTheProxy(t *testing.T) {
 		if said := Explain(client.Registry().Ping(t.Context())); !strings.HasPrefix(said, "the proxy "+proxy.Host) || !strings.Contains(said, c.want) {
 			t.Errorf("%s through %s: %s", c.registry, c.proxy, said)
 		}
+	}
+}
+
+// hostsFile resolves the names that it has.
+type hostsFile map[string][]netip.Addr
+
+func (h hostsFile) LookupNetIP(_ context.Context, _, host string) ([]netip.Addr, error) {
+	if h[host] == nil {
+		return nil, errors.New("no such host")
+	}
+	return h[host], nil
+}
+
+func TestGuardJudgesNamesBehindAProxy(t *testing.T) {
+	var passedOn atomic.Int32
+	proxy, _ := url.Parse(serve(t, func(http.ResponseWriter, *http.Request) { passedOn.Add(1) }))
+	own := netip.MustParseAddrPort(strings.TrimPrefix(serve(t, http.NotFound), "http://"))
+	names := hostsFile{"own.test": {own.Addr().Next(), own.Addr()}, "other.test": {own.Addr().Next()}}
+	guard := &Guard{Own: []netip.AddrPort{own}, Network: dial.Network{Resolver: names}}
+	for host, want := range map[string]error{"own.test": ErrForbidden, "other.test": nil, "only-for-the-proxy.test": nil} {
+		address := fmt.Sprintf("http://%s:%d", host, own.Port())
+		client, err := NewHTTPClient(Config{URL: address, Guard: guard})
+		if err != nil {
+			t.Fatal(err)
+		}
+		client.Transport.(*transport).next.Proxy = http.ProxyURL(proxy)
+		response, err := client.Get(address)
+		if err == nil {
+			response.Body.Close()
+		}
+		if asked := passedOn.Swap(0) > 0; !errors.Is(err, want) || asked != (want == nil) {
+			t.Errorf("%s: the proxy was asked: %v, and the error is %v", host, asked, err)
+		}
+		client.CloseIdleConnections()
 	}
 }
 

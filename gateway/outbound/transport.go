@@ -94,8 +94,8 @@ func (t *transport) pin(registry *url.URL, address netip.Addr) {
 
 // admit returns when a request may be sent, or why it may not.
 func (t *transport) admit(r *http.Request) error {
-	if t.guard != nil { // With a proxy, the dialer does not see where a request goes.
-		if err := t.guard.CheckURL(r.URL); err != nil {
+	if t.guard != nil {
+		if err := t.guard.CheckRequest(r, t.next.Proxy); err != nil {
 			return err
 		}
 	}

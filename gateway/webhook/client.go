@@ -136,7 +136,7 @@ func explain(err error) string {
 		return network.Error()
 	}
 	switch {
-	case outbound.IsOfProxy(err):
+	case outbound.IsOfProxy(err), errors.Is(err, outbound.ErrForbidden):
 		return outbound.Cause(err)
 	case os.IsTimeout(err):
 		return fmt.Sprintf("no answer within %s", requestTimeout)

@@ -79,6 +79,9 @@ func (k *Keeper) get(ctx context.Context, issuer *proto.Issuer, address string) 
 	if err != nil {
 		return nil, err
 	}
+	if err := k.Guard.CheckRequest(request, http.ProxyFromEnvironment); err != nil {
+		return nil, err
+	}
 	if issuer.GetToken() != "" && strings.HasPrefix(address, issuer.GetUrl()+"/") {
 		request.Header.Set("Authorization", "Bearer "+issuer.GetToken())
 	}
