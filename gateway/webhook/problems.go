@@ -1,7 +1,6 @@
 package webhook
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"regexp"
@@ -102,13 +101,7 @@ func (c client) insist(ctx context.Context, e event, note func(attempt)) (last a
 func (s *sender) tell(ctx context.Context, message announcement) {
 	last := attempt{verdict: failed}
 	defer func() { message.result <- last }()
-	last = s.client.insist(ctx, message.event, func(a attempt) {
-		s.untoldSince = cmp.Or(s.untoldSince, a.GetTimeUnixMs())
-		if a.verdict == delivered {
-			s.untoldSince = 0
-		}
-		s.note(a, a.verdict == delivered)
-	})
+	last = s.client.insist(ctx, message.event, func(a attempt) { s.note(a, &s.untoldSince, a.verdict == delivered) })
 }
 
 // wait returns when an event may be sent after a pause, or when wake is ready if it is not nil. Announcements go first.

@@ -35,4 +35,7 @@ func TestProblemsGoFirstAndAreOnRecord(t *testing.T) {
 		t.Error("the problem is not repeated after 429")
 	}
 	e.until("the message is on record, and the tag still waits", func(r Report) bool { return r.GetDelivered() == 1 && r.Waiting == 1 })
+	if problems := f.problems(); !strings.Contains(problems, "429 Too Many Requests") {
+		t.Errorf("while the tag is stuck, the problems are %q", problems)
+	}
 }

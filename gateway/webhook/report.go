@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -110,13 +111,16 @@ func Trouble(store *metadata.Store, hook *proto.Webhook, now time.Time) (string,
 	if err != nil {
 		return "", err
 	}
-	name, answers, since := hook.GetName(), progress.GetAnswers(), progress.GetFailingSinceUnixMs()
+	name, since, lastError := hook.GetName(), progress.GetFailingSinceUnixMs(), ""
+	for _, answer := range progress.GetAnswers() {
+		lastError = cmp.Or(answer.GetError(), lastError)
+	}
 	switch failing := now.Sub(time.UnixMilli(since)); {
 	case hook.GetPaused():
 		return fmt.Sprintf("webhook %s is paused, and its events wait: 'atoll webhook resume %[1]s' sends them", name), nil
-	case since != 0 && len(answers) > 0 && failing >= failingTooLong:
+	case since != 0 && len(progress.GetAnswers()) > 0 && failing >= failingTooLong:
 		return fmt.Sprintf("webhook %s has been failing for %s, and its events wait: %s: check its endpoint %s",
-			name, failing.Round(time.Second), answers[len(answers)-1].GetError(), Endpoint(hook)), nil
+			name, failing.Round(time.Second), lastError, Endpoint(hook)), nil
 	case isBehind(store.FeedFor(hook.GetProject()), progress, now):
 		return fmt.Sprintf("webhook %s is more than %s behind; events older than collect.events will be lost: have its endpoint answer faster, or send it fewer events", name, behindTooLong), nil
 	case aside > 0:

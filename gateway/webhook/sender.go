@@ -29,9 +29,10 @@ type sender struct {
 	client client
 	log    zerolog.Logger
 	own    *proto.WebhookProgress
-	// announcements brings the messages about problems. untoldSince is when they began to fail, in Unix milliseconds; 0 if they don't.
+	// announcements brings the messages about problems.
 	announcements chan announcement
-	untoldSince   int64
+	// untoldSince is when those began to fail, and stuckSince when the current event did, in Unix milliseconds; 0 if they don't.
+	untoldSince, stuckSince int64
 }
 
 // send works for a webhook until ctx ends.
@@ -54,6 +55,9 @@ func (l *leader) send(ctx context.Context, hook *proto.Webhook) {
 func (s *sender) run(ctx context.Context) (err error) {
 	if s.own, err = s.load(ctx, s.hook); err != nil || s.own == nil {
 		return err
+	}
+	if s.untoldSince == 0 { // The failure on record may be from an earlier sender.
+		s.stuckSince = s.own.GetFailingSinceUnixMs()
 	}
 	if err := s.retryRefused(ctx); err != nil {
 		return err
@@ -186,7 +190,7 @@ func (s *sender) deliver(ctx context.Context, e event, mayGiveUp func() bool) (l
 			refusals++
 		}
 		final := last.verdict == delivered || refusals >= maxRefusals && mayGiveUp()
-		if s.note(last, final); final {
+		if s.note(last, &s.stuckSince, final); final {
 			return last, nil
 		}
 		if failures == maxRefusals {
@@ -197,8 +201,8 @@ func (s *sender) deliver(ctx context.Context, e event, mayGiveUp func() bool) (l
 	return last, ctx.Err()
 }
 
-// note counts a request. final says that it is the last one for its event.
-func (s *sender) note(a attempt, final bool) {
+// note counts a request. failingSince is the sender's time for that kind of message, and final ends that failure.
+func (s *sender) note(a attempt, failingSince *int64, final bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.own
@@ -208,10 +212,11 @@ func (s *sender) note(a attempt, final bool) {
 	} else {
 		p.Failed++
 	}
-	p.FailingSinceUnixMs = cmp.Or(p.FailingSinceUnixMs, a.GetTimeUnixMs())
+	*failingSince = cmp.Or(*failingSince, a.GetTimeUnixMs())
 	if final {
-		p.FailingSinceUnixMs = s.untoldSince
+		*failingSince = 0
 	}
+	p.FailingSinceUnixMs = min(cmp.Or(s.stuckSince, s.untoldSince), cmp.Or(s.untoldSince, s.stuckSince))
 }
 
 // pass moves the webhook behind a change.
@@ -221,4 +226,5 @@ func (s *sender) pass(place metadata.ChangePlace, serial, dropped uint64) {
 	p := s.own
 	p.LogIndex, p.Number, p.Serial, p.FailingSinceUnixMs = place.LogIndex, place.Number, serial, s.untoldSince
 	p.Dropped += dropped
+	s.stuckSince = 0
 }
