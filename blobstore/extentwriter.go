@@ -123,7 +123,7 @@ func (s *Store) planExtent(ctx context.Context, plan extentPlan) (placement, err
 		switch _, isOfDisk := errors.AsType[DiskState](err); {
 		case errors.Is(err, ErrInsufficientNodes) && !isOfDisk:
 			plan.avoid = nil
-		case errors.Is(err, ErrNoSpace) && !plan.patient && !plan.refill && (expectsRoom || s.expectsRoom(plan)):
+		case (errors.Is(err, ErrNoSpace) || isOfDisk) && !plan.patient && !plan.refill && (expectsRoom || s.expectsRoom(plan)):
 			expectsRoom, pause = true, roomPoll
 			plan.avoid, plan.full = nil, nil
 		default:

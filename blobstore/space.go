@@ -141,7 +141,8 @@ func (s *Store) Unaccounted() map[string]int64 { return layout.Unaccounted(s.nod
 // expectsRoom reports whether a push that finds no room is about to get some, from replaced shards or from history.
 func (s *Store) expectsRoom(plan extentPlan) bool {
 	nodes := s.nodesWithout(plan)
-	if slices.ContainsFunc(nodes, func(n NodeInfo) bool { return n.Healthy && n.ReturningBytes > n.OverdrawnBytes }) {
+	regainsRoom := func(n NodeInfo) bool { return n.Healthy && n.Obstacle == "" && n.ReturningBytes > n.OverdrawnBytes }
+	if slices.ContainsFunc(nodes, regainsRoom) {
 		return true
 	}
 	return s.cfg.HistoryBytes != nil && layout.NewSurvey(s.rules(), nodes).Eviction(s.cfg.HistoryBytes()) > 0
