@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/atollregistry/atoll/node/internal/scrape"
 	"github.com/atollregistry/atoll/node/operator/internal/tally"
 	"github.com/atollregistry/atoll/node/peers"
+	"github.com/atollregistry/atoll/proto"
 )
 
 // Counts are the last counts of what takes long to count.
@@ -56,11 +58,17 @@ func StillRead(store *metadata.Store, peers *peers.Watcher) (map[string]bool, er
 	if !peers.FailingDisksAreRead() {
 		return nil, nil
 	}
+	lacksHolders := func(extent *proto.Extent) bool {
+		isSilent := func(holder string) bool { return !peers.Reachable(holder) }
+		answering := slices.DeleteFunc(slices.Clone(extent.GetHolders()), isSilent)
+		return len(answering) < int(extent.GetLayout().GetDataShards())
+	}
 	losses, err := store.AllLocalLosses()
 	readable := map[string]bool{}
 	for _, loss := range losses {
 		isBeyondDisks, _ := store.BreaksImages(loss.GetDigest()) // A damaged state ends the node.
-		if !isBeyondDisks && metadata.MayBeInShardFiles(loss) {
+		extents, _ := store.LostExtents(loss.GetDigest())
+		if !isBeyondDisks && metadata.MayBeInShardFiles(loss) && !slices.ContainsFunc(extents, lacksHolders) {
 			readable[loss.GetDigest()] = true
 		}
 	}
