@@ -19,7 +19,7 @@ const diskRest = 30 * time.Second
 
 var (
 	errNoInodes = fmt.Errorf("the disk %w: %w", layout.DiskOutOfInodes, ErrDisk)
-	errNoSize   = fmt.Errorf("its file system reports no size, so set the node's capacity: %w", ErrDisk)
+	errNoSize   = fmt.Errorf("the disk %w, so set the node's capacity: %w", layout.DiskWithoutSize, ErrDisk)
 )
 
 // DiskStatus is one of the node's folders for shards.
@@ -28,7 +28,7 @@ type DiskStatus struct {
 	State layout.DiskState
 	// FreeBytes is the room for new shards, CapacityBytes the room for all.
 	FreeBytes, CapacityBytes uint64
-	// Fault is the error of a disk that does not work. A lack of bytes or inodes is none.
+	// Fault is the error of a disk that does not work. A lack of bytes, inodes or a size is none.
 	Fault string
 }
 
@@ -54,7 +54,8 @@ func (d *Disk) status() DiskStatus {
 	switch {
 	case err == nil && status.FreeBytes == 0:
 		status.State = layout.DiskOutOfBytes
-	case err == nil, status.State == layout.DiskOutOfInodes, status.State == layout.DiskExhausted:
+	case err == nil, status.State == layout.DiskOutOfInodes, status.State == layout.DiskExhausted,
+		status.State == layout.DiskWithoutSize:
 	case d.unreadable.Load() && status.State != layout.DiskHanging:
 		status.State, status.Fault = layout.DiskFailed, err.Error()
 	default:

@@ -121,7 +121,7 @@ func TestFailingDiskHasNoOpenFiles(t *testing.T) {
 func TestFileSystemWithoutASizeNeedsACapacity(t *testing.T) {
 	d := openFolders(t, t.TempDir()).All[0]
 	d.Calls.Space = func(string) (uint64, uint64, error) { return linux.Unbounded, linux.Unbounded, nil }
-	if status := d.status(); status.Fault != errNoSize.Error() {
+	if status := d.status(); status.State != layout.DiskWithoutSize || status.Fault != "" || status.FreeBytes > 0 {
 		t.Errorf("without a capacity: %+v", status)
 	}
 	d.capacityBytes = 1 << 30

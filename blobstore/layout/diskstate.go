@@ -18,10 +18,9 @@ const (
 	DiskNotPermitted DiskState = "not permitted"
 	DiskFailed       DiskState = "failed"
 	DiskHanging      DiskState = "hanging"
+	// DiskWithoutSize is on a file system that reports no size, at a node without a capacity.
+	DiskWithoutSize DiskState = "without a size"
 )
-
-// Obstacles are the states in which a disk takes no shards, however many images are deleted.
-var Obstacles = []DiskState{DiskOutOfInodes, DiskExhausted, DiskReadOnly, DiskNotPermitted, DiskFailed, DiskHanging}
 
 // Error describes the state, as the end of a sentence about a disk.
 func (s DiskState) Error() string {
@@ -38,8 +37,8 @@ func (s DiskState) Error() string {
 	return "is " + string(s)
 }
 
-// IsObstacle reports whether the state is one of Obstacles.
-func (s DiskState) IsObstacle() bool { return slices.Contains(Obstacles, s) }
+// IsObstacle reports whether a disk in this state takes no shards, however many images are deleted.
+func (s DiskState) IsObstacle() bool { return s != "" && s != DiskSound && s != DiskOutOfBytes }
 
 // CanBeRead reports whether a disk in this state is known to return its shards.
 func (s DiskState) CanBeRead() bool { return s != DiskFailed && s != DiskHanging }

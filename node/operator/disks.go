@@ -12,37 +12,46 @@ import (
 // isHindered reports whether the disk takes no shards, however many images are deleted.
 func (d DiskStatus) isHindered() bool { return d.Fault != "" || d.State.IsObstacle() }
 
-// remedy says how a disk that is hindered takes shards again.
-func (d DiskStatus) remedy() string {
-	switch d.State {
+// mayHaveLastCopies reports whether a blob may need the shards of a disk that is hindered.
+func (s *Status) mayHaveLastCopies() bool {
+	isInDoubt := func(n NodeStatus) bool { return n.diskInDoubt }
+	return s.Blobs.Degraded+s.Blobs.Lost > 0 || s.Blobs.AgeMS < 0 || slices.ContainsFunc(s.Nodes, isInDoubt)
+}
+
+// remedyOf says how a disk that is hindered takes shards again.
+func (s *Status) remedyOf(disk DiskStatus) string {
+	remedy := "mount it again"
+	switch disk.State {
 	case layout.DiskOutOfInodes:
 		return "delete files of other programs there, or enlarge its file system"
 	case layout.DiskExhausted:
 		return "enlarge the thin pool or the quota beneath it"
-	case layout.DiskReadOnly:
-		return "check its file system and mount it again for writing, or replace it"
+	case layout.DiskWithoutSize:
+		return "say with the setting capacity how much the node may store"
 	case layout.DiskNotPermitted:
 		return "give its folder shards, with all in it, to the node's user"
+	case layout.DiskReadOnly:
+		remedy = "check its file system and mount it again for writing"
 	case layout.DiskHanging:
-		return "check its path to the machine or its file server, or replace it"
+		remedy = "check its path to the machine or its file server"
 	}
-	return "mount it again or replace it"
+	if s.mayHaveLastCopies() {
+		return remedy
+	}
+	return remedy + ", or replace it"
 }
 
 // judgeDisk adds a disk that is hindered.
 func (s *Status) judgeDisk(n NodeStatus, disk DiskStatus) {
 	const failing = "disk %s of node %s is out of service: %s; %s: %s, and it is used again as soon as it works"
-	mayHaveLastCopies := s.Blobs.Degraded+s.Blobs.Lost > 0 || s.Blobs.AgeMS < 0 ||
-		slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.diskInDoubt })
-	switch {
+	switch remedy := s.remedyOf(disk); {
 	case !disk.isHindered():
 	case disk.Fault == "":
-		s.worsen(HealthDegraded, seeDiskStates, "disk %s of node %s %v, so it takes no new shards: %s", disk.Folder, n.ID, disk.State, disk.remedy())
-	case mayHaveLastCopies:
-		s.worsen(HealthDegraded, seeFailedDisk, failing, disk.Folder, n.ID, disk.Fault, "it may have last copies, so keep it until no blob lacks shards",
-			disk.remedy())
+		s.worsen(HealthDegraded, seeDiskStates, "disk %s of node %s %v, so it takes no new shards: %s", disk.Folder, n.ID, disk.State, remedy)
+	case s.mayHaveLastCopies():
+		s.worsen(HealthDegraded, seeFailedDisk, failing, disk.Folder, n.ID, disk.Fault, "it may have last copies, so keep it until no blob lacks shards", remedy)
 	default:
-		s.worsen(HealthDegraded, seeFailedDisk, failing, disk.Folder, n.ID, disk.Fault, "no blob lacks shards", disk.remedy())
+		s.worsen(HealthDegraded, seeFailedDisk, failing, disk.Folder, n.ID, disk.Fault, "no blob lacks shards", remedy)
 	}
 }
 
@@ -51,7 +60,7 @@ func (s *Status) diskRemedy() string {
 	for _, n := range s.Nodes {
 		if at := slices.IndexFunc(n.Disks, DiskStatus.isHindered); at >= 0 && n.isFull() {
 			disk := n.Disks[at]
-			return fmt.Sprintf("mend disk %s of node %s, which %v: %s", disk.Folder, n.ID, disk.State, disk.remedy())
+			return fmt.Sprintf("mend disk %s of node %s, which %v: %s", disk.Folder, n.ID, disk.State, s.remedyOf(disk))
 		}
 	}
 	return ""
