@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
 
@@ -30,6 +31,8 @@ const (
 type Room struct {
 	// Known is false while a node that takes shards does not answer.
 	Known bool
+	// Obstacle is the state of a disk because of which pushes fail, unless they lack only bytes.
+	Obstacle layout.DiskState
 	// Bytes is the size of the blobs that fit beside the reserves, and Factor how many times their size they take.
 	Bytes  uint64
 	Factor float64
@@ -47,7 +50,7 @@ type Healing struct {
 
 // Forecast says when the disks will be full.
 type Forecast struct {
-	Outlook      string   `json:"outlook" doc:"filling; far, if that takes more than five years; steady, without growth; full; early, with fewer than 7 whole days to go by; or unknown, while a node does not answer."`
+	Outlook      string   `json:"outlook" doc:"filling; far, if that takes more than five years; steady, without growth; full; early, with fewer than 7 whole days to go by; or unknown, while a node does not answer or a faulty disk stops pushes."`
 	Summary      string   `json:"summary" doc:"The outlook as a sentence."`
 	DaysLeft     uint64   `json:"days_left,omitempty" doc:"In how many days the disks will be full, if they are filling."`
 	BytesPerDay  int64    `json:"bytes_per_day" doc:"The average growth, without parity."`
@@ -88,6 +91,9 @@ func forecastOf(days []Day, history uint64, room Room) Forecast {
 	switch {
 	case !room.Known:
 		f.Outlook, f.Summary, f.RoomBytes = OutlookUnknown, "The free space is not known while a node does not answer.", 0
+	case room.Obstacle != "":
+		f.Outlook = OutlookUnknown
+		f.Summary = fmt.Sprintf("The free space is not known, since a disk %v: 'atoll status' says what to do.", room.Obstacle)
 	case left == 0:
 		f.Outlook, f.Summary = OutlookFull, "The disks have no room for large blobs with their parity: add nodes or space, or delete images."
 	case f.MeasuredDays < leastDays:

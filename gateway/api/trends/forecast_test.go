@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/atollregistry/atoll/blobstore/layout"
 )
 
 // growing returns days that begin at a size, and grow by a step each.
@@ -34,6 +36,8 @@ func TestForecast(t *testing.T) {
 		{"shrinking", growing(90, 9000, -10), 0, room, "steady 0 -10 30"},
 		{"large disks", growing(90, 5, 10), 0, Room{Known: true, Bytes: 1 << 50}, "far 0 10 30"},
 		{"full disks", growing(2, 5, 0), 0, Room{Known: true}, "full 0 0 0"},
+		{"a read-only disk", growing(2, 5, 0), 0, Room{Known: true, Obstacle: layout.DiskReadOnly}, "unknown 0 0 0"},
+		{"no inodes", growing(90, 5, 10), 500, Room{Known: true, Obstacle: layout.DiskOutOfInodes}, "unknown 0 10 30"},
 		{"a node is away", growing(90, 5, 10), 0, Room{}, "unknown 0 10 30"},
 	} {
 		f := forecastOf(test.days, test.history, test.room)
