@@ -1,6 +1,11 @@
 package membership
 
-import "time"
+import (
+	"slices"
+	"time"
+
+	atoll "github.com/atollregistry/atoll/proto"
+)
 
 // refusalLasts is how long a refusal stays in the status. A node that waits asks again sooner.
 const refusalLasts = 30 * time.Second
@@ -10,9 +15,13 @@ type refusal struct {
 	at  time.Time
 }
 
-func (m *Service) noteRefusal(why error) error {
-	m.refusal.Store(&refusal{why, time.Now()})
-	return why
+// noteRefusal keeps an error for the status, if the joining node is new and has the name of a member.
+func (m *Service) noteRefusal(joining *atoll.Node, why error) {
+	isKnown := func(node *atoll.Node) bool { return node.Id == joining.Id }
+	isNamesake := func(node *atoll.Node) bool { return node.Name == joining.Name }
+	if why != nil && !slices.ContainsFunc(m.Store.LocalNodes(), isKnown) && slices.ContainsFunc(m.Peers.Members(), isNamesake) {
+		m.refusal.Store(&refusal{why, time.Now()})
+	}
 }
 
 // Problems says what keeps a node with an empty data folder from replacing its namesake, as lines for the status.

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -294,8 +293,9 @@ func (m *Service) spread(request *atoll.JoinRequest) {
 
 // admit records the node, then adds it to the Raft group. Both steps can be repeated, so
 // after an interruption the node simply asks again.
-func (m *Service) admit(ctx context.Context, request *atoll.JoinRequest) error {
+func (m *Service) admit(ctx context.Context, request *atoll.JoinRequest) (err error) {
 	joining := request.Node
+	defer func() { m.noteRefusal(joining, err) }()
 	if err := addressTaken(m.Store.LocalNodes(), joining); err != nil {
 		return err
 	}
@@ -328,14 +328,14 @@ func (m *Service) admit(ctx context.Context, request *atoll.JoinRequest) error {
 	}
 	replaces, err := m.replaced(ctx, nodes, joining)
 	if err != nil {
-		return m.noteRefusal(err)
+		return err
 	}
 	if err := m.freeAddress(ctx, nodes, joining); err != nil {
 		return err
 	}
 	if replaces != "" && !m.isAwaySinceRecovery(nodes, replaces) {
 		if err := m.checkReplaceable(ctx, joining.Name, replaces); err != nil {
-			return m.noteRefusal(err)
+			return err
 		}
 	}
 	if err := m.Store.PutNode(ctx, joining, replaces); err != nil {
@@ -372,7 +372,7 @@ func (m *Service) isAwaySinceRecovery(nodes []*atoll.Node, id string) bool {
 // checkReplaceable refuses to replace a node that holds data which no other node has.
 // Most likely its disk is just not mounted, and replacing the node would void that data.
 // Nodes that don't answer count as gone, and so do those replaced earlier whose shards are
-// not rebuilt yet. A blob that is lost anyway does not count.
+// not rebuilt yet. A blob that is lost anyway does not count, once all other nodes show what they have.
 func (m *Service) checkReplaceable(ctx context.Context, name, id string) error {
 	losses, err := m.Store.Losses(ctx, id, func(other string) bool { return !m.Peers.HasItsShards(other) })
 	if err != nil {
@@ -380,8 +380,10 @@ func (m *Service) checkReplaceable(ctx context.Context, name, id string) error {
 	}
 	needed := losses.Blobs
 	lacking := m.Peers.LackingDisks()
-	delete(lacking, id)                                               // Its successor takes its disks over.
-	if !slices.Contains(slices.Collect(maps.Values(lacking)), true) { // Otherwise lost shards may return.
+	mayBringShardsBack := func(other *atoll.Node) bool { // The successor takes the disks of the replaced node over.
+		return other.Id != id && !other.Witness && (lacking[other.Id] || !m.Peers.HasItsShards(other.Id))
+	}
+	if !slices.ContainsFunc(m.Peers.Members(), mayBringShardsBack) {
 		needed -= losses.AlreadyLost
 	}
 	if needed > 0 {
