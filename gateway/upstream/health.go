@@ -217,10 +217,9 @@ func (u *Upstreams) Problems(ctx context.Context) (problems, notes []string) {
 		case h.GetRefusedUnixMs() > max(h.GetDeliveredUnixMs(), lately):
 			notes = append(notes, fmt.Sprintf("upstream %s has refused a tag that is cached, and has sent nothing since: %s; 'atoll upstream check' tries each step",
 				r.GetName(), h.GetRefusal()))
-		case h.GetRemaining() < h.GetLimit()/10 && h.GetLimitUnixMs() > lately:
-			notes = append(notes, fmt.Sprintf("upstream %s allows %d more of %d pulls: a login there may raise the limit", r.GetName(), h.GetRemaining(), h.GetLimit()))
 		case h.GetLimit() > 0 && h.GetRemaining() <= h.GetLimit()/2 && h.GetLimitUnixMs() > lately:
-			notes = append(notes, fmt.Sprintf("upstream %s allows %d more of %d pulls, which are kept for clients: mirrors and other work in the background wait",
+			notes = append(notes, fmt.Sprintf("upstream %s allows %d more of %d pulls, which are kept for clients: "+
+				"mirrors and other work in the background wait, and a login there may raise the limit",
 				r.GetName(), h.GetRemaining(), h.GetLimit()))
 		}
 		notes = append(notes, r.watchNotes()...)

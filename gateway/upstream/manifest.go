@@ -15,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/gateway/manifests"
+	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/gateway/smallblob"
 	"github.com/atollregistry/atoll/metadata"
@@ -118,7 +119,12 @@ func (u *Upstreams) doubtHollow(ctx context.Context, q question, answer *proto.U
 		return fail(http.StatusTooManyRequests, "its rate limit is used up")
 	}
 	index := blobName{q.repository, answer.GetDigest()}
-	u.following.Join(index, func(ctx context.Context) (any, error) { return nil, u.follow(ctx, index, earlier) })
+	u.following.Join(index, func(flight context.Context) (any, error) {
+		if outbound.IsBackground(ctx) {
+			flight = outbound.InBackground(flight)
+		}
+		return nil, u.follow(flight, index, earlier)
+	})
 	return nil
 }
 

@@ -196,6 +196,31 @@ func TestPlatformsInUseFollowATag(t *testing.T) {
 	})
 }
 
+func TestBackgroundLeavesTheClientsHalf(t *testing.T) {
+	runCache(t, "also for the platforms that follow a tag", func(c *fixture) {
+		c.pull(c.release(amd64, arm64, s390x), amd64, arm64, s390x)
+		next := c.release(amd64, arm64, s390x)
+		c.hub.On("/manifests/", registrytest.Limit(4))
+		_, _, err := c.Manifest(outbound.InBackground(c.Context()), app, stable)
+		c.must(err)
+		c.pass(time.Minute)
+		if notes := c.notes(); !strings.Contains(notes, "allows 2 more of 4 pulls") {
+			c.Errorf("the notes are %q", notes)
+		}
+		c.must(c.FetchImage(c.Context(), app, next.images[s390x].Digest.String()))
+	})
+	runCache(t, "and the status says so until the quota is used up", func(c *fixture) {
+		c.hub.On("/manifests/", registrytest.Limit(10))
+		for range 10 {
+			_, _, err := c.Manifest(c.Context(), app, c.release(amd64).digest)
+			c.must(err)
+		}
+		if notes := c.notes(); !strings.Contains(notes, "allows 0 more") || !strings.Contains(notes, "in the background wait") {
+			c.Errorf("the notes are %q", notes)
+		}
+	})
+}
+
 func TestTransferOfAStoredBlob(t *testing.T) {
 	runCache(t, "reads it here, as when two fetches of an image overlap", func(c *fixture) {
 		stored := c.release(amd64)
