@@ -28,7 +28,7 @@ type holder struct {
 }
 
 // issue returns a certificate from a CA, or a root if that is nil. Names that end with CA are those of authorities.
-func issue(t *testing.T, name string, ca *holder) *holder {
+func issue(t testing.TB, name string, ca *holder) *holder {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -36,7 +36,7 @@ func issue(t *testing.T, name string, ca *holder) *holder {
 	return issueFor(t, key, name, ca)
 }
 
-func issueFor(t *testing.T, key *ecdsa.PrivateKey, name string, ca *holder) *holder {
+func issueFor(t testing.TB, key *ecdsa.PrivateKey, name string, ca *holder) *holder {
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
 		IsCA: strings.HasSuffix(name, "CA"), BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature,
@@ -57,7 +57,7 @@ func issueFor(t *testing.T, key *ecdsa.PrivateKey, name string, ca *holder) *hol
 }
 
 // revocationListOf returns a list in PEM. One with a higher number is newer. scope is the DER of an issuing distribution point.
-func revocationListOf(t *testing.T, ca *holder, number int64, scope string, revoked ...*holder) string {
+func revocationListOf(t testing.TB, ca *holder, number int64, scope string, revoked ...*holder) string {
 	list := &x509.RevocationList{
 		Number: big.NewInt(number), ThisUpdate: time.Now().Add(time.Duration(number-60) * time.Minute), NextUpdate: time.Now().Add(time.Hour),
 	}

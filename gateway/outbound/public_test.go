@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/atollregistry/atoll/gateway/registrytest"
 )
 
 // A repository that was public may have become private, so a rate limit on the question is no reason to use the login.
@@ -14,7 +16,7 @@ func TestLoginWhileAnonymousPullsAreLimited(t *testing.T) {
 	for listing, wanted := range map[string]int{"200": 200, "403": 403, "429": 429} {
 		synctest.Test(t, func(t *testing.T) {
 			var isLimited atomic.Bool
-			hub := answering(func(r *http.Request) string {
+			hub := registrytest.Answering(func(r *http.Request) string {
 				status := "200"
 				switch {
 				case r.Header.Get("Authorization") != "", !isLimited.Load():

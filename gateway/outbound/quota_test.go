@@ -1,39 +1,30 @@
 package outbound
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"io"
-	"net"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
-)
 
-// answering returns a Dial that leads to a server in memory, which answers each request with the bytes that answer returns.
-func answering(answer func(*http.Request) string) func(context.Context, string, string) (net.Conn, error) {
-	return func(context.Context, string, string) (net.Conn, error) {
-		near, far := net.Pipe()
-		go func() {
-			defer far.Close()
-			if request, err := http.ReadRequest(bufio.NewReader(far)); err == nil {
-				_, _ = io.WriteString(far, answer(request))
-			}
-		}()
-		return near, nil
-	}
-}
+	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+	"oras.land/oras-go/v2/content"
+
+	"github.com/atollregistry/atoll/gateway/registrytest"
+)
 
 func TestBackgroundLeavesHalfOfAQuota(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var left atomic.Int64
 		left.Store(100)
-		c, err := New(Config{URL: "http://hub.invalid", Role: Upstream, Dial: answering(func(r *http.Request) string {
+		c, err := New(Config{URL: "http://hub.invalid", Role: Upstream, Dial: registrytest.Answering(func(r *http.Request) string {
 			remaining := left.Load()
 			if r.Method == http.MethodGet {
 				remaining = left.Add(-1)
@@ -77,7 +68,7 @@ func TestBackgroundLeavesHalfOfAQuota(t *testing.T) {
 
 func TestBackgroundGivesUpOnAQuotaThatClientsNeed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, err := New(Config{URL: "http://hub.invalid", Role: Upstream, Dial: answering(func(*http.Request) string {
+		c, err := New(Config{URL: "http://hub.invalid", Role: Upstream, Dial: registrytest.Answering(func(*http.Request) string {
 			return "HTTP/1.1 200 OK\r\nConnection: close\r\nRatelimit-Limit: 100;w=21600\r\nRatelimit-Remaining: 40;w=21600\r\n\r\n"
 		})})
 		if err != nil {
@@ -92,38 +83,79 @@ func TestBackgroundGivesUpOnAQuotaThatClientsNeed(t *testing.T) {
 	})
 }
 
-// FuzzAnswers gives every kind of request the same answer, in the background of a cache.
+// readers run the code that reads each kind of answer.
+func readers(c *Client, blob v1.Descriptor) map[string]func(context.Context) error {
+	app := c.Repository("app")
+	drain := func(body io.ReadCloser, err error) error {
+		if err != nil {
+			return err
+		}
+		defer body.Close()
+		_, err = io.Copy(io.Discard, body)
+		return err
+	}
+	return map[string]func(context.Context) error{
+		"tags": func(ctx context.Context) error { return app.Tags(ctx, "", func([]string) error { return nil }) },
+		"referrers": func(ctx context.Context) error {
+			return app.Referrers(ctx, blob, "", func([]v1.Descriptor) error { return nil })
+		},
+		"tag": func(ctx context.Context) error {
+			_, err := app.Resolve(ctx, "1")
+			return err
+		},
+		"manifest": func(ctx context.Context) error {
+			_, body, err := app.FetchReference(ctx, "1")
+			return drain(body, err)
+		},
+		"size": func(ctx context.Context) error {
+			_, err := app.Blobs().Resolve(ctx, blob.Digest.String())
+			return err
+		},
+		"blob": func(ctx context.Context) error { return drain(app.Blobs().Fetch(ctx, blob)) },
+		"range": func(ctx context.Context) error {
+			body, _, err := c.BlobRange(ctx, "app", blob.Digest.String(), 5, 5)
+			return drain(body, err)
+		},
+	}
+}
+
+// FuzzAnswers gives every reader the same answer, in the background of a cache. Requests for a range or for a further page get
+// a second one. Each reader runs twice, since an answer can change what the client does next.
 func FuzzAnswers(f *testing.F) {
+	const lists = `{"token":"t","expires_in":-1,"tags":[""],"manifests":[{"size":-1}],"errors":[null]}`
+	const index = "Content-Type: " + v1.MediaTypeImageIndex
 	for _, header := range []string{
 		"Ratelimit-Remaining: -1", "Ratelimit-Remaining: 0\r\nRatelimit-Limit: -9223372036854775808;w=0", "Ratelimit-Remaining: 0\r\nRatelimit-Limit: 1;w=4294967295",
 		"Retry-After: 99999999999", `Www-Authenticate: Bearer realm="http://hub.invalid/token",scope=",`, "Link: <?last=>; rel=next", "Location: //",
-		"Content-Range: bytes 5-1/0", "Docker-Content-Digest: sha256:", "Content-Type: ;",
+		"Content-Range: bytes 5-1/0", "Docker-Content-Digest: sha256:", "Content-Type: ;", index + "\r\nLink: <?last=a>; rel=next", "Link: <",
 	} {
-		for _, status := range []uint16{200, 206, 307, 401, 429} {
-			f.Add(status, header, `{"token":"t","expires_in":-1,"tags":[""],"manifests":[{"size":-1}],"errors":[null]}`)
+		for _, status := range []int{200, 206, 307, 401, 429} {
+			answer := fmt.Sprintf("%d X\r\n%s\r\n\r\n%s", status, header, lists)
+			f.Add(answer, answer)
 		}
 	}
-	f.Fuzz(func(t *testing.T, status uint16, header, body string) {
+	for _, rest := range []string{"bytes 5-9/10\r\n\r\n56789", "bytes 5-/-1\r\nContent-Length: 99\r\n\r\n5", "bytes\r\n\r\n"} {
+		f.Add("200 OK\r\nContent-Length: 10\r\n\r\n01234", "206 X\r\nContent-Range: "+rest)
+	}
+	f.Fuzz(func(t *testing.T, first, further string) {
 		synctest.Test(t, func(t *testing.T) {
-			c, err := New(Config{URL: "http://hub.invalid", Role: Upstream, Dial: answering(func(*http.Request) string {
+			c, err := New(Config{URL: "http://hub.invalid", Role: Upstream, Dial: registrytest.Answering(func(r *http.Request) string {
 				time.Sleep(time.Second)
-				return fmt.Sprintf("HTTP/1.1 %d X\r\nConnection: close\r\n%s\r\n\r\n%s", status, header, body)
+				if r.Header.Get("Range") != "" || r.URL.Query().Has("last") {
+					return "HTTP/1.0 " + further
+				}
+				return "HTTP/1.0 " + first
 			})})
 			if err != nil {
 				t.Fatal(err)
 			}
-			digest := "sha256:" + strings.Repeat("0", 64)
-			for _, path := range []string{"manifests/1", "manifests/2", "blobs/" + digest, "referrers/" + digest, "tags/list"} {
-				for _, method := range []string{http.MethodHead, http.MethodGet} {
-					ctx, cancel := context.WithTimeout(InBackground(t.Context()), time.Minute)
-					request, _ := http.NewRequestWithContext(ctx, method, c.URL()+"/v2/app/"+path, nil)
-					if response, err := c.Do(request); err == nil {
-						response.Body.Close()
-					} else if text := Explain(err); text == "" || strings.Contains(text, "\n") {
-						t.Errorf("%s %s is explained as %q", method, path, text)
-					}
-					cancel()
+			all := readers(c, content.NewDescriptorFromBytes("", []byte("0123456789")))
+			for _, name := range slices.Repeat(slices.Sorted(maps.Keys(all)), 2) {
+				ctx, cancel := context.WithTimeout(InBackground(t.Context()), time.Minute)
+				if err := all[name](ctx); err != nil && (Explain(err) == "" || strings.Contains(Explain(err), "\n")) {
+					t.Errorf("%s: the error is explained as %q", name, Explain(err))
 				}
+				cancel()
 			}
 			if limits := c.Limits(); limits.Limit < 0 || limits.Remaining < 0 || limits.Pause > MaxRetryAfter {
 				t.Errorf("the limits are %+v", limits)

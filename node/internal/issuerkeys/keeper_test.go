@@ -1,10 +1,12 @@
 package issuerkeys
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -13,9 +15,11 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/node/alloctest"
 	"github.com/atollregistry/atoll/node/internal/storetest"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -135,5 +139,41 @@ func TestASlowAnswerBringsBackNoKey(t *testing.T) {
 			f.t.Fatalf("%v, after %d requests", err, f.server.requests.Load())
 		}
 		f.expectAfter(5*time.Second, "third", 0, 0)
+	})
+}
+
+// answers is an issuer with a discovery document, which has a set of keys at every other URL.
+type answers struct{ document, keys string }
+
+func (a answers) RoundTrip(r *http.Request) (*http.Response, error) {
+	answer, body := httptest.NewRecorder(), a.keys
+	if strings.HasSuffix(r.URL.Path, "/openid-configuration") {
+		body = a.document
+	}
+	fmt.Fprint(answer, body)
+	return answer.Result(), nil
+}
+
+// noNames is a resolver that knows none.
+type noNames struct{}
+
+func (noNames) LookupNetIP(context.Context, string, string) ([]netip.Addr, error) {
+	return nil, errors.New("no such host")
+}
+
+func FuzzAnswersOfAnIssuer(f *testing.F) {
+	const key = `{"kty": "OKP", "crv": "Ed25519", "x": "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}`
+	for _, address := range []string{"https://api.invalid/keys", "https://api.invalid:0", "//", "https://[", "mailto:"} {
+		for _, keys := range []string{key, `null`, `{"kty": "RSA", "n": "", "e": ""}`, strings.Repeat("[", 5000)} {
+			f.Add(`{"issuer": "https://api.invalid/", "jwks_uri": "`+address+`"}`, `{"keys": [`+keys+`]}`)
+		}
+	}
+	f.Fuzz(func(t *testing.T, document, keys string) {
+		alloctest.Limit(t, 1000*(len(document)+len(keys)))
+		guard := &outbound.Guard{Network: dial.Network{Resolver: noNames{}}}
+		k := &Keeper{Guard: guard, transport: answers{document, keys}}
+		if found, err := k.Fetch(t.Context(), &proto.Issuer{Url: "https://api.invalid"}); err == nil && len(found) == 0 {
+			t.Error("there is neither a key nor an error")
+		}
 	})
 }

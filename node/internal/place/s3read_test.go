@@ -1,18 +1,24 @@
 package place
 
 import (
+	"context"
 	"errors"
+	"io"
 	"io/fs"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
+	"github.com/atollregistry/atoll/gateway/registrytest"
 	"github.com/atollregistry/atoll/node/s3test"
 )
 
@@ -104,4 +110,66 @@ func TestBucketAsItWas(t *testing.T) {
 	if err != nil || len(files) == 0 || files[0].Name != "deleted" || slices.ContainsFunc(files, func(f File) bool { return f.Name == "later" }) {
 		t.Errorf("it had the files %+v, %v", files, err)
 	}
+}
+
+// FuzzAnswersOfS3 gives all requests about objects one answer, and all about the bucket another.
+func FuzzAnswersOfS3(f *testing.F) {
+	const modified = "Last-Modified: Mon, 04 Jan 2027 10:00:00 GMT\r\n"
+	for _, object := range []string{
+		"200 OK\r\n" + modified + "\r\nno size",
+		"200 OK\r\n" + modified + "Content-Length: 99\r\nX-Amz-Object-Lock-Retain-Until-Date: 0\r\n\r\ncut",
+		"206 X\r\n" + modified + "Content-Range: bytes 5-1/-1\r\nX-Amz-Storage-Class: GLACIER\r\n\r\n",
+		"403 X\r\n\r\n<Error><Code>AccessDenied</Code></Error>",
+	} {
+		for _, bucket := range []string{
+			"<ListBucketResult><Contents><Key>file</Key><Size>-1</Size></Contents><Contents/></ListBucketResult>",
+			"<ListBucketResult><IsTruncated>true</IsTruncated><NextContinuationToken>a</NextContinuationToken></ListBucketResult>",
+			"<ListVersionsResult><Version><Key>file</Key></Version><DeleteMarker/></ListVersionsResult>",
+			"<ObjectLockConfiguration><Rule><DefaultRetention><Mode>X</Mode><Years>4294967295</Years></DefaultRetention></Rule></ObjectLockConfiguration>",
+		} {
+			f.Add(object, "200 OK\r\n\r\n"+bucket, strings.Contains(bucket, "Version"))
+		}
+	}
+	login := filepath.Join(f.TempDir(), "credentials")
+	if err := os.WriteFile(login, []byte("access_key = fuzz\nsecret_key = not a real secret\n"), 0o600); err != nil {
+		f.Fatal(err)
+	}
+	f.Fuzz(func(t *testing.T, ofObjects, ofBucket string, asItWas bool) {
+		synctest.Test(t, func(t *testing.T) {
+			cfg := Config{Location: "s3://backups", S3: S3Config{Endpoint: "http://s3.invalid", Region: "here", CredentialsFile: login}}
+			if asItWas {
+				cfg.At = time.Now()
+			}
+			p := open(t, cfg)
+			transport := p.store.(*bucket).transport
+			transport.Proxy = nil
+			transport.DialContext = registrytest.Answering(func(r *http.Request) string {
+				time.Sleep(time.Second)
+				if strings.Trim(r.URL.Path, "/") == "backups" {
+					return "HTTP/1.0 " + ofBucket
+				}
+				return "HTTP/1.0 " + ofObjects
+			})
+			for _, read := range []func(context.Context){ // Any error is right, but no panic.
+				func(ctx context.Context) { _, _ = p.Top(ctx) },
+				func(ctx context.Context) { _ = p.EachBlob(ctx, func(string) error { return nil }) },
+				func(ctx context.Context) {
+					if file, err := p.Stat(ctx, "file"); err == nil {
+						_ = errors.Join(p.CheckAvailable(ctx, file), p.Keep(ctx, file))
+					}
+				},
+				func(ctx context.Context) {
+					if content, _, err := p.Read(ctx, "file"); err == nil {
+						_, _ = io.Copy(io.Discard, content)
+						content.Close()
+					}
+				},
+			} {
+				ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+				read(ctx)
+				cancel()
+			}
+			time.Sleep(time.Minute) // The server's goroutines end.
+		})
+	})
 }
