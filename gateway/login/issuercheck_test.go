@@ -186,3 +186,19 @@ func TestMistakeEndsWithADiscovery(t *testing.T) {
 		t.Errorf("afterwards: %v, and the status says %q", err, health.Fault())
 	}
 }
+
+type panickingTransport struct{}
+
+func (panickingTransport) RoundTrip(*http.Request) (*http.Response, error) { panic("an odd header") }
+
+func TestPanicInADiscoveryFailsOnlyTheLogin(t *testing.T) {
+	cfg := Issuer{URL: "https://issuer.invalid", Health: &IssuerHealth{}}
+	i := newIssuer(cfg, 0, zerolog.Nop(), time.Now)
+	i.client = &http.Client{Transport: panickingTransport{}}
+	if _, err := i.connect(t.Context()); !errors.Is(err, ErrIssuerUnavailable) {
+		t.Errorf("the login fails with %v", err)
+	}
+	if cfg.Health.last.Load() == nil {
+		t.Error("the status does not hear of it")
+	}
+}

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/oauth2"
 	"golang.org/x/time/rate"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/refusal"
 )
 
@@ -47,7 +48,12 @@ func (i *issuer) connect(ctx context.Context) (*provider, error) {
 	}
 	answer := i.open.DoChan("", func() (any, error) {
 		// The result is shared by all who wait, and fetches keys later on. The client has a time-out.
-		found, err := i.discover(oidc.ClientContext(context.Background(), i.client))
+		lasting := oidc.ClientContext(context.Background(), i.client)
+		var found *provider
+		err := loop.Try(loop.Optional(lasting, i.reportPanic), func(context.Context) (err error) {
+			found, err = i.discover(lasting)
+			return err
+		})
 		i.mu.Lock()
 		defer i.mu.Unlock()
 		if err != nil {
@@ -67,6 +73,11 @@ func (i *issuer) connect(ctx context.Context) (*provider, error) {
 		found, _ := result.Val.(*provider)
 		return found, result.Err
 	}
+}
+
+func (i *issuer) reportPanic(cause *loop.Panic) {
+	i.log.Error().Err(cause).Bytes("stack", cause.Stack).Msg("a panic has ended the discovery of an issuer")
+	i.Health.set(cause)
 }
 
 // unavailable returns the error for an issuer that could not be used. If the settings are to blame, it says so: trying again does

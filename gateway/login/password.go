@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/refusal"
@@ -159,7 +160,12 @@ func (a *Logins) tryPassword(ctx context.Context, g guess) (verdict, error) {
 		}
 		party := a.throttle.partyOf(g.client, g.name)
 		party.Pressure = a.Pressure
-		found, err := g.check(share.WithParty(context.Background(), party))
+		var found verdict
+		checking := loop.Optional(share.WithParty(context.Background(), party), a.reportPanic)
+		err = loop.Try(checking, func(ctx context.Context) (err error) {
+			found, err = g.check(ctx)
+			return err
+		})
 		leave(err == nil && !found.right)
 		if found.right {
 			a.throttle.succeeded(g.client, g.name)
@@ -180,6 +186,10 @@ func (a *Logins) tryPassword(ctx context.Context, g guess) (verdict, error) {
 		}
 		return found, nil
 	}
+}
+
+func (a *Logins) reportPanic(cause *loop.Panic) {
+	a.Log.Error().Err(cause).Bytes("stack", cause.Stack).Msg("a panic has ended the check of a password")
 }
 
 var errNoPasswords = refusal.New(ErrUnauthenticated, "this registry takes no passwords or personal secrets (auth.refuse-passwords): "+
