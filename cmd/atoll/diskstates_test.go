@@ -14,6 +14,8 @@ import (
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node/nodetest"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
 // diskFault is what the calls of a disk do while it lasts. The zero value of a field leaves that call alone.
@@ -73,7 +75,7 @@ func TestAllSayWhyADiskTakesNothing(t *testing.T) {
 		layout.DiskExhausted:    {diskFault{write: syscall.ENOSPC}, "although its file system reports room", "enlarge the thin pool"},
 		layout.DiskReadOnly:     {diskFault{write: syscall.EROFS}, "is read-only", "mount it again for writing"},
 		layout.DiskNotPermitted: {diskFault{write: syscall.EACCES}, "can't be written by the node's user", "to the node's user"},
-		layout.DiskFailed:       {diskFault{write: syscall.EIO}, "a disk has failed", "mount it again or replace it"},
+		layout.DiskFailed:       {diskFault{write: syscall.EIO}, "a disk has failed", "has failed: mount it again"},
 		layout.DiskHanging:      {diskFault{hangs: true}, "does not answer", "check its path"},
 	} {
 		t.Run(string(state), func(t *testing.T) {
@@ -131,4 +133,15 @@ func TestStatusAsksTheNodes(t *testing.T) {
 	s.atoll("status", "n3", "unreachable", "!health ok")
 	s.Members[1].Crash()
 	s.atoll("status", "without a quorum")
+}
+
+func TestQuickStatusAsksTheNodes(t *testing.T) {
+	s := startSite(t, 3)
+	s.awaitOutput("status", "health ok")
+	s.Members[1].Crash()
+	var status operator.Status
+	err := remote.SendAPI(t.Context(), s.Members[0].Config.Home(), http.MethodGet, "/status?quick=true", nil, &status)
+	if err != nil || status.Health == operator.HealthOK {
+		t.Errorf("the health is %q: %v", status.Health, err)
+	}
 }

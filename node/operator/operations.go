@@ -88,14 +88,15 @@ type Operations struct {
 // Status asks the other nodes, and gathers what this one knows then. It needs no quorum: operators need it most when
 // there is none.
 func (o *Operations) Status(ctx context.Context) (*Status, error) {
-	return o.status(ctx, statusWait, o.Peers.FindSilent(ctx)...)
+	return o.status(ctx, statusWait)
 }
 
 // statusWait is how long a status waits for the count of blobs: some minutes are enough for tens of millions.
 const statusWait = 10 * time.Minute
 
-// status is Status with as much patience for counts that take long. The silent nodes have just failed to answer.
-func (o *Operations) status(ctx context.Context, patience time.Duration, silent ...string) (*Status, error) {
+// status is Status with as much patience for counts that take long. It asks the nodes all the same.
+func (o *Operations) status(ctx context.Context, patience time.Duration) (*Status, error) {
+	silent := o.Peers.FindSilent(ctx)
 	status := &Status{Cluster: o.Store.ClusterID(), Node: o.Self.Name, Nodes: o.nodeStatuses(silent...), Standby: !o.Store.IsPrimary()}
 	if o.Store.IsFrozen() {
 		status.Frozen = o.Store.LocalFreeze().GetReason()
