@@ -36,7 +36,7 @@ linters:
             - {pkg: github.com/hashicorp/raft-autopilot, desc: "only consensus knows Raft"}
         reedsolomon:
           list-mode: lax
-          files: ["!**/blobstore/layout/erasure.go", "!**/cmd/performance/floor/*.go"]
+          files: ["!**/blobstore/layout/erasure.go"]
           deny:
             - {pkg: github.com/klauspost/reedsolomon, desc: "only blobstore/layout/erasure.go knows the code"}
         bbolt:

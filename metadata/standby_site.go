@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 
 	pb "google.golang.org/protobuf/proto"
 
@@ -21,8 +20,6 @@ const (
 	followedLevel = 8
 	// siteName is that of the only record in siteTable.
 	siteName = "own"
-	// maxOnlyHere bounds the changes that a Site lists.
-	maxOnlyHere = 200
 )
 
 // ErrStandby says that only the primary takes a change. The error's text has the primary's address.
@@ -169,25 +166,6 @@ func (s *Store) PutSite(ctx context.Context, put *proto.PutSite) error {
 		return err
 	}
 	return s.CatchUp(ctx)
-}
-
-// LocalChangesSince returns the first changes that this cluster itself has made after a log index, and the number of all.
-//
-// Deprecated: the trail runs ahead of blobs, so sites compare their records. See DescribeOwn.
-func (s *Store) LocalChangesSince(logIndex uint64) (first []*proto.Change, count uint64, err error) {
-	after := ChangePlace{logIndex, math.MaxUint32}
-	err = s.machine.view(func(v view) error {
-		return v.scanRecords(bucketChanges, span{After: after.key()}, func(_ []byte, change *proto.Change) error {
-			if change.GetImported() || change.GetTagged() { // The change of its tag follows.
-				return nil
-			}
-			if count++; count <= maxOnlyHere {
-				first = append(first, change)
-			}
-			return nil
-		})
-	})
-	return first, count, err
 }
 
 // FollowedLevel returns the level that sites tell each other. A cluster can follow another whose FollowedLevel is not above its own,

@@ -77,7 +77,7 @@ func TestImportsFollowTheRules(t *testing.T) {
 
 func TestImportRulesForbid(t *testing.T) {
 	for _, edge := range []string{
-		"proto metadata", "consensus metadata/policy", "metadata blobstore", "blobstore/disk metadata", "blobstore consensus", "gateway/mirror node/pause",
+		"proto metadata", "consensus metadata/policy", "metadata blobstore", "blobstore/disk metadata", "blobstore consensus", "gateway/mirror node/task",
 		"gateway consensus", "node/backup cmd/atoll/cli", "gateway/api gateway", "node/backup node", "metadata/retention metadata", "gateway/web metadata",
 		"gateway/transfer/live metadata", "cmd/atoll/cli metadata", "jepsen/workload proto", "node gateway/registrytest",
 	} {

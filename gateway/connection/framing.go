@@ -8,8 +8,3 @@ import "net/http"
 func MayHideMore(r *http.Request) bool {
 	return r.ProtoMajor == 1 && (r.ProtoMinor == 0 || len(r.TransferEncoding) > 0)
 }
-
-// EndedPlainly returns false.
-//
-// Deprecated: the connection closes after every request for which MayHideMore is true.
-func EndedPlainly(*http.Request) bool { return false }

@@ -30,13 +30,6 @@ const SessionCookie = "atoll_session"
 // ErrNoSession says that who has not logged in can't begin a session.
 var ErrNoSession = errors.New("log in with a name and a password or secret to begin a session")
 
-// Begin begins a session without a recorder.
-//
-// Deprecated: Use Recorder.Begin. This fails for somebody in more than metadata.MaxGroups groups.
-func Begin(ctx context.Context, sessions Sessions, who Identity, client string, ends time.Time) (secret string, until time.Time, err error) {
-	return (*Recorder)(nil).Begin(ctx, sessions, who, client, ends)
-}
-
 // Begin begins a session of somebody who has just logged in, and returns its secret and when it ends: with what they have logged in with, at
 // the latest. That may be another session. client is what they use, for people. If r is nil, the session lists all groups itself.
 func (r *Recorder) Begin(ctx context.Context, sessions Sessions, who Identity, client string, ends time.Time) (secret string, until time.Time, err error) {

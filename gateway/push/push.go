@@ -98,14 +98,6 @@ func Resume(repository, owner string, ownerLimit int, upload *proto.Upload) *Pus
 	}
 }
 
-// HasAll reports whether an upload is in progress and has just the bytes of a SHA-256 digest.
-//
-// Deprecated: Commit compares the digest.
-func HasAll(upload *proto.Upload, digest string) bool {
-	computed, err := blobstore.Progress{Size: upload.GetSize(), Hashes: upload.GetHashStates()}.Digest(reference.SHA256)
-	return upload.GetFinishedDigest() == "" && err == nil && computed == digest
-}
-
 // PrepareHash makes further bytes be hashed with the digest's algorithm. That works only from the first byte on: an
 // upload begun with another algorithm is read again in the end.
 func (p *Push) PrepareHash(digest string) error {

@@ -2,11 +2,9 @@ package space
 
 import (
 	"context"
-	"fmt"
 	"math"
 	"time"
 
-	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata"
 )
@@ -87,25 +85,4 @@ func (k *Keeper) makeRoom(ctx context.Context, history uint64, eviction func(evi
 	k.log.Warn().Uint64("bytes", released).Msg("disks are nearly full: the oldest history was evicted")
 	_, err = k.store.CollectNow(ctx, metadata.DefaultSpare)
 	return err
-}
-
-// Room is the space of a node that takes shards.
-type Room struct {
-	Free, Capacity uint64
-	Zone           string
-}
-
-// KeepRoom is Evict for nodes of which only this much is known.
-//
-// Deprecated: use Evict, which lets history go only where that helps a push.
-func (k *Keeper) KeepRoom(ctx context.Context, nodes func() []Room, parity int) {
-	k.Evict(ctx, func(evictable uint64) uint64 {
-		var infos []layout.NodeInfo
-		for i, n := range nodes() {
-			held := n.Capacity - min(n.Free, n.Capacity)
-			infos = append(infos, layout.NodeInfo{ID: fmt.Sprint(i), Zone: n.Zone, Healthy: true, FreeBytes: n.Free, CapacityBytes: n.Capacity, HeldBytes: held})
-		}
-		rules := layout.Rules{MaxDataShards: layout.MaxDataShards, Parity: parity, Redundancy: k.store.LocalSettings().GetRedundancy()}
-		return layout.NewSurvey(rules, infos).Eviction(evictable)
-	})
 }

@@ -87,7 +87,7 @@ func openAt(t testing.TB, log *audit.AuditLog, highest uint32) *registry {
 	}
 	r.must(r.store.PutPolicy(t.Context(), 0, parsed))
 	r.api = api.New(api.Config{Policy: r.store.LocalPolicy, Unexpected: func(_ context.Context, err error) { t.Error(err) }})
-	Register(r.api, r.store, r, log)
+	RoutesConfig{Store: r.store, Blobs: r, Log: log}.Register(r.api)
 	return r
 }
 

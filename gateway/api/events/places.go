@@ -10,10 +10,5 @@ import (
 // MaxReaders is how many readers of the feed a node has at once. Each takes some 50 KB and a connection.
 const MaxReaders = 1000
 
-// MaxReadersEach was how many of them one subject could have.
-//
-// Deprecated: readers have shares of MaxReaders.
-const MaxReadersEach = 100
-
 var errTooManyReaders = &api.Error{Status: http.StatusServiceUnavailable, Code: "too_many_readers",
 	Message: fmt.Sprintf("this node is at its fixed limit of %d readers of events: end some of yours, or ask another node", MaxReaders)}
