@@ -56,6 +56,8 @@ func (d *Disk) status() DiskStatus {
 		status.State = layout.DiskOutOfBytes
 	case err == nil, status.State == layout.DiskOutOfInodes, status.State == layout.DiskExhausted,
 		status.State == layout.DiskWithoutSize:
+	case d.unreadable.Load() && status.State == layout.DiskNotPermitted:
+		status.State, status.Fault = layout.DiskClosed, err.Error()
 	case d.unreadable.Load() && status.State != layout.DiskHanging:
 		status.State, status.Fault = layout.DiskFailed, err.Error()
 	default:

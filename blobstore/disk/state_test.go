@@ -136,3 +136,12 @@ func TestLostLabelIsWrittenAgainAtOnce(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestDiskThatTheUserMayNotReadHasNotFailed(t *testing.T) {
+	d := openFolders(t, t.TempDir()).All[0]
+	d.unreadable.Store(true)
+	d.retire(readFault(syscall.EACCES))
+	if state := d.status().State; state != layout.DiskClosed || state.CanBeRead() {
+		t.Errorf("the disk is %q", state)
+	}
+}

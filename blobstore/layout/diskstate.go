@@ -18,6 +18,8 @@ const (
 	DiskNotPermitted DiskState = "not permitted"
 	DiskFailed       DiskState = "failed"
 	DiskHanging      DiskState = "hanging"
+	// DiskClosed is DiskNotPermitted for reads too.
+	DiskClosed DiskState = "closed"
 	// DiskWithoutSize is on a file system that reports no size, at a node without a capacity.
 	DiskWithoutSize DiskState = "without a size"
 )
@@ -29,6 +31,8 @@ func (s DiskState) Error() string {
 		return "refuses writes for lack of space, although its file system reports room"
 	case DiskNotPermitted:
 		return "can't be written by the node's user"
+	case DiskClosed:
+		return "can't be read by the node's user"
 	case DiskFailed:
 		return "has failed"
 	case DiskHanging:
@@ -41,7 +45,7 @@ func (s DiskState) Error() string {
 func (s DiskState) IsObstacle() bool { return s != "" && s != DiskSound && s != DiskOutOfBytes }
 
 // CanBeRead reports whether a disk in this state is known to return its shards.
-func (s DiskState) CanBeRead() bool { return s != DiskFailed && s != DiskHanging }
+func (s DiskState) CanBeRead() bool { return s != DiskFailed && s != DiskHanging && s != DiskClosed }
 
 // ObstacleOf returns what keeps a node with these disks from taking shards. It is empty if a disk takes them, or lacks only bytes.
 func ObstacleOf(disks []DiskState) DiskState {

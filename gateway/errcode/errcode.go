@@ -168,7 +168,7 @@ var replies = []Reply{
 	{Err: metadata.ErrRetentionPaused, Status: http.StatusInternalServerError, Code: Unknown, Message: "internal error"},
 	{Err: metadata.ErrExtentUnknown, Status: http.StatusInternalServerError, Code: Unknown, Message: "internal error"},
 
-	diskReply(layout.DiskOutOfInodes), diskReply(layout.DiskExhausted), diskReply(layout.DiskWithoutSize),
+	diskReply(layout.DiskOutOfInodes), diskReply(layout.DiskExhausted), diskReply(layout.DiskWithoutSize), diskReply(layout.DiskClosed),
 	diskReply(layout.DiskReadOnly), diskReply(layout.DiskNotPermitted), diskReply(layout.DiskFailed), diskReply(layout.DiskHanging),
 	{Err: blobstore.ErrNoSpace, Status: http.StatusInsufficientStorage, Code: Unavailable, Message: "the cluster is out of space: an operator must add capacity or delete images", RetryAfter: retryOperator},
 	{Err: blobstore.ErrInsufficientNodes, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "too few healthy nodes to store a blob safely: try again, or tell an operator", RetryAfter: retryElection},

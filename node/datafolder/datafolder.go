@@ -91,7 +91,7 @@ var ErrInUse = errors.New("in use by another atoll process")
 func lockFolder(path string) (*os.File, error) {
 	lock, err := os.OpenFile(filepath.Join(path, lockFile), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("lock data folder: %w", err)
+		return nil, fmt.Errorf("lock data folder: %w: the node's user must be able to write there, so check its file system and permissions", err)
 	}
 	if err := linux.Lock(lock); err != nil {
 		lock.Close()

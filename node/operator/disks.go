@@ -28,8 +28,8 @@ func (s *Status) remedyOf(disk DiskStatus) string {
 		return "enlarge the thin pool or the quota beneath it"
 	case layout.DiskWithoutSize:
 		return "say with the setting capacity how much the node may store"
-	case layout.DiskNotPermitted:
-		return "give its folder shards, with all in it, to the node's user"
+	case layout.DiskNotPermitted, layout.DiskClosed:
+		return "give its folder shards, with all in it, to the node's user, for reading and writing"
 	case layout.DiskReadOnly:
 		remedy = "check its file system and mount it again for writing"
 	case layout.DiskHanging:
@@ -59,9 +59,12 @@ func (s *Status) judgeDisk(n NodeStatus, disk DiskStatus) {
 func (s *Status) diskRemedy() string {
 	for _, n := range s.Nodes {
 		if at := slices.IndexFunc(n.Disks, DiskStatus.isHindered); at >= 0 && n.isFull() {
-			disk := n.Disks[at]
-			return fmt.Sprintf("mend disk %s of node %s, which %v: %s", disk.Folder, n.ID, disk.State, s.remedyOf(disk))
+			return s.mendingOf(n, n.Disks[at])
 		}
 	}
 	return ""
+}
+
+func (s *Status) mendingOf(n NodeStatus, disk DiskStatus) string {
+	return fmt.Sprintf("mend disk %s of node %s, which %v: %s", disk.Folder, n.ID, disk.State, s.remedyOf(disk))
 }

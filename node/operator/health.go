@@ -107,8 +107,11 @@ func (s *Status) judgeDisks() {
 			s.judgeDisk(n, disk)
 		}
 		if n.isFull() && !slices.ContainsFunc(n.Disks, DiskStatus.isHindered) {
-			s.worsen(HealthDegraded, seeFullDisk, "node %s takes no new shards: its disk is full up to the reserve: add nodes or space, "+
-				"or delete images forever and run 'atoll cluster gc --skip-grace'", n.ID)
+			remedy := "add nodes or space, or delete images forever and run 'atoll cluster gc --skip-grace'"
+			if n.filledByOthers {
+				remedy = "delete files of other programs there, or enlarge it"
+			}
+			s.worsen(HealthDegraded, seeFullDisk, "node %s takes no new shards: its disk is full up to the reserve: %s", n.ID, remedy)
 		}
 		if sync := time.Duration(n.SyncMicroseconds) * time.Microsecond; sync >= slowSync && !n.isSilent() {
 			s.note("node %s has a slow disk: a sync takes %d ms, which slows pushes and elections: give %s a faster or less busy disk "+
@@ -182,11 +185,6 @@ func (n NodeStatus) hasSeat() bool { return n.Voter || n.suspended }
 // isFull reports whether an active data node that answers has no room for new shards.
 func (n NodeStatus) isFull() bool {
 	return n.State == StateActive && !n.Witness && n.LastContactMS >= 0 && n.FreeBytes == 0
-}
-
-// lacksDisk reports whether one of the node's disks is out of service.
-func (n NodeStatus) lacksDisk() bool {
-	return slices.ContainsFunc(n.Disks, func(disk DiskStatus) bool { return disk.Fault != "" })
 }
 
 // logFolder names the data folder with the node's Raft log, as part of a sentence.

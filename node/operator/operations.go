@@ -94,9 +94,14 @@ func (o *Operations) Status(ctx context.Context) (*Status, error) {
 // statusWait is how long a status waits for the count of blobs: some minutes are enough for tens of millions.
 const statusWait = 10 * time.Minute
 
+// leastAskWait is how long a quick status waits for the nodes. A page gives up on the whole status after 3 s.
+const leastAskWait = 2 * time.Second
+
 // status is Status with as much patience for counts that take long. It asks the nodes all the same.
 func (o *Operations) status(ctx context.Context, patience time.Duration) (*Status, error) {
-	silent := o.Peers.FindSilent(ctx)
+	asking, cancel := context.WithTimeout(ctx, max(patience, leastAskWait))
+	defer cancel()
+	silent := o.Peers.FindSilent(asking)
 	status := &Status{Cluster: o.Store.ClusterID(), Node: o.Self.Name, Nodes: o.nodeStatuses(silent...), Standby: !o.Store.IsPrimary()}
 	if o.Store.IsFrozen() {
 		status.Frozen = o.Store.LocalFreeze().GetReason()

@@ -253,6 +253,9 @@ func (s *Status) summary(in situation, electing bool) string {
 		return fmt.Sprintf("%s; %s, except for %d blobs that are gone and %d that are out of reach", first, pulls, gone, away)
 	case gone > 0:
 		return fmt.Sprintf("%s; %s, except for %d blobs that are gone", first, pulls, gone)
+	case away > 0 && slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.diskInDoubt }):
+		// Until that disk is written off, the records don't tell which of its node's shards are on it.
+		return fmt.Sprintf("%s; %s, except for up to %d blobs that are out of reach; no blob is known to be gone", first, pulls, away)
 	case away > 0:
 		return fmt.Sprintf("%s; %s, except for %d blobs that are out of reach; no blob is known to be gone", first, pulls, away)
 	}

@@ -70,8 +70,10 @@ func (s *Status) reachRemedy() string {
 	if holders := s.namesOf(func(n NodeStatus) bool { return n.isSilent() && n.Shards > 0 && n.LostWrites == nil }); len(holders) > 0 {
 		return s.bringBack(holders)
 	}
-	if holders := s.namesOf(NodeStatus.lacksDisk); len(holders) > 0 {
-		return fmt.Sprintf("mount the missing disks of %s again", listOf(holders, "and"))
+	for _, n := range s.Nodes {
+		if at := slices.IndexFunc(n.Disks, func(disk DiskStatus) bool { return disk.Fault != "" }); at >= 0 {
+			return s.mendingOf(n, n.Disks[at])
+		}
 	}
 	return "bring back the nodes that hold their shards"
 }

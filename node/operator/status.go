@@ -211,7 +211,7 @@ type NodeStatus struct {
 // DiskStatus is one of a node's folders for shards.
 type DiskStatus struct {
 	Folder string              `json:"folder"`
-	State  blobstore.DiskState `json:"state" doc:"sound, out of bytes, out of inodes, exhausted, without a size, read-only, not permitted, failed or hanging."`
+	State  blobstore.DiskState `json:"state" doc:"sound, out of bytes, out of inodes, exhausted, without a size, read-only, not permitted, closed (also for reads), failed or hanging."`
 	// FreeBytes is the space for new shards, without the reserve.
 	FreeBytes     uint64 `json:"free_bytes"`
 	CapacityBytes uint64 `json:"capacity_bytes"`
