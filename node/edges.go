@@ -34,7 +34,7 @@ func edgeCapability(c *core, refiller *refill.Refiller, keeper *gatekeeper.Keepe
 		gateway:    func(cfg *gateway.Config) { cfg.Edges, cfg.EdgeCluster = hub, hub.Cluster },
 		endStreams: hub.End,
 		routes: func(a *api.API) {
-			a.Laggards.Edges = hub.Away
+			a.Laggards.Edges = hub.Unconfirmed
 			edges.Register(a, c.store, hub, &c.trail)
 		},
 		metrics:   []prometheus.Collector{scrape.Func(hub.Export)},

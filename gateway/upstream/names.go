@@ -78,6 +78,18 @@ func (n Names) Named(ns string) *proto.Upstream {
 	return nil
 }
 
+// Hosts returns the values of ns for which Named finds an upstream, in lower case and sorted.
+func (n Names) Hosts() (hosts []string) {
+	for _, upstream := range n {
+		hosts = append(hosts, upstream.GetName(), strings.ToLower(hostOf(upstream)))
+	}
+	if n.Named(Hub) != nil {
+		hosts = append(hosts, Hub)
+	}
+	slices.Sort(hosts)
+	return slices.Compact(hosts)
+}
+
 // Short returns the cached repository for a name without a prefix; empty if there is none. ns is that of Named, or empty.
 func (n Names) Short(name, ns string) string {
 	upstream := n.Named(ns)

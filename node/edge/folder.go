@@ -16,6 +16,7 @@ const (
 	lockFile        = "edge.lock"
 	identityFile    = "edge-identity.json"
 	leaseFile       = "edge-offline.json"
+	upstreamsFile   = "edge-upstreams.json"
 	blobsFolder     = "edge-blobs"
 	manifestsFolder = "edge-manifests"
 )
@@ -83,7 +84,7 @@ func (f folder) delete(names ...string) (err error) {
 
 // wipe deletes all that the edge has got from its cluster.
 func (f folder) wipe() error {
-	if err := f.delete(leaseFile, manifestsFolder, blobsFolder, identityFile); err != nil {
+	if err := f.delete(leaseFile, upstreamsFile, manifestsFolder, blobsFolder, identityFile); err != nil {
 		return fmt.Errorf("empty the cache: %w", err)
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -21,6 +22,20 @@ import (
 // alias is the name under which the edge keeps what the cluster has taken from another repository than the one in the path, as
 // it does for the short name of a cached one. containerd's parameter ns says which registry it means.
 func (x *pull) alias() string { return x.repository + " of " + x.r.URL.Query().Get("ns") }
+
+// meantNames returns the names under which the edge may keep what a request asks for. A client that names an
+// upstream means that one's image, which is warmed by its full name, and never the cluster's own. The path may have
+// the full name already.
+func (x *pull) meantNames() []string {
+	ns := x.r.URL.Query().Get("ns")
+	names := []string{x.alias(), ns + "/" + x.repository}
+	upstreams := *x.upstreams.Load()
+	prefix, _, _ := strings.Cut(x.repository, "/")
+	if !slices.Contains(upstreams, strings.ToLower(ns)) || slices.Contains(upstreams, prefix) {
+		names = append(names, x.repository)
+	}
+	return names
+}
 
 // relayManifest passes a manifest on, and keeps it if the cluster says that it is open.
 func (x *pull) relayManifest(answer *http.Response) error {
@@ -61,8 +76,9 @@ func (x *pull) relayManifest(answer *http.Response) error {
 // forgetDeleted drops what a 404 is about. If that may be from another registry, a report and a review decide.
 func (x *pull) forgetDeleted(answer *http.Response) {
 	if x.client.IsOwnCluster(answer) {
-		x.manifests.forget(x.alias(), x.reference)
-		x.manifests.forget(x.repository, x.reference)
+		for _, name := range x.meantNames() {
+			x.manifests.forget(name, x.reference)
+		}
 	} else if x.offlineAnswer() != nil {
 		x.inDoubt.Store(true)
 		x.wantReview()
@@ -87,8 +103,7 @@ func (x *pull) offlineAnswer() func() error {
 			return x.reply(http.StatusOK, strings.NewReader("{}"))
 		}
 	}
-	// The second is the full name of a cached repository, by which it was warmed. A client that names an upstream means that one.
-	for _, name := range []string{x.alias(), x.r.URL.Query().Get("ns") + "/" + x.repository, x.repository} {
+	for _, name := range x.meantNames() {
 		switch x.kind {
 		case "manifests":
 			if kept, found := x.manifests.find(name, x.reference); found && (kept.Content != nil || x.r.Method == http.MethodHead) {

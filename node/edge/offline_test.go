@@ -121,3 +121,18 @@ func TestShortNameOfAWarmImage(t *testing.T) {
 		f.get(short+"?ns=docker.io", unavailable)
 	})
 }
+
+func TestClientThatNamesAnUpstreamGetsNoOwnImage(t *testing.T) {
+	run(t, "offline, also after a restart", func(f *fixture) {
+		f.with(func(c *cluster) { c.orders.Upstreams = []string{"docker.io"} })
+		f.warm(cached, "v1")
+		f.pull(open, "v1", f.v1)
+		f.cutOff()
+		for range 2 {
+			f.get(manifestPath(cached, "v1")+"?ns=docker.io", http.StatusOK)
+			f.get(manifestPath(open, "v1")+"?ns=docker.io", unavailable)
+			f.get(manifestPath(open, "v1")+"?ns=registry.example.net", http.StatusOK)
+			f.restart()
+		}
+	})
+}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -31,6 +32,8 @@ var errUnfinished = errors.New("further manifests are left for the next round")
 // record is what an edge needs beside its blobs to start without its cluster.
 type record struct {
 	identity *identity
+	// upstreams are the hosts that are not the cluster: see edgewire.Orders.
+	upstreams []string
 	// until is the end of the lease.
 	until time.Time
 	// manifests are by their keys, which are the names of their files. A file whose content is unknown has nil.
@@ -65,6 +68,7 @@ func openRecorder(f folder, log zerolog.Logger) (*recorder, error) {
 	r.owed, r.overdue = r.next, make(chan struct{})
 	close(r.overdue)
 	f.load(identityFile, &r.stored.identity)
+	f.load(upstreamsFile, &r.stored.upstreams)
 	r.leaseUnread = true
 	files, err := os.ReadDir(string(r.manifests))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -189,7 +193,7 @@ func (r *recorder) round(current func() record, adopt func(record)) error {
 	if err == nil {
 		err = errors.Join(r.saveLease(wanted), r.saveManifests(wanted))
 	}
-	return errors.Join(unread, err, r.saveIdentity(wanted))
+	return errors.Join(unread, err, r.saveIdentity(wanted), r.saveUpstreams(wanted))
 }
 
 // forgetMissing has the round store again what somebody has deleted. What is outdated stays, until its deletion is synced.
@@ -266,5 +270,17 @@ func (r *recorder) saveIdentity(wanted record) error {
 		return err
 	}
 	r.stored.identity = wanted.identity
+	return nil
+}
+
+func (r *recorder) saveUpstreams(wanted record) error {
+	isStored := len(wanted.upstreams) == 0 || !r.folder.lacks(upstreamsFile)
+	if isStored && slices.Equal(wanted.upstreams, r.stored.upstreams) {
+		return nil
+	}
+	if err := r.folder.save(upstreamsFile, wanted.upstreams); err != nil {
+		return err
+	}
+	r.stored.upstreams = wanted.upstreams
 	return nil
 }

@@ -48,6 +48,8 @@ type session struct {
 	warmer    *warmer
 	grants    *lru.Cache[grantKey, recentGrant]
 	logins    loginWatch
+	// upstreams are those of the last orders.
+	upstreams atomic.Pointer[[]string]
 	// connected says that the cluster takes its reports, and cutOff that the cluster does not answer. At first neither is known.
 	connected, cutOff atomic.Bool
 	// inDoubt says that the cluster has not answered a client's request. That may be the request's fault, so a report decides.
@@ -75,6 +77,7 @@ func (p *process) runSession(ctx context.Context, who *identity) (next *identity
 		return nil, err
 	}
 	s.identity.Store(who)
+	s.upstreams.Store(new(s.recorder.stored.upstreams))
 	s.lease, s.manifests = newLease(s.recorder), newManifestStore(s.recorder)
 	defer loop.Start(context.WithoutCancel(ctx), func(ctx context.Context) { s.recorder.run(ctx, s.record, s.adopt) })()
 	s.recorder.flush()
@@ -107,7 +110,10 @@ func (p *process) runSession(ctx context.Context, who *identity) (next *identity
 }
 
 func (s *session) record() record {
-	return record{identity: s.identity.Load(), until: *s.lease.recorded.Load(), manifests: s.manifests.snapshot()}
+	return record{
+		identity: s.identity.Load(), upstreams: *s.upstreams.Load(),
+		until: *s.lease.recorded.Load(), manifests: s.manifests.snapshot(),
+	}
 }
 
 // adopt takes into use what the recorder could not read at first.
@@ -212,6 +218,9 @@ func (s *session) follow(ctx context.Context, orders edgewire.Orders) {
 		s.orders = orders
 	}
 	s.blobs.SetEpoch(s.orders.Epoch)
+	if known := s.upstreams.Swap(new(s.orders.Upstreams)); !slices.Equal(*known, s.orders.Upstreams) {
+		s.recorder.changed()
+	}
 	if orders.Issuer != "" && orders.Issuer != s.identity.Load().Issuer {
 		loop.Nudge(s.renewalDue)
 	}

@@ -81,8 +81,7 @@ func TestSignaturesOfAWarmImage(t *testing.T) {
 			c.images[digestOf(referrer.blob)] = referrer
 			c.attached = []string{tag, digestOf(referrer.manifest)}
 		})
-		f.settle()
-		f.settle()
+		time.Sleep(2 * warmRounds.Max) // The pauses between rounds vary, and only a round asks again.
 		return tagged, referrer
 	}
 	listPath := func(repository string, i image) string {

@@ -59,6 +59,8 @@ type Edge struct {
 
 	ID      string       `json:"id" doc:"What its neighbours know it by; empty if it reports to a node of an earlier release."`
 	Trouble *EdgeTrouble `json:"trouble,omitempty"`
+	// Orders is the version of those that it follows. The API does not show it.
+	Orders string `json:"-"`
 }
 
 // Key returns its place in lists.

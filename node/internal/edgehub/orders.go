@@ -12,6 +12,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/edges"
 	"github.com/atollregistry/atoll/gateway/headers"
+	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
 	"github.com/atollregistry/atoll/proto"
@@ -93,12 +94,14 @@ func (p *plan) fill(ctx context.Context, store *metadata.Store, group *proto.Edg
 	open := versionOf(group.GetOpen(), group.GetOfflineMs())
 	p.orders = edgewire.Orders{OfflineSeconds: group.GetOfflineMs() / 1000, Epoch: group.GetEpoch(), Open: open, Review: versionOf(p.basis.reviews, open)}
 	p.orders.Issuer = issuerOf(store, group)
+	p.orders.Upstreams = upstream.Names(store.LocalUpstreams()).Hosts()
 	for _, record := range records[:min(len(records), maxWarm)] {
 		image := edges.ShowImage(record)
 		p.images = append(p.images, image)
 		p.orders.Warm = append(p.orders.Warm, edgewire.Image{ID: image.ID, Repository: image.Repository, Tag: image.Tag, Digest: image.Digest})
 	}
-	p.orders.Version = versionOf(p.basis.revision, p.orders.Review, p.orders.Warm) // By the revision, a removal ends the wait of its edge.
+	// By the revision, a removal ends the wait of its edge.
+	p.orders.Version = versionOf(p.basis.revision, p.orders.Review, p.orders.Warm, p.orders.Upstreams)
 	return err
 }
 

@@ -96,7 +96,8 @@ func (p *presence) forget(now time.Time) {
 // heard is an edge in a node's answer. It has an age, since the nodes' clocks differ.
 type heard struct {
 	edges.Edge
-	Age time.Duration `json:"age"`
+	Age    time.Duration `json:"age"`
+	Orders string        `json:"orders"`
 }
 
 // page returns the first edges that a query asks for, and one more if there are more.
@@ -116,7 +117,7 @@ func (p *presence) page(groups []*proto.EdgeGroup, query edges.Query, now time.T
 	}
 	slices.SortFunc(found, func(a, b *sighting) int { return strings.Compare(a.key, b.key) })
 	for _, s := range found[:min(len(found), query.Limit+1)] {
-		page = append(page, heard{s.show(query.Image, now), now.Sub(s.at)})
+		page = append(page, heard{s.show(query.Image, now), now.Sub(s.at), s.report.Orders})
 	}
 	return page
 }
@@ -212,6 +213,7 @@ func (h *Hub) Page(ctx context.Context, query edges.Query) (list edges.EdgeList)
 	for _, key := range keys {
 		if edge := youngest[key]; h.Admits(edgewire.Edge{Group: edge.Group, Name: edge.Name, Token: edge.Token}) {
 			edge.Seen = now.Add(-edge.Age).UTC().Truncate(time.Second)
+			edge.Edge.Orders = edge.Orders
 			list.Items = append(list.Items, edge.Edge)
 		}
 	}

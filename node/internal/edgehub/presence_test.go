@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	pb "google.golang.org/protobuf/proto"
+
 	"github.com/atollregistry/atoll/gateway/api/edges"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
 )
@@ -61,5 +63,20 @@ func TestPresence(t *testing.T) {
 		first := f.hub.Page(f.Context(), edges.Query{Limit: 2})
 		f.equal("the first page", states(first), "a online, b online")
 		f.equal("the second page", states(f.hub.Page(f.Context(), edges.Query{Limit: 2, After: first.Next})), "c online")
+	})
+}
+
+func TestEdgeConfirmsByFollowingTheNewestOrders(t *testing.T) {
+	run(t, "it has just been cut off", func(f *fixture) {
+		f.runHub()
+		follow := func() { f.report(f.e1, edgewire.Report{Orders: f.orders().Version, Prompt: true}, accepted) }
+		unconfirmed := func() string { return strings.Join(f.hub.Unconfirmed(f.Context()), " ") }
+		follow()
+		group := pb.CloneOf(f.Store.LocalEdgeGroup("ship"))
+		group.OfflineMs, group.Open = 60_000, []string{"base/**"}
+		f.Must(f.Store.PutEdgeGroup(f.Context(), group))
+		f.equal("before its next report", unconfirmed(), "ship/e1")
+		follow()
+		f.equal("after it", unconfirmed(), "")
 	})
 }

@@ -15,6 +15,8 @@ import (
 const (
 	// tallyEvery is how often the leader counts the edges for its metrics.
 	tallyEvery = 30 * time.Second
+	// confirmTimeout is how long a revocation waits for edges, which is more than a busy one pauses between reports.
+	confirmTimeout, confirmPause = 5 * time.Second, 250 * time.Millisecond
 	// tokenNotice is how long before the end of a group's last token the status tells of it.
 	tokenNotice = 7 * 24 * time.Hour
 )
@@ -49,19 +51,35 @@ func (h *Hub) tally(ctx context.Context) map[string]*tally {
 	return tallies
 }
 
-// Away names the edges that have ceased to report, in the groups that serve without the cluster.
-func (h *Hub) Away(ctx context.Context) (names []string) {
+// Unconfirmed names the edges that may serve what was just banned or closed: those that can serve without the cluster,
+// and are away or don't take their newest orders within confirmTimeout.
+func (h *Hub) Unconfirmed(ctx context.Context) []string {
+	deadline := time.Now().Add(confirmTimeout)
+	for {
+		away, behind := h.laggards(ctx)
+		if len(behind) == 0 || time.Now().After(deadline) || loop.Sleep(ctx, confirmPause) != nil {
+			return append(away, behind...)
+		}
+	}
+}
+
+func (h *Hub) laggards(ctx context.Context) (away, behind []string) {
 	for _, group := range h.cfg.Store.LocalEdgeGroups() {
 		if group.GetOfflineMs() == 0 {
 			continue
 		}
+		newest, err := h.plan(ctx, group.GetName())
 		for _, edge := range h.All(ctx, edges.Query{Group: group.GetName()}).Items {
-			if edge.State == edges.Away {
-				names = append(names, edge.Key())
+			switch {
+			case edge.State == edges.Away:
+				away = append(away, edge.Key())
+			case edge.Orders == "": // It has just started, or reports to a node of the last release.
+			case edge.State == edges.Online && (err != nil || edge.Orders != newest.orders.Version):
+				behind = append(behind, edge.Key())
 			}
 		}
 	}
-	return names
+	return away, behind
 }
 
 // lastToken returns until when edges can enrol, in Unix milliseconds; 0 if the group has no token.

@@ -147,6 +147,8 @@ type Orders struct {
 	// Review changes when edges may hold something that they must drop.
 	Review string  `json:"review,omitempty"`
 	Warm   []Image `json:"warm,omitempty"`
+	// Upstreams are the values of containerd's parameter ns that name an upstream.
+	Upstreams []string `json:"upstreams,omitempty"`
 }
 
 // Image is an image to keep warm.
