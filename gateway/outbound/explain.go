@@ -64,7 +64,7 @@ func presentable(text string) string {
 
 func explain(err error) (cause, advice string) {
 	if errors.Is(err, ErrNotPublic) {
-		return ErrNotPublic.Error(), "an operator can name private ones with 'atoll upstream change --repositories'"
+		return ErrNotPublic.Error(), "an operator can name all that it serves, private ones too, with 'atoll upstream change --repositories'"
 	}
 	if other, ok := errors.AsType[*hostError](err); ok {
 		if status := Status(other.err); status != 0 && !other.keepsStatus {

@@ -16,7 +16,7 @@ import (
 // without it. That is a HEAD for manifests and blobs, which Docker Hub does not count.
 
 const (
-	// publicLife is how long a repository counts as public after a request without the login has worked.
+	// publicLife is how long a request without the login vouches for others, except those that fetch a manifest.
 	publicLife = time.Minute
 	// maxPublic bounds the repositories for which that is remembered.
 	maxPublic = 10_000
@@ -48,7 +48,8 @@ func (p *publicCheck) check(r *http.Request, to route) (*http.Response, error) {
 	if p == nil || to.repository == "" {
 		return nil, nil
 	}
-	if seen, wasPublic := p.seen.Get(to.repository); wasPublic && time.Since(seen) < publicLife {
+	fetchesImage := to.kind == "manifests" && r.Method == http.MethodGet // It may never have been public.
+	if seen, wasPublic := p.seen.Get(to.repository); wasPublic && time.Since(seen) < publicLife && !fetchesImage {
 		return nil, nil
 	}
 	trial := r.Clone(r.Context())
@@ -71,6 +72,7 @@ func (p *publicCheck) check(r *http.Request, to route) (*http.Response, error) {
 		p.seen.Add(strings.Clone(to.repository), time.Now())
 		return nil, nil
 	case http.StatusUnauthorized, http.StatusForbidden:
+		p.seen.Remove(to.repository)
 		return nil, ErrNotPublic
 	}
 	return response, err

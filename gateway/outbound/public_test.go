@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/atollregistry/atoll/gateway/registrytest"
 )
@@ -47,7 +46,6 @@ func TestLoginWhileAnonymousPullsAreLimited(t *testing.T) {
 				t.Fatalf("a public repository gets %d", got)
 			}
 			isLimited.Store(true)
-			time.Sleep(publicLife)
 			if got := check(); got != wanted {
 				t.Errorf("with %s for the list of tags, the check gives %d instead of %d", listing, got, wanted)
 			}

@@ -48,7 +48,11 @@ func row(u upstreams.Upstream) []string {
 	if u.LastError != "" {
 		failure = fmt.Sprintf("%s ago: %s", max(0, time.Since(u.LastErrorAt)).Round(time.Second), u.LastError)
 	}
-	return []string{u.Name, u.URL, cli.Dash(u.User), isDefault, strings.Join(u.Repositories, ","), u.TTL, input.FormatBytes(u.Bytes), u.State, left, failure}
+	repositories := strings.Join(u.Repositories, ",")
+	if u.PublicOnly {
+		repositories += " (public only)"
+	}
+	return []string{u.Name, u.URL, cli.Dash(u.User), isDefault, repositories, u.TTL, input.FormatBytes(u.Bytes), u.State, left, failure}
 }
 
 func newCheckCommand() *cobra.Command {

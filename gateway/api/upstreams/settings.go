@@ -113,7 +113,7 @@ func (r *routes) put(ctx context.Context, u *proto.Upstream, settings UpstreamSe
 		shown.Warnings = upstream.NameNotes(r.Store)
 	}
 	if hadLogin && !wasPublicOnly && u.GetPublicOnly() && shown.Bytes > 0 {
-		shown.Warnings = append(shown.Warnings, "what is cached stays: delete the private ones among the repositories in "+u.GetName()+"/**")
+		shown.Warnings = append(shown.Warnings, "what is cached stays: run 'atoll repository delete' for the private ones in "+u.GetName()+"/**")
 	}
 	for _, pattern := range settings.MinAgeExempt {
 		if strings.HasPrefix(pattern, u.GetName()+"/") {
