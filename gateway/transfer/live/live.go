@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/url"
 	"sync/atomic"
+	"time"
 
 	"oras.land/oras-go/v2/registry"
 	"oras.land/oras-go/v2/registry/remote"
@@ -39,8 +40,8 @@ type Registry struct {
 	cluster bool
 	// chunkBytes is the size of chunks that it has taken after a 413; 0 before that.
 	chunkBytes atomic.Int64
-	// isUntold says that it has listed tags without saying whether they are private.
-	isUntold atomic.Bool
+	// untold is when it has last listed tags without saying whether they are private.
+	untold atomic.Pointer[time.Time]
 }
 
 var _ transfer.Registry = (*Registry)(nil)

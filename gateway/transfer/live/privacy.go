@@ -5,15 +5,19 @@ import (
 	"errors"
 	"net/http"
 	"strconv"
+	"time"
 
 	"github.com/atollregistry/atoll/gateway/headers"
 	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/gateway/transfer"
 )
 
-// IsPrivate implements transfer.Projects. atoll tells it with a list of tags. Another registry is asked only once.
+// untoldLife is how long a registry that does not tell is not asked again. It may be an atoll that is being upgraded.
+const untoldLife = 10 * time.Second
+
+// IsPrivate implements transfer.Projects. atoll tells it with a list of tags.
 func (r *Registry) IsPrivate(ctx context.Context, repository string) (bool, error) {
-	if r.isUntold.Load() {
+	if at := r.untold.Load(); at != nil && time.Since(*at) < untoldLife {
 		return false, transfer.ErrUntold
 	}
 	var told string
@@ -32,7 +36,9 @@ func (r *Registry) IsPrivate(ctx context.Context, repository string) (bool, erro
 		return private, nil
 	}
 	if err == nil || errors.Is(err, errEnough) {
-		r.isUntold.Store(!r.cluster) // During an upgrade, another node may tell.
+		if !r.cluster { // During an upgrade, another node may tell.
+			r.untold.Store(new(time.Now()))
+		}
 		return false, transfer.ErrUntold
 	}
 	if status := outbound.Status(err); status/100 == 4 && !errors.Is(r.explain(err), transfer.ErrUnavailable) { // The copy meets that too.
