@@ -15,10 +15,12 @@ import (
 
 func signerCapability(c *core, verifier *trust.Verifier, previewer gates.Previewer) capability {
 	return capability{
-		routes:    signers.Config{Store: c.store, Describe: trust.Describe, Trail: &c.trail, Previewer: previewer}.Register,
-		metrics:   []prometheus.Collector{verifier},
-		manual:    "docs/signatures.md#when-a-signature-is-not-verified",
-		problems:  func(context.Context) (problems, notes []string, err error) { return verifier.Problems(), nil, nil },
+		routes:  signers.Config{Store: c.store, Describe: trust.Describe, Trail: &c.trail, Previewer: previewer}.Register,
+		metrics: []prometheus.Collector{verifier},
+		manual:  "docs/signatures.md#when-a-signature-is-not-verified",
+		problems: func(context.Context) (problems, notes []string, err error) {
+			return verifier.Problems(), signers.Notes(c.store.LocalSigners()), nil
+		},
 		restorers: map[string]restorer{metadata.DefinesSigner: restoreWith(c.store, restoreSigner)},
 	}
 }

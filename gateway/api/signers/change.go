@@ -93,7 +93,7 @@ func (r *routes) change(ctx context.Context, in *ChangeSignerInput) (Signer, err
 
 func (r *routes) put(ctx context.Context, next, old *proto.Signer, dryRun bool) (Signer, error) {
 	summary, err := r.describe(next)
-	if err != nil {
+	if err := cmp.Or(err, CheckIdentity(next, old)); err != nil {
 		return Signer{}, api.Invalid("%v", err)
 	}
 	if next.GetRevision() == old.GetRevision() {

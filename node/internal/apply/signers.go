@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -36,7 +37,7 @@ func (p *plan) planSigners() {
 			continue
 		}
 		_, err := trust.Describe(next)
-		p.in.Refuse(e.at, err)
+		p.in.Refuse(e.at, cmp.Or(err, signers.CheckIdentity(next, e.old)))
 		p.allows(e.at, &proto.Command{Body: &proto.Command_PutSigner{PutSigner: &proto.PutSigner{Signer: next}}})
 		p.hasRoom(e.at, e.count, metadata.MaxSigners, "signers")
 		p.signers = append(p.signers, next)
