@@ -350,7 +350,12 @@ func testSealedSecretsTravel(t *testing.T) {
 	atSecond := remote.Sender(second.Config.Home())
 	token, err := standbys.AddToken.Call(ctx, remote.Sender(main.Config.Home()), api.WithBody(standbys.NewStandbyToken{}))
 	mustSucceed(t, err)
-	_, err = standbys.Follow.Call(ctx, atSecond, api.WithBody(standbys.PrimaryToFollow{URL: main.URL(), Token: token.Token}))
+	primary := api.WithBody(standbys.PrimaryToFollow{URL: main.URL(), Token: token.Token})
+	unsealed := remote.Sender(StartWithTokens(t, 1, func(*Member) {}).Members[0].Config.Home())
+	if _, err := standbys.Follow.Call(ctx, unsealed, primary); !strings.Contains(fmt.Sprint(err), "--store-unsealed") {
+		t.Errorf("a cluster without a seal key follows with %v", err)
+	}
+	_, err = standbys.Follow.Call(ctx, atSecond, primary)
 	mustSucceed(t, err)
 	second.cluster.Eventually(FormTimeout, "the standby has the secrets", func() error {
 		status, err := standbys.GetStatus.Call(ctx, atSecond, api.None{})

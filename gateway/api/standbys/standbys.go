@@ -96,6 +96,7 @@ type PrimaryToFollow struct {
 	OwnURL         string  `json:"own_url,omitempty" maxLength:"1000" doc:"Where the other site reaches this one after a switch. By default it is this node's URL."`
 	BytesPerSecond *uint64 `json:"bytes_per_second,omitempty" doc:"The limit for fetching blobs; 0 for none."`
 	Force          bool    `json:"force,omitempty" doc:"Follow although this cluster has images that the primary lacks. History keeps them until a rescue."`
+	StoreUnsealed  bool    `json:"store_unsealed,omitempty" doc:"Store secrets in the clear that the primary seals."`
 	DryRun         bool    `json:"dry_run,omitempty" doc:"Only list what the primary lacks."`
 }
 

@@ -17,6 +17,9 @@ import (
 // minBytesPerSecond keeps transfers from counting as stalled.
 const minBytesPerSecond = 256 << 10
 
+const wouldUnseal = "the primary seals its secrets, and this cluster would store them in the clear: " +
+	"set seal-key-file on its nodes first (docs/seal.md#backups-and-standbys), or give --store-unsealed"
+
 // follow makes the cluster a standby, or changes how it follows. It returns what only this site has, or nil if it has not compared.
 func (s *Site) follow(ctx context.Context, in standbys.PrimaryToFollow) (*listing, error) {
 	old, err := s.currentSite(ctx)
@@ -32,10 +35,14 @@ func (s *Site) follow(ctx context.Context, in standbys.PrimaryToFollow) (*listin
 		return nil, err
 	}
 	next.Partner.Cluster = primary.GetCluster()
-	goesOn := old.GetRole() == roleStandby && old.GetPartner().GetCluster() == primary.GetCluster() && !in.Force
+	followsAlready := old.GetRole() == roleStandby && old.GetPartner().GetCluster() == primary.GetCluster()
+	goesOn := followsAlready && !in.Force
 	if goesOn && !in.DryRun {
 		next.Yielded = old.GetYielded()
 		return nil, s.Store.PutSite(ctx, &proto.PutSite{Site: next})
+	}
+	if primary.GetSeals() && s.Store.LocalSealing() == nil && !followsAlready && !in.StoreUnsealed {
+		return nil, refused("%s", wouldUnseal)
 	}
 	repositories, err := s.Store.RepositoryNames(ctx)
 	if err != nil {
@@ -78,8 +85,7 @@ func (s *Site) warnOfFollowing(ctx context.Context, in standbys.PrimaryToFollow)
 	if err != nil || !primary.GetSeals() {
 		return nil, err
 	}
-	return []string{"the primary seals its secrets, and this cluster would store them in the clear: set seal-key-file on its nodes first, " +
-		"or replace those secrets later (docs/seal.md#backups-and-standbys)"}, nil
+	return []string{wouldUnseal}, nil
 }
 
 func (s *Site) greetPrimary(ctx context.Context, to *proto.SitePartner) (*proto.SiteGreeting, error) {

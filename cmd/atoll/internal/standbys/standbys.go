@@ -2,7 +2,6 @@
 package standbys
 
 import (
-	"errors"
 	"fmt"
 	"io"
 
@@ -10,7 +9,6 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/cmd/atoll/internal/tty"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/standbys"
 	"github.com/atollregistry/atoll/gateway/textfile"
@@ -72,13 +70,6 @@ not the one that moves between the sites. A standby keeps the flags that you lea
 				}
 				primary.BytesPerSecond = new(uint64(bytes))
 			}
-			// Older nodes lack that route, and the request itself reports all other failures.
-			if warnings, err := cli.Run(cmd, standbys.WarnOfFollowing, api.WithBody(primary)); err == nil && len(warnings.Items) > 0 {
-				cli.PrintWarnings(cmd.ErrOrStderr(), warnings.Items)
-				if !primary.DryRun && tty.CanAsk(cmd) && !tty.Confirms(cmd, "follow all the same? [y/N] ") {
-					return errors.New(nothingChanged)
-				}
-			}
 			status, err := cli.RunLong(cmd, standbys.Follow, api.WithBody(primary))
 			if err != nil {
 				return err
@@ -92,6 +83,7 @@ not the one that moves between the sites. A standby keeps the flags that you lea
 	flags := cmd.Flags()
 	flags.String("token-file", "", "`FILE` with what 'atoll standby token' has printed at the primary; - for standard input")
 	flags.String("ca", "", "also trust the CAs in `FILE` for the certificates of both sites")
+	flags.BoolVar(&primary.StoreUnsealed, "store-unsealed", false, "store secrets in the clear that the primary seals")
 	flags.String("limit", "", "fetch at most this `SIZE` of blobs a second, such as 50MiB; 0 for no limit")
 	flags.StringVar(&primary.OwnURL, "own-url", "", "the `URL` at which the other site reaches this one after a switch; by default that of one node")
 	flags.BoolVar(&primary.Force, "force", false, "follow although this cluster has images that the primary lacks; history keeps them until a rescue")
