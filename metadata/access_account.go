@@ -211,6 +211,9 @@ func checkSecrets(account *proto.Account) error {
 }
 
 func (c *commandTx) deleteAccount(command *proto.DeleteAccount) error {
+	if command.GetOutsider() != "" {
+		return c.removeOutsider(command)
+	}
 	key, current := keyOf(command.GetName()), &proto.Account{}
 	found, err := c.Record(bucketAccounts, key, current)
 	if err != nil {

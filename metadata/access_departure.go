@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	pb "google.golang.org/protobuf/proto"
 
@@ -18,7 +19,15 @@ import (
 // EndRules takes accounts like user:ann out of the policy, and out of those who may warm images. It returns the policy's changes as
 // policy.Diff does. Errors: those of PutPolicy and PutEdgeGroup.
 func (s *Store) EndRules(ctx context.Context, subjects ...string) (changes string, _ error) {
-	leaves := func(subject string) bool { return slices.Contains(subjects, subject) }
+	return s.endRules(ctx, subjects[0], func(subject string) bool { return slices.Contains(subjects, subject) })
+}
+
+// EndRulesOf is EndRules for all spellings of one name.
+func (s *Store) EndRulesOf(ctx context.Context, who policy.Subject) (changes string, _ error) {
+	return s.endRules(ctx, who.String(), who.IsNamedBy)
+}
+
+func (s *Store) endRules(ctx context.Context, whose string, leaves func(subject string) bool) (changes string, _ error) {
 	err := retryOn(ErrChanged, changeRounds, func() error {
 		current, err := s.Policy(ctx)
 		if err != nil {
@@ -32,16 +41,20 @@ func (s *Store) EndRules(ctx context.Context, subjects ...string) (changes strin
 		return s.PutPolicy(ctx, current.GetRevision(), next)
 	})
 	if err != nil {
-		return "", fmt.Errorf("end the rules of the policy for %s: %w", subjects[0], err)
+		return "", fmt.Errorf("end the rules of the policy for %s: %w", whose, err)
 	}
-	return changes, s.EndWarming(ctx, subjects...)
+	return changes, s.endWarming(ctx, whose, leaves)
 }
 
 // EndWarming is EndRules for groups of edges alone.
-func (s *Store) EndWarming(ctx context.Context, subjects ...string) error {
+func (s *Store) EndWarming(ctx context.Context, who policy.Subject) error {
+	return s.endWarming(ctx, who.String(), who.IsNamedBy)
+}
+
+func (s *Store) endWarming(ctx context.Context, whose string, isLeaving func(subject string) bool) error {
 	leaves := func(written string) bool {
 		subject, _ := policy.ParseMember(written) // Apply has checked it.
-		return slices.Contains(subjects, subject)
+		return isLeaving(subject)
 	}
 	for _, group := range s.LocalEdgeGroups() {
 		if !slices.ContainsFunc(group.GetWarmers(), leaves) {
@@ -50,10 +63,23 @@ func (s *Store) EndWarming(ctx context.Context, subjects ...string) error {
 		next := pb.CloneOf(group)
 		next.Warmers = slices.DeleteFunc(next.Warmers, leaves)
 		if err := s.PutEdgeGroup(ctx, next); err != nil {
-			return fmt.Errorf("take %s out of the warmers of group %s: %w", subjects[0], group.GetName(), err)
+			return fmt.Errorf("take %s out of the warmers of group %s: %w", whose, group.GetName(), err)
 		}
 	}
 	return nil
+}
+
+// RemoveOutsider is DeleteAccount for a user who has none. Errors: ErrInvalid, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+func (s *Store) RemoveOutsider(ctx context.Context, who policy.Subject) error {
+	return s.submit(ctx, &proto.DeleteAccount{Name: strings.TrimPrefix(who.Compared(), "user:"), Outsider: who.Name})
+}
+
+func (c *commandTx) removeOutsider(command *proto.DeleteAccount) error {
+	removal := AccountTombstone("user:" + command.GetName())
+	if err := checkTombstones([]*proto.Tombstone{removal}); err != nil {
+		return err
+	}
+	return errors.Join(c.leaveTombstone(removal), c.stopWorkOf("user:"+command.GetOutsider()))
 }
 
 // stopWorkOf pauses the webhooks and mirrors that some accounts have set up, revokes their join tokens, and leaves their

@@ -8,6 +8,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/metadata/internal/state"
+	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -17,7 +18,7 @@ const (
 	// AdvisoriesLevel is the level from which a feed can be active.
 	AdvisoriesLevel = 3
 	// FeedRepository has the active feed.
-	FeedRepository = "atoll/advisories"
+	FeedRepository = policy.ClusterProject + "/advisories"
 	// MaxAnnounced bounds the images of one AnnounceFindings.
 	MaxAnnounced = 100
 	// maxAdvisoryBytes bounds the description of a feed or a refresh, and what is announced of an image.

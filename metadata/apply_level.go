@@ -54,6 +54,7 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Command.from_files":          TombstonesLevel,
 	"atoll.v1.PutManifest.copied":          TombstonesLevel,
 	"atoll.v1.Account.password_by_hand":    TombstonesLevel,
+	"atoll.v1.DeleteAccount.outsider":      TombstonesLevel,
 	"atoll.v1.Mirror.account":              TombstonesLevel,
 	"atoll.v1.Mirror.publishes_private":    PrivacyLevel,
 	"atoll.v1.Upstream.public_only":        PrivacyLevel,

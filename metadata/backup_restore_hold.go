@@ -66,9 +66,33 @@ func (s *Store) AbandonRestore(ctx context.Context) error {
 	if s.UnfinishedRestore() == nil {
 		return fmt.Errorf("%w, so nothing was changed", ErrNoRestore)
 	}
+	if err := s.keepAwaitedNames(ctx); err != nil {
+		return err
+	}
 	return s.ChangeSettings(ctx, func(settings *proto.Settings) {
 		if r := unfinishedRestore(settings); r != nil {
 			r.Abandoned = true
 		}
 	})
+}
+
+// keepAwaitedNames leaves a tombstone for each repository that an unfinished restore has not brought.
+func (s *Store) keepAwaitedNames(ctx context.Context) error {
+	if s.Level() < TombstonesLevel {
+		return nil
+	}
+	var names []*proto.Tombstone
+	err := s.machine.view(func(v view) error {
+		awaited := span{Prefix: keyOf(AwaitedRepository, "")}
+		return v.scanRecords(bucketAwaited, awaited, func(_ []byte, name *proto.AwaitedName) error {
+			if !s.LocalPolicy().Cached(name.GetRepository()) {
+				names = append(names, nameTombstone(name.GetRepository()))
+			}
+			return nil
+		})
+	})
+	if err != nil {
+		return err
+	}
+	return s.AddTombstones(ctx, names)
 }

@@ -52,10 +52,15 @@ func (c *commandTx) deleteRepository(command *proto.DeleteRepository) error {
 
 // dropRepository removes an empty repository.
 func (c *commandTx) dropRepository(repository string) error {
+	record, err := c.view.findRecord[*proto.Repository](bucketRepositories, keyOf(repository))
+	if err != nil {
+		return err
+	}
+	isUpstreams := c.policy.Cached(repository) || wasRefusedAsTaken(c.policy.Project(repository), record)
 	if err := errors.Join(c.Remove(bucketRepositories, keyOf(repository)), c.unlist(repository), c.deleteDescription(repository)); err != nil {
 		return err
 	}
-	if !c.policy.Cached(repository) && !c.command.GetFromBackup() {
+	if !isUpstreams && !c.command.GetFromBackup() {
 		if err := c.leaveTombstone(nameTombstone(repository)); err != nil {
 			return err
 		}

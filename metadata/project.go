@@ -99,7 +99,7 @@ func (c *commandTx) checkSelfService(p *proto.Project, settings *proto.Settings)
 		return invalid("users can't create projects here (projects.self-service): ask an operator")
 	case unfinishedRestore(settings) != nil: // Images of any name may still come.
 		return invalid("users can't create projects while the restore of a backup is unfinished: try again later, or ask an operator")
-	case p.GetName() == policy.ProjectName(FeedRepository): // Its owner would decide what the advisories say, or keep them out.
+	case p.GetName() == policy.ClusterProject: // Its owner would decide what the advisories say, or keep them out.
 		return invalid("%s is where the cluster keeps its advisories: choose another name", p.GetName())
 	case c.policy.Projects().SelfServiceBy(c.account) >= MaxSelfServiceProjects:
 		return invalid("you have created %d projects, the limit: remove one, or ask an operator", MaxSelfServiceProjects)

@@ -64,3 +64,9 @@ func (s *Store) Repositories(ctx context.Context, after string, limit int) (repo
 const maxPage = 10_000
 
 func pageLimit(limit int) int { return max(0, min(limit, maxPage)) }
+
+// wasRefusedAsTaken reports whether an earlier release has found that the upstream has the name of a user's
+// repository, and has refused it since. That name stays the upstream's.
+func wasRefusedAsTaken(project *policy.Project, record *proto.Repository) bool {
+	return project != nil && project.SelfService && record.GetNameCheck().GetTaken()
+}

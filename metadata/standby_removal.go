@@ -222,7 +222,7 @@ func (s *Store) removeRule(ctx context.Context, b bucket, name string) error {
 func (s *Store) removeAccount(ctx context.Context, name string) error {
 	account, err := s.Account(ctx, name)
 	if err == nil {
-		_, err = s.EndMemberships(ctx, account)
+		_, err = s.EndMemberships(ctx, SubjectOf(account))
 	}
 	if err == nil {
 		_, err = (&Store{storeCore: s.storeCore}).EndRules(ctx, subjectWord(account)) // Only the account has to be unchanged.

@@ -8,7 +8,8 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// What files for apply take away, they may give again: they are the operator's word on it. They can't give what a person has taken away.
+// Files for apply say which accounts exist, so they may add an account again that files have pruned, with its secrets.
+// All else stays away. That includes a secret that files have replaced, since an older checkout still has it.
 
 func subjectWord(account *proto.Account) string {
 	if account.GetKind() == proto.AccountKind_ACCOUNT_KIND_ROBOT {
@@ -45,7 +46,8 @@ func (c *commandTx) followAccountChange(current, next *proto.Account) error {
 	switch {
 	case c.command.GetFromBackup():
 	case samePassword(current, next):
-		next.PasswordByHand = current.GetPasswordByHand()
+		isAdopted := c.command.GetFromFiles() && !next.GetPasswordByHand()
+		next.PasswordByHand = current.GetPasswordByHand() && !isAdopted
 	default:
 		next.PasswordByHand = !c.command.GetFromFiles()
 	}
@@ -96,14 +98,19 @@ func IsOutlasted(secret *proto.AccountSecret, in *proto.Account) bool {
 	})
 }
 
-// noteRevoked leaves tombstones for the secrets and the password that a person takes from an account. next is nil for its removal.
+// noteRevoked leaves tombstones for the secrets and the password that are taken from an account. next is nil for its removal.
 func (c *commandTx) noteRevoked(current, next *proto.Account) error {
-	if c.command.GetFromFiles() {
+	fromFiles := c.command.GetFromFiles()
+	if fromFiles && next == nil {
 		return nil
 	}
 	var revoked []*proto.Tombstone
 	for _, secret := range current.GetSecrets() {
-		if secretCounts(secret, c.now) && !IsOutlasted(secret, next) {
+		isSame := func(kept *proto.AccountSecret) bool { return SameSecret(secret, kept) }
+		isOnlyRedated := fromFiles && slices.ContainsFunc(next.GetSecrets(), isSame)
+		// Files from Harbor leave a secret out while they can't tell whether it is current.
+		isInDoubt := fromFiles && len(secret.GetImportFingerprint()) > 0 && len(next.GetSecrets()) == 0
+		if secretCounts(secret, c.now) && !IsOutlasted(secret, next) && !isOnlyRedated && !isInDoubt {
 			revoked = append(revoked, SecretTombstones(current, secret)...)
 		}
 	}

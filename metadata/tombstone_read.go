@@ -115,12 +115,29 @@ func (s *Store) RestoreTombstones(ctx context.Context, command *proto.PutTombsto
 	return s.AsRestore().submit(ctx, command)
 }
 
-func (s *Store) defineTombstones(define defineFunc) error {
-	var all []*proto.Tombstone
-	err := s.visitTombstones(nil, func(t *proto.Tombstone) bool {
-		all = append(all, t)
+// AddTombstones is RestoreTombstones for any number of them.
+func (s *Store) AddTombstones(ctx context.Context, all []*proto.Tombstone) error {
+	for some := range slices.Chunk(all, tombstonesAtOnce) {
+		if err := s.RestoreTombstones(ctx, &proto.PutTombstones{Tombstones: some}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// LocalTombstonesSince returns those in this node's state that were left at a time or later.
+func (s *Store) LocalTombstonesSince(unixMs int64) (all []*proto.Tombstone, err error) {
+	err = s.visitTombstones(nil, func(t *proto.Tombstone) bool {
+		if t.GetCreatedUnixMs() >= unixMs {
+			all = append(all, t)
+		}
 		return true
 	})
+	return all, err
+}
+
+func (s *Store) defineTombstones(define defineFunc) error {
+	all, err := s.LocalTombstonesSince(0)
 	part := 0
 	for some := range slices.Chunk(all, tombstonesAtOnce) {
 		part++

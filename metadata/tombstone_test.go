@@ -141,3 +141,50 @@ func TestAProjectDisplacesOnlyItsOwnOldestTombstone(t *testing.T) {
 		t.Errorf("there are %d tombstones, or the wrong one has gone", count)
 	}
 }
+
+func TestAbandonedRestoreKeepsItsNames(t *testing.T) {
+	t.Parallel()
+	k, ctx := openKeeper(t, NewestLevel), t.Context()
+	noError(t, k.NoteRestore(ctx, "cluster", 7, false))
+	noError(t, k.ChangeAwaited(ctx, []*proto.AwaitedName{{Kind: AwaitedRepository, Repository: "team/app"}}, nil))
+	noError(t, k.AbandonRestore(ctx))
+	if claim, err := k.NameClaim(ctx, "team/app"); err != nil || claim != ClaimedByTombstone {
+		t.Errorf("the claim to the missing name is %d: %v", claim, err)
+	}
+}
+
+func TestDeletionGivesNoUserAnUpstreamsName(t *testing.T) {
+	t.Parallel()
+	k, ctx := openKeeper(t, NewestLevel), WithAccount(t.Context(), "user:sam")
+	noError(t, k.ChangeSettings(ctx, func(settings *proto.Settings) { settings.SelfService = true }))
+	noError(t, k.EditProject(ctx, "bitnami", func(*policy.Compiled, *proto.Project) (ProjectEdit, error) {
+		return ProjectEdit{Next: &proto.Project{SelfService: true}}, nil
+	}))
+	k.image("bitnami/redis", "own", "1")
+	taken := &proto.NameCheck{UpstreamUrl: "https://hub.example.net", Taken: true}
+	noError(t, k.submit(ctx, &proto.PutNameCheck{Repository: "bitnami/redis", Check: taken}))
+	noError(t, k.DeleteRepository(ctx, "bitnami/redis"))
+	if claim, err := k.NameClaim(ctx, "bitnami/redis"); err != nil || claim != Unclaimed {
+		t.Errorf("the claim to the deleted name is %d: %v", claim, err)
+	}
+}
+
+func TestRemovalEndsAllSpellingsOfADirectorysName(t *testing.T) {
+	t.Parallel()
+	k, ctx := openKeeper(t, NewestLevel), t.Context()
+	first, err := k.Policy(ctx)
+	noError(t, err)
+	rules, err := policy.Parse([]byte(`rules: [{repositories: ["pay/**"], subjects: ["user:ldap:JSMITH"], rights: [push]}]`))
+	noError(t, errors.Join(err, k.PutPolicy(ctx, first.GetRevision(), rules)))
+	noError(t, k.EditProject(ctx, "shop", func(*policy.Compiled, *proto.Project) (ProjectEdit, error) {
+		return ProjectEdit{Next: &proto.Project{Members: []*proto.Member{{Subject: "user:ldap:Jsmith", Role: proto.Role_ROLE_OWNER}}}}, nil
+	}))
+	who := policy.Subject{Kind: policy.User, Name: "ldap:JSmith", IgnoresCase: true}
+	_, rolesErr := k.EndMemberships(ctx, who)
+	_, err = k.EndRulesOf(ctx, who)
+	noError(t, errors.Join(rolesErr, err, k.RemoveOutsider(ctx, who)))
+	removal, _ := k.LocalTombstone(AccountTombstone("user:ldap:jsmith"))
+	if k.LocalPolicy().AnyRight(who) || removal == nil {
+		t.Errorf("a namesake has rights: %t, and the tombstone is %v", k.LocalPolicy().AnyRight(who), removal)
+	}
+}

@@ -56,14 +56,14 @@ func (s *Store) NameClaim(ctx context.Context, name string) (claim NameClaim, er
 
 func (s *Store) nameClaim(v view, name string) (NameClaim, error) {
 	project := s.LocalPolicy().Project(name)
-	if project != nil && !project.SelfService {
+	if project != nil && !project.SelfService || name == FeedRepository {
 		return ClaimedByProject, nil
 	}
 	record, err := v.findRecord[*proto.Repository](bucketRepositories, keyOf(name))
 	switch {
 	case err != nil:
 		return Unclaimed, err
-	case project != nil && record.GetNameCheck().GetTaken(): // An earlier release has found that the upstream has it, and refused it since.
+	case wasRefusedAsTaken(project, record):
 		return Unclaimed, nil
 	case record != nil:
 		return ClaimedByPush, nil

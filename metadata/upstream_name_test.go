@@ -28,6 +28,7 @@ func TestNameStaysTheClustersUntilItIsReleased(t *testing.T) {
 	k.wantClaim("team/app", Unclaimed)
 	noError(t, k.submit(ctx, &proto.PutProject{Project: &proto.Project{Name: "team", Visibility: proto.Visibility_VISIBILITY_PRIVATE}}))
 	k.wantClaim("team/other", ClaimedByProject)
+	k.wantClaim(FeedRepository, ClaimedByProject)
 	checkInvariants(t, k.local.machine)
 }
 

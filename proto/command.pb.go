@@ -5587,8 +5587,11 @@ type DeleteAccount struct {
 	Previous        *Account               `protobuf:"bytes,2,opt,name=previous,proto3" json:"previous,omitempty"`
 	PolicyRevision  *uint64                `protobuf:"varint,3,opt,name=policy_revision,json=policyRevision,proto3,oneof" json:"policy_revision,omitempty"`
 	ProjectRevision uint64                 `protobuf:"varint,4,opt,name=project_revision,json=projectRevision,proto3" json:"project_revision,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// For a user of an issuer, a directory or a password file, who has no record: the name as their logins spell it.
+	// From level 8 on.
+	Outsider      string `protobuf:"bytes,5,opt,name=outsider,proto3" json:"outsider,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteAccount) Reset() {
@@ -5647,6 +5650,13 @@ func (x *DeleteAccount) GetProjectRevision() uint64 {
 		return x.ProjectRevision
 	}
 	return 0
+}
+
+func (x *DeleteAccount) GetOutsider() string {
+	if x != nil {
+		return x.Outsider
+	}
+	return ""
 }
 
 // RecordAccountUse moves the last use of accounts forward. It skips those that are gone. From level 3 on.
@@ -7655,12 +7665,13 @@ const file_command_proto_rawDesc = "" +
 	"\bprevious\x18\x02 \x01(\v2\x11.atoll.v1.AccountR\bprevious\x12,\n" +
 	"\x0fpolicy_revision\x18\x03 \x01(\x04H\x00R\x0epolicyRevision\x88\x01\x01\x12)\n" +
 	"\x10project_revision\x18\x04 \x01(\x04R\x0fprojectRevisionB\x12\n" +
-	"\x10_policy_revision\"\xbf\x01\n" +
+	"\x10_policy_revision\"\xdb\x01\n" +
 	"\rDeleteAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12-\n" +
 	"\bprevious\x18\x02 \x01(\v2\x11.atoll.v1.AccountR\bprevious\x12,\n" +
 	"\x0fpolicy_revision\x18\x03 \x01(\x04H\x00R\x0epolicyRevision\x88\x01\x01\x12)\n" +
-	"\x10project_revision\x18\x04 \x01(\x04R\x0fprojectRevisionB\x12\n" +
+	"\x10project_revision\x18\x04 \x01(\x04R\x0fprojectRevision\x12\x1a\n" +
+	"\boutsider\x18\x05 \x01(\tR\boutsiderB\x12\n" +
 	"\x10_policy_revision\"<\n" +
 	"\x10RecordAccountUse\x12(\n" +
 	"\x04uses\x18\x01 \x03(\v2\x14.atoll.v1.AccountUseR\x04uses\"b\n" +

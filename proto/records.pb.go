@@ -3074,7 +3074,7 @@ type Account struct {
 	Invitation *Invitation `protobuf:"bytes,14,opt,name=invitation,proto3" json:"invitation,omitempty"`
 	// The SHA-256 of the hash with which the password was imported; empty if it was set here. From level 4 on.
 	ImportFingerprint []byte `protobuf:"bytes,20,opt,name=import_fingerprint,json=importFingerprint,proto3" json:"import_fingerprint,omitempty"`
-	// The password was not set by files for apply. Apply sets it. From level 8 on.
+	// No files for apply have given this password. Apply sets it, and files can clear it. From level 8 on.
 	PasswordByHand bool `protobuf:"varint,21,opt,name=password_by_hand,json=passwordByHand,proto3" json:"password_by_hand,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache

@@ -156,6 +156,8 @@ func TestUnfinishedRestore(t *testing.T) {
 	resumed.serves("team/app", "latest", own)
 	resumed.refused("restore abandon", "no restore is unfinished")
 	abandoned.atoll("restore abandon", "what it has restored stays")
+	abandoned.http(http.StatusNotFound, http.MethodGet, "/v2/team/app/manifests/latest", "")
+	abandoned.atoll("cluster tombstone lift team/app")
 	abandoned.has("a pull", abandoned.http(http.StatusOK, http.MethodGet, "/v2/team/app/manifests/latest", ""), stranger)
 	for _, s := range []*site{resumed, abandoned} {
 		s.atoll("status", "!unfinished")

@@ -107,6 +107,11 @@ func TestSomebodyLeaves(t *testing.T) {
 	s.atoll("user logout ann", "ended all logins", "lab+ci enabled", "lab user:ann owner stays", "left without an owner: lab")
 	s.has("the page", page(200, "POST", "departure", "kind=user&name=Ann&do=logout&robots=true"), "have ended", "disabled", "!Disable the listed")
 	s.callAs(ofAnn, 401, "GET", "/me", "")
+	s.atoll("user remove ann --dry-run", "would be removed", "lab user:ann owner")
+	s.atoll("user remove ann", "was removed", "lab user:ann owner removed")
+	s.atoll("project member list lab", "!user:ann")
+	s.atoll("cluster tombstone list", "account user:ann")
+	s.atoll("user check Ann", "tombstone lift user:ann")
 
 	// The robots of a removed project leave other projects, too.
 	s.atoll("project member add shop robot:lab+ci --role developer")

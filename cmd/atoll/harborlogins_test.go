@@ -84,9 +84,9 @@ func TestChangesOfImportedHashes(t *testing.T) {
 	s.askToken(200, "ci", "second", "")
 	s.apply(robotWithHash("ci", "second", "expires: 2001-01-01"), "", "have expired")
 	s.has("the refusal", s.askToken(401, "ci", "second", ""), "the secret has expired")
-	s.apply(robotWithHash("off", "first", "disabled: true"), "", "+ secret")
-	s.askToken(401, "off", "first", "")
-	s.askToken(401, "off", "first", "")
+	s.apply(robotWithHash("off", "third", "disabled: true"), "", "+ secret")
+	s.askToken(401, "off", "third", "")
+	s.askToken(401, "off", "third", "")
 
 	s.apply(robotWithHash("ci", "first", "secret: {file: new}"), "", "both given")
 	s.apply("users: {max: {password-hash: hunter2}}", "", "not a hash", "!hunter2")

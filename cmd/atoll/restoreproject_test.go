@@ -118,3 +118,15 @@ func TestIndexWithoutAnImageIsNamed(t *testing.T) {
 	s.emptySite().refused("restore --from "+folder, "pay/app:all: the index lacks its image "+image)
 	s.emptySite().refused("restore --project pay --from "+folder, "pay/app:all: the index lacks its image "+image)
 }
+
+func TestRestoredProjectsRobotGainsNothing(t *testing.T) {
+	s, folder := startSite(t, 1), t.TempDir()
+	s.atoll("project add pay")
+	s.atoll("robot add pay+ci --push pay/**")
+	s.push("pay/app", "v1")
+	s.atoll("backup --to " + folder)
+	next := s.another()
+	next.policy(`rules: [{repositories: ["shop/**"], subjects: ["robot:pay+ci"], rights: [push]}]`)
+	next.has("the restore", next.warnings("restore --project pay --from "+folder), "robot:pay+ci comes back disabled")
+	next.atoll("robot list", "pay+ci", "disabled")
+}

@@ -61,6 +61,47 @@ func TestNewcomerInheritsNothingFromANamesake(t *testing.T) {
 	}
 }
 
+func TestFilesGiveANamesakeOnlyWhatThePolicyGivesIt(t *testing.T) {
+	s, _, _ := startWithPrivateImage(t)
+	const own = `{repositories: ["docs/**"], subjects: ["user:ann"], rights: [pull]}`
+	const both = `{repositories: ["pay/**"], subjects: ["user:ann"], rights: [admin]}, ` + own
+	s.addUser("ann")
+	s.atoll("user remove ann")
+	namesake := s.addUser("ann")
+	s.policy("rules: [" + own + "]")
+	s.apply("policy: {rules: ["+both+"]}", "", "removed, and stay so: user:ann")
+	s.http(403, "GET", "/v2/pay/app/manifests/1", "", "Authorization", namesake)
+	s.atoll("policy show", "docs/**")
+}
+
+func TestOldFilesUndoNoRevocation(t *testing.T) {
+	s := startSite(t, 1, enableLogins)
+	refuses := func(name string, secret node.Secret) {
+		t.Helper()
+		s.http(401, "GET", "/v2/", "", "Authorization", basicLogin(name, secret))
+	}
+	const old = "{users: {ann: {groups: [admins]}, lea: {password: {file: old}}}, robots: {ci: {secret: {file: old}}}}"
+	s.apply(old, "")
+	s.apply("{users: {lea: {password: {file: new}}}, robots: {ci: {secret: {file: new}}}}", "--prune --force")
+	s.addUser("ann")
+	s.apply(old, "", "user lea, robot ci were replaced or revoked", "removed, and stay so: user:ann")
+	refuses("ci", oldSecret)
+	refuses("lea", oldSecret)
+	s.atoll("user list", "ann", "!admins")
+
+	const moved = "robots: {ci: {secret: {env: THIRD_SECRET}}, next: {secret: {file: new}}}"
+	t.Setenv("THIRD_SECRET", string(newSecret)+"3")
+	s.apply(moved, "--prune --force", "take this secret from ci")
+
+	byHand := s.atoll("user add kim")
+	withPassword := "users: {kim: {password: {env: KIMS_PASSWORD}}}"
+	t.Setenv("KIMS_PASSWORD", byHand)
+	s.apply(withPassword, "")
+	s.atoll("user passwd kim")
+	s.apply(withPassword, "", "user kim were replaced or revoked")
+	refuses("kim", node.Secret(byHand))
+}
+
 func TestCopiesBringBackNoImageThatWasDeletedForGood(t *testing.T) {
 	s := startSite(t, 1, func(cfg *node.Config) { cfg.Auth.EverybodyOperates = true })
 	source := registrytest.New(t, registrytest.Options{})
@@ -118,6 +159,9 @@ func TestNodeThatStartsAloneServesNoClient(t *testing.T) {
 	s.has("a revocation that all confirm", s.warnings("robot rotate ci --keep 1h"), "!not confirmed")
 	away.Stop()
 	s.has("the revocation", s.warnings("robot rotate ci --keep 0"), "nodes have not confirmed this (n3)")
+	s.atoll("project add pay --visibility internal")
+	s.has("a project that becomes private", s.warnings("project change pay --visibility private"), "not confirmed this (n3)")
+	s.apply("users: {lea: {}}", "", "not confirmed this (n3)")
 	s.Isolate(away)
 	away.Start()
 	s.await("an answer", func() bool {

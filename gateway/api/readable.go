@@ -33,7 +33,7 @@ func (a *API) HidesSharing(ctx context.Context) bool {
 // SeesPlaces reports whether the caller may learn where a repository's images run. Those are names of other teams' sites and workloads,
 // so it is not enough to be able to pull.
 func (a *API) SeesPlaces(ctx context.Context, repository string) bool {
-	return a.cfg.Open || a.Operates(ctx) || a.cfg.Policy().IsInsider(CallerOf(ctx).Subject, repository)
+	return a.cfg.Open || a.Operates(ctx) || a.Audits(ctx) || a.cfg.Policy().IsInsider(CallerOf(ctx).Subject, repository)
 }
 
 // Open says that nobody logs in, and everybody may do everything with repositories.

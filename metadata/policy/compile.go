@@ -118,7 +118,7 @@ func (c *Compiled) Rights(who Subject, repository string) (rights Rights) {
 	rights = c.projectRights(who, project) | c.projectRobotRights(who, repository)
 	c.principals(who, func(p principal, rules []compiledRule) bool {
 		for i := range rules {
-			if !rules[i].countsIn(project, p) {
+			if !rules[i].countsAt(repository, project, p) {
 				continue
 			}
 			if !rights.Has(rules[i].rights) && matchesAny(rules[i].repositories, repository) != noPattern {
@@ -265,7 +265,7 @@ func (c *Compiled) Explain(who Subject, repository string) (grants []Grant) {
 	project := c.Project(repository)
 	c.principals(who, func(p principal, rules []compiledRule) bool {
 		for _, rule := range rules {
-			if !rule.countsIn(project, p) {
+			if !rule.countsAt(repository, project, p) {
 				continue
 			}
 			if i := matchesAny(rule.repositories, repository); i != noPattern {

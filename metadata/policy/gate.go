@@ -126,7 +126,7 @@ func (c *Compiled) BypassesGates(who Subject, repository string) (bypasses bool)
 	c.principals(who, func(p principal, rules []compiledRule) bool {
 		if p.kind != principalAnonymous {
 			bypasses = slices.ContainsFunc(rules, func(rule compiledRule) bool {
-				return rule.bypasses && rule.countsIn(project, p) && matchesAny(rule.repositories, repository) != noPattern
+				return rule.bypasses && rule.countsAt(repository, project, p) && matchesAny(rule.repositories, repository) != noPattern
 			})
 		}
 		return !bypasses

@@ -10,10 +10,13 @@ import (
 
 // Rights add up: those by the policy, by a project's members and visibility, and a robot's own. There are three exceptions.
 //
-//   - Rules with outside-projects give nothing in any project.
+//   - Rules with outside-projects give nothing in any project, and that includes ClusterProject.
 //   - Rules for everybody (principal.isBroad) don't reach into a private project, and neither do those with spare-private.
 //   - Outside its project, a robot's own rules let it pull what every user may pull at that moment, and nothing else. So it loses
 //     what another team makes private.
+
+// ClusterProject begins the names of the cluster's own repositories. Whoever pushes there decides what gates admit.
+const ClusterProject = "atoll"
 
 // projectRights returns what a project gives the subject in all of its repositories.
 func (c *Compiled) projectRights(who Subject, p *Project) Rights {
@@ -171,6 +174,11 @@ func (r *compiledRule) countsIn(p *Project, to principal) bool {
 		return r.reachesPrivate(to)
 	}
 	return p == nil || !r.outsideProjects
+}
+
+// countsAt is countsIn for a repository, whose project is given.
+func (r *compiledRule) countsAt(repository string, p *Project, to principal) bool {
+	return r.countsIn(p, to) && (!r.outsideProjects || ProjectName(repository) != ClusterProject)
 }
 
 // asSeenBy returns the policy with only those projects in which a rule counts for one of its subjects.

@@ -43,6 +43,12 @@ type Subject struct {
 // IsPerson reports whether the subject is among those whom "authenticated" stands for.
 func (s Subject) IsPerson() bool { return s.Kind == User && !s.Workload }
 
+// IsNamedBy reports whether a rule's or a member's subject, like user:ann, names this very user or robot.
+func (s Subject) IsNamedBy(subject string) bool {
+	kind, name, _ := strings.Cut(subject, ":")
+	return kind+":"+compared(name, s.IgnoresCase) == s.Compared()
+}
+
 // Compared returns the subject like String, but in the form in which rules are compared with it.
 func (s Subject) Compared() string {
 	s.Name = compared(s.Name, s.IgnoresCase)

@@ -95,7 +95,7 @@ func (s *Survey) Of(who Subject) (h Holding) {
 // byRule returns what a rule gives to one of its subjects.
 func (s *Survey) byRule(who principal, rule compiledRule) (reasons []Reason) {
 	rights := rule.rights
-	if !rule.countsIn(s.project, who) {
+	if !rule.countsAt(s.scope.Name, s.project, who) {
 		rights = 0
 	}
 	if rule.operates && who.kind != principalAnonymous {

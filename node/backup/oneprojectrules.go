@@ -191,6 +191,12 @@ func (p *projectRestore) restoreAccount(ctx context.Context, account *atoll.Acco
 	if p.leavesOut(subject) {
 		return nil
 	}
+	if gain := p.rules.Gain(metadata.SubjectOf(account), p.archive.LocalPolicy()); gain != "" && !account.GetDisabled() {
+		p.warnf("%s comes back disabled, since the cluster's policy lets it %s, and the backup's did not: "+
+			"check that, then run 'atoll robot enable'", subject, gain)
+		account = pb.CloneOf(account)
+		account.Disabled = true
+	}
 	encoded, err := pb.Marshal(account)
 	if err != nil {
 		return err

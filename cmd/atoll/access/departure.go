@@ -27,9 +27,8 @@ func newAccountRemoveCommand(kind string) *cobra.Command {
 	return asDeparture(kind, access.DepartRemove, &cobra.Command{
 		Aliases: []string{"delete", "rm"},
 		Short:   "Remove a " + kind,
-		Long: `The account's tokens are revoked at once, on every node, and it is removed from all projects.
-Images that it pushed stay. If the name is used again later, rules of the policy for that
-name apply to the new account.`,
+		Long: `The account's tokens are revoked at once, on every node, and it is removed from all projects
+and from the policy. Its webhooks and mirrors pause. Images that it pushed stay.`,
 		Example: "  atoll " + kind + " remove NAME --dry-run\n  atoll " + kind + " remove NAME --disable-robots",
 	})
 }

@@ -112,10 +112,12 @@ func newSecretRevokeCommand() *cobra.Command {
 		Example: "  atoll account secret revoke 3f9a1c2e",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id := operator.SecretID(args[0])
-			if _, err := cli.Run(cmd, access.RevokeSecret, access.RevokeSecretInput{ID: id}); err != nil {
+			revoked, err := cli.Run(cmd, access.RevokeSecret, access.RevokeSecretInput{ID: id})
+			if err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "revoked secret %s\n", id)
+			cli.PrintWarnings(cmd.ErrOrStderr(), revoked.Warnings)
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "revoked secret %s\n", id)
 			return err
 		},
 	}

@@ -25,7 +25,7 @@ func NewBackupCommand() *cobra.Command {
 		Long: `Copy the cluster's metadata and all blobs to a PLACE: a folder, or s3://BUCKET/PREFIX. Blobs
 from earlier backups are not copied again. Give each cluster its own place. 'atoll cluster
 restore' loads such a backup into an empty cluster of any size. The backup contains password
-hashes, and the passwords for other servers: protect it like a private key.
+hashes. It has the secrets for other servers only if it is encrypted or they are sealed.
 
 With --blobs=false, write only the metadata, to a PLACE or a file: repositories, tags,
 manifests, accounts and the placement of blobs. That restores no image.

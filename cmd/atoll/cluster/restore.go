@@ -77,7 +77,7 @@ func newAbandonCommand() *cobra.Command {
 		Short: "End an unfinished restore, and keep what it has restored",
 		Long: `Tell the cluster that an interrupted or incomplete restore will not be continued. Garbage
 collection then resumes and deletes the layers of images that were only partly restored.
-Missing repositories are looked up at the default upstream, if there is one.`,
+The names of missing repositories stay the cluster's.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			state, err := cli.Run(cmd, access.AbandonRestore, api.None{})

@@ -79,5 +79,8 @@ func (r routes) remove(ctx context.Context, in *NamedIssuer) (Issuer, error) {
 	shown := r.show(old)
 	err = r.store.DeleteIssuer(ctx, old)
 	api.Record(ctx, in.Name, audited(shown), err)
+	if err == nil {
+		shown.Warnings = r.api.Unconfirmed(ctx)
+	}
 	return shown, err
 }

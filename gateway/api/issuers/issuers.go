@@ -70,11 +70,12 @@ var (
 type routes struct {
 	store  *metadata.Store
 	keeper Keeper
+	api    *api.API
 }
 
 // Register adds the routes to the API.
 func Register(g api.Group, store *metadata.Store, keeper Keeper) {
-	r := routes{store, keeper}
+	r := routes{store, keeper, g.API}
 	ListIssuers.Handle(g, r.list)
 	GetIssuer.Handle(g, r.get)
 	AddIssuer.Handle(g, r.add)

@@ -157,7 +157,20 @@ func (r *routes) edit(ctx context.Context, e edit, decide func(*policy.Compiled,
 		return nil, err
 	}
 	answer.Warnings = append(r.warnings(ctx, before, after), effects.Warnings()...)
+	if !e.dryRun && takesAccess(before, after) {
+		answer.Warnings = append(answer.Warnings, r.api.Unconfirmed(ctx)...)
+	}
 	return answer, nil
+}
+
+// takesAccess reports whether an edit makes a project less visible, or lowers or ends a role.
+func takesAccess(before, after *proto.Project) bool {
+	roles := map[string]proto.Role{}
+	for _, member := range after.GetMembers() {
+		roles[member.GetSubject()] = member.GetRole()
+	}
+	isLowered := func(member *proto.Member) bool { return roles[member.GetSubject()] < member.GetRole() }
+	return after.GetVisibility() < before.GetVisibility() || slices.ContainsFunc(before.GetMembers(), isLowered)
 }
 
 // checkEdit refuses what nobody may do by accident, or at all.

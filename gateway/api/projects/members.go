@@ -133,7 +133,7 @@ func (r *routes) removeMember(ctx context.Context, in *RemoveMemberInput) (*Proj
 	}
 	leaves := subject == api.CallerOf(ctx).Subject.Compared()
 	e := edit{name: in.Name, withoutOwner: in.WithoutOwner}
-	answer, err := r.edit(ctx, e, func(_ *policy.Compiled, caller standing, p *proto.Project) (*proto.Project, error) {
+	return r.edit(ctx, e, func(_ *policy.Compiled, caller standing, p *proto.Project) (*proto.Project, error) {
 		if err := caller.checkOwner(in.Name); err != nil && (!leaves || !caller.inside) {
 			return nil, err
 		}
@@ -145,8 +145,4 @@ func (r *routes) removeMember(ctx context.Context, in *RemoveMemberInput) (*Proj
 		p.Members = slices.DeleteFunc(p.Members, isMeant)
 		return p, nil
 	})
-	if err == nil {
-		answer.Warnings = append(answer.Warnings, r.api.Unconfirmed(ctx)...)
-	}
-	return answer, err
 }

@@ -69,7 +69,9 @@ func (r *routes) remove(ctx context.Context, in *RemoveProjectInput) (removal *P
 		return removal, err
 	}
 	r.recordEndedRoles(ctx, decidedBy, in.Name, removal.Robots)
-	return removal, r.endRules(ctx, in.Name, removal.Robots)
+	err = r.endRules(ctx, in.Name, removal.Robots)
+	removal.Warnings = append(removal.Warnings, r.api.Unconfirmed(ctx)...)
+	return removal, err
 }
 
 // endRules takes the robots of a removed project out of the policy. Whoever gets that project's name could make them again.

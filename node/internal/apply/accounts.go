@@ -68,7 +68,9 @@ func (p *plan) planAccounts() {
 			p.describeAccount(e, user)
 			_, same := p.samePassword.Load(written)
 			withheld := p.withholdsPassword(e, supplied(user.Password), same)
-			if !same && !withheld && !p.isReplaced(e, user.Password) {
+			if same {
+				e.adoptPassword()
+			} else if !withheld && !p.isReplaced(e, user.Password) {
 				p.wantPassword(e, user.Password)
 			}
 			p.wantPasswordHash(e, user)
@@ -88,6 +90,7 @@ func (p *plan) planAccounts() {
 			p.pruneAccount(old)
 		}
 	}
+	p.refuseMovedSecrets(listed)
 }
 
 // findLeaving notes the accounts that are pruned, by themselves or with their projects.
@@ -119,7 +122,7 @@ func (p *plan) pruneAccount(old *proto.Account) {
 		p.at(stageRemove, first, func(ctx context.Context) error { return p.writeAccount(ctx, old, disabled, nil) })
 	}
 	p.at(when, p.note(configfile.Remove, kindOf(old), name, nil), func(ctx context.Context) error {
-		if err := p.Store.EndWarming(ctx, metadata.SubjectOf(old).String()); err != nil {
+		if err := p.Store.EndWarming(ctx, metadata.SubjectOf(old)); err != nil {
 			return err
 		}
 		return p.Store.AsFiles().DeleteAccount(ctx, name)

@@ -137,6 +137,9 @@ func (e *Engine) apply(ctx context.Context, request configfile.ApplyRequest) (an
 	if err := p.run(ctx); err != nil {
 		return nil, resultFailed, err
 	}
+	if e.api != nil {
+		answer.Warnings = append(answer.Warnings, e.api.Unconfirmed(ctx)...)
+	}
 	answer.Applied = true
 	return answer, resultChanged, nil
 }

@@ -90,6 +90,9 @@ func (p *plan) wantSecret(e *accountEdit, given configfile.Robot) {
 		p.in.Refusef(e.at.To("secret"), "it has %d valid secrets, the maximum: revoke one, or prune them", metadata.MaxSecrets)
 		e.next.Secrets = nil
 	}
+	if count := len(e.next.GetSecrets()); count > 1 && count > len(e.old.GetSecrets()) {
+		p.warn("the earlier secrets of %s stay valid: prune to revoke them", kindRobot+" "+e.next.GetName())
+	}
 	if len(e.details) > 0 {
 		e.credentials = func(record *proto.Account) error {
 			record.Secrets, _ = withSecret(record.GetSecrets(), wanted, setsExpiry, going)

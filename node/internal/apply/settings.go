@@ -117,9 +117,10 @@ func (p *plan) wantedPolicy(at configfile.Path, old *proto.Policy) (*proto.Polic
 			return nil, err
 		}
 	}
-	return policy.WithoutSubjects(next, func(subject string) bool {
-		return p.losesRules(subject) || p.isRemoved(subject) && !p.isNamed(subject)
-	})
+	if next, err = policy.WithoutSubjects(next, p.losesRules); err != nil {
+		return nil, err
+	}
+	return policy.WithoutNewGrants(next, old, p.isRemoved) // A namesake keeps the rules that somebody has given it.
 }
 
 // planPolicy leaves a policy with the same rules alone, and so its comments. Only those of the default policy are nobody's.

@@ -3,6 +3,7 @@ package apply
 import (
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/metadata"
@@ -10,8 +11,9 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// Files bring back no account, secret or password that a person has taken away, and no rights of an account that is gone. The state
-// machine refuses the first two too. The plan leaves them out and says so, so that the rest of the files applies.
+// Files bring back no revoked secret or password, no account that a person has removed, and no rights of an
+// account that is gone. The state machine refuses such accounts and secrets too. The plan leaves them out and says
+// so, so that the rest of the files applies.
 
 const (
 	staysRemoved = "accounts of these names were removed, and stay so: %s; the files add none of them, and give nothing to a namesake: " +
@@ -28,12 +30,15 @@ func (p *plan) tombstone(like ...*proto.Tombstone) *proto.Tombstone {
 // isRemoved reports whether an account like user:ann was removed, and does not come back by these files. A later account of that name
 // is somebody else, who gets nothing by them either.
 func (p *plan) isRemoved(subject string) bool {
-	found := p.tombstone(metadata.AccountTombstone(subject))
-	if found == nil || found.GetByFiles() && p.listsAccount(subject) {
+	kind, name, _ := strings.Cut(subject, ":")
+	ofDirectory := kind + ":" + policy.FoldCase(name)
+	found := p.tombstone(metadata.AccountTombstone(subject), metadata.AccountTombstone(ofDirectory))
+	hasNamesake := p.old.accounts[name] != nil
+	if found == nil || found.GetByFiles() && p.listsAccount(subject) && !hasNamesake {
 		return false
 	}
-	if !slices.Contains(p.about[staysRemoved], subject) {
-		p.warn(staysRemoved, subject)
+	if !slices.Contains(p.about[staysRemoved], found.GetSubject()) {
+		p.warn(staysRemoved, found.GetSubject())
 	}
 	return true
 }
@@ -46,12 +51,6 @@ func (p *plan) listsAccount(subject string) bool {
 		}
 	}
 	return slices.ContainsFunc(names(p.in.Users), isIt(kindUser)) || slices.ContainsFunc(names(p.in.Robots), isIt(kindRobot))
-}
-
-// isNamed reports whether the cluster's policy has a rule for an account. Files don't take that from a namesake of a removed one.
-func (p *plan) isNamed(subject string) bool {
-	without, err := policy.WithoutSubjects(p.old.policy, func(named string) bool { return named == subject })
-	return err == nil && without != p.old.policy
 }
 
 // losesRules reports whether this run removes an account, which then goes after the rules that name it.
@@ -72,6 +71,28 @@ func (p *plan) isRevoked(e *accountEdit, secret *proto.AccountSecret) bool {
 	return revoked
 }
 
+// refuseMovedSecrets refuses a secret that this run gives to one robot and takes from another, which revokes it.
+func (p *plan) refuseMovedSecrets(listed map[string]configfile.Path) {
+	takenFrom := map[string]string{}
+	for name, next := range p.next.accounts {
+		for _, secret := range p.old.accounts[name].GetSecrets() {
+			isSame := func(kept *proto.AccountSecret) bool { return metadata.SameSecret(secret, kept) }
+			if !slices.ContainsFunc(next.GetSecrets(), isSame) {
+				takenFrom[string(secret.GetSha256())] = name
+			}
+		}
+	}
+	delete(takenFrom, "") // Imported secrets have no such hash.
+	for _, name := range names(listed) {
+		for _, secret := range p.next.accounts[name].GetSecrets() {
+			giver := takenFrom[string(secret.GetSha256())]
+			if giver != "" && !metadata.IsOutlasted(secret, p.old.accounts[name]) {
+				p.in.Refusef(listed[name].To("secret"), "the files take this secret from %s, which revokes it: give a new one", giver)
+			}
+		}
+	}
+}
+
 // isReplaced reports whether somebody has replaced a password that files gave a user.
 func (p *plan) isReplaced(e *accountEdit, given configfile.Secret) bool {
 	password := supplied(given)
@@ -85,6 +106,18 @@ func (p *plan) isReplaced(e *accountEdit, given configfile.Secret) bool {
 		p.warn(staysRevoked, kindUser+" "+e.next.GetName())
 	}
 	return replaced
+}
+
+// adoptPassword records that the files know a password which a person has set, so that its replacement leaves a tombstone.
+func (e *accountEdit) adoptPassword() {
+	if !e.old.GetPasswordByHand() {
+		return
+	}
+	e.details = append(e.details, "its password is now in the files")
+	e.credentials = func(record *proto.Account) error {
+		record.PasswordByHand = false
+		return nil
+	}
 }
 
 // keepsDisabled reports whether files leave a disabled account so, because they don't say that it is enabled.

@@ -100,11 +100,12 @@ func TestARollbackBringsBackNoRevokedSecret(t *testing.T) {
 	}
 	f.applied(watching, robotWithSecret)
 	rollBack()
-	f.wantLogin("when nobody has revoked it", testSecret, true)
+	f.wantLogin("when files have replaced it", testSecret, false)
+	f.wantLogin("with the secret that has replaced it", testSecret+"x", true)
 	_, err := f.Store.ChangeAccount(t.Context(), "kim", func(a *proto.Account) error { a.Secrets = nil; return nil })
 	f.must(err)
 	rollBack()
-	f.wantLogin("when it was revoked", testSecret, false)
+	f.wantLogin("when a person has revoked it", testSecret+"x", false)
 }
 
 func TestUnattendedRunsBringBackNoIssuer(t *testing.T) {

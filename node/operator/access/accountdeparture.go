@@ -12,7 +12,6 @@ import (
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/operator/socket"
-	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // What a Departure can do.
@@ -97,6 +96,9 @@ func (o *Access) leaver(ctx context.Context, d Departure) (who policy.Subject, m
 		if missing = checkKind(record, d.Kind); missing == nil {
 			return metadata.SubjectOf(record), nil, nil
 		}
+	}
+	if who, isKnown := o.removableOutsider(ctx, d.Kind, d.Name); isKnown && d.Action == DepartRemove {
+		return who, nil, nil
 	}
 	if !metadata.IsAccountName(d.Name) {
 		return who, nil, missing
@@ -192,33 +194,32 @@ func (l *Leftovers) withRoles(roles []LeftRole) *Leftovers {
 
 // deleteWithRights deletes an account with its roles and rules, and tells what it leaves behind. The rights go first, so that an
 // interruption leaves an account, whose removal can be repeated. A robot that removes itself may need its role for that, and goes first.
-func (o *Access) deleteWithRights(ctx context.Context, record *atoll.Account, answer *AccountAnswer) error {
-	who := metadata.SubjectOf(record)
+func (o *Access) deleteWithRights(ctx context.Context, who policy.Subject, remove func() error, answer *AccountAnswer) error {
 	left, err := o.leftovers(ctx, who)
 	if err != nil {
 		return err
 	}
-	consequences, err := o.removalNotes(ctx, record)
+	consequences, err := o.removalNotes(ctx, who)
 	if err != nil {
 		return err
 	}
 	steps := []func() error{
 		func() error {
-			projects, err := o.Store.EndMemberships(ctx, record)
+			projects, err := o.Store.EndMemberships(ctx, who)
 			for _, project := range projects {
 				o.RecordChange(ctx, "project member remove", project, who.String()+", along with the account", nil)
 			}
 			return err
 		},
 		func() error {
-			changes, err := o.Store.EndRules(ctx, subjectWord(record))
+			changes, err := o.Store.EndRulesOf(ctx, who)
 			if changes != "" {
 				o.RecordChange(ctx, "policy set", "", changes+"along with "+who.String(), err)
 				consequences = append(consequences, "the rules of the policy no longer name "+who.String())
 			}
 			return err
 		},
-		func() error { return o.accounts().DeleteAccount(ctx, record.Name) },
+		remove,
 	}
 	if o.team != nil && o.team.who.String() == who.String() {
 		slices.Reverse(steps)
@@ -234,16 +235,21 @@ func (o *Access) deleteWithRights(ctx context.Context, record *atoll.Account, an
 }
 
 // removalNotes names to an operator the mirrors that pause with an account, and the tokens of sites that outlast it.
-func (o *Access) removalNotes(ctx context.Context, record *atoll.Account) (notes []string, _ error) {
+func (o *Access) removalNotes(ctx context.Context, who policy.Subject) (notes []string, _ error) {
 	if o.team != nil || o.Store.Level() < metadata.TombstonesLevel {
 		return nil, nil
 	}
 	for _, mirror := range o.Store.LocalMirrors() {
-		if mirror.GetAccount() == subjectWord(record) && !mirror.GetPaused() {
+		switch {
+		case mirror.GetPaused():
+		case mirror.GetAccount() == who.String():
 			notes = append(notes, fmt.Sprintf("mirror %s is paused along with the account: whoever runs 'atoll mirror resume %[1]s' takes it over", mirror.GetName()))
+		case mirror.GetAccount() == "" && mirror.GetPushes():
+			notes = append(notes, fmt.Sprintf("mirror %s goes on sending to %s, and has no author on record: "+
+				"'atoll mirror pause %[1]s' stops it", mirror.GetName(), mirror.GetUrl()))
 		}
 	}
-	tokens, err := o.leftTokens(ctx, &inquiry{now: o.Now(), theirs: map[string]bool{subjectWord(record): true}})
+	tokens, err := o.leftTokens(ctx, &inquiry{now: o.Now(), theirs: map[string]bool{who.String(): true}})
 	tokens = slices.DeleteFunc(tokens, func(token string) bool { return strings.HasPrefix(token, "join token") })
 	if len(tokens) > 0 {
 		notes = append(notes, "other sites go on using these tokens, which the account has made: "+strings.Join(tokens, ", ")+"; replace them if it may have kept one")

@@ -225,6 +225,9 @@ func (o *Access) RemoveAccount(ctx context.Context, kind, name string) (*Account
 }
 
 func (o *Access) removeAccount(ctx context.Context, kind, name string) (*AccountAnswer, error) {
+	if who, isKnown := o.removableOutsider(ctx, kind, name); isKnown {
+		return o.removeOutsider(ctx, who)
+	}
 	record, err := o.accounts().Account(ctx, name)
 	if err == nil {
 		err = checkKind(record, kind)
@@ -235,7 +238,8 @@ func (o *Access) removeAccount(ctx context.Context, kind, name string) (*Account
 	}
 	if err == nil {
 		answer.Account = o.describe(record)
-		err = o.deleteWithRights(ctx, record, answer)
+		remove := func() error { return o.accounts().DeleteAccount(ctx, record.Name) }
+		err = o.deleteWithRights(ctx, metadata.SubjectOf(record), remove, answer)
 	}
 	if errors.Is(err, metadata.ErrAccountUnknown) {
 		return nil, NoAccount(kind, name)

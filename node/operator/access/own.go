@@ -94,8 +94,12 @@ func (o *Access) RegisterOwn(a *api.API) {
 		days := time.Duration(in.Body.Days) * 24 * time.Hour
 		return o.createOwnSecret(ctx, in.Body.Description, min(days, cmp.Or(in.Body.TTL, days)))
 	})
-	RevokeSecret.Handle(g, func(ctx context.Context, in *RevokeSecretInput) (struct{}, error) {
-		return struct{}{}, o.changeOwn(ctx, in.ID, func(record *atoll.Account) error { return revokeSecret(record, in.ID) })
+	RevokeSecret.Handle(g, func(ctx context.Context, in *RevokeSecretInput) (Revoked, error) {
+		err := o.changeOwn(ctx, in.ID, func(record *atoll.Account) error { return revokeSecret(record, in.ID) })
+		if err != nil {
+			return Revoked{}, err
+		}
+		return Revoked{Warnings: o.unconfirmed(ctx)}, nil
 	})
 }
 

@@ -184,6 +184,7 @@ func (o *Access) setPolicy(ctx context.Context, next NewPolicy) (*PolicyChange, 
 		return nil, explainAccess(err)
 	}
 	change.Revision, change.Changed = current.Revision+1, true
+	change.Warnings = append(change.Warnings, o.unconfirmed(ctx)...)
 	return change, nil
 }
 

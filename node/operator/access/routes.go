@@ -44,7 +44,7 @@ var (
 		Summary: "Your secrets for programs, which can be used in place of your password."}
 	CreateSecret = api.Op[api.Body[CreateSecretRequest], NewSecret]{ID: "createSecret", Method: "POST", Path: "/me/secrets",
 		Needs: api.NeedsLogin, Audit: "user secret create", Summary: "Make a secret for a program of yours. It is shown once."}
-	RevokeSecret = api.Op[RevokeSecretInput, api.None]{ID: "revokeSecret", Method: "DELETE", Path: "/me/secrets/{id}", Needs: api.NeedsLogin,
+	RevokeSecret = api.Op[RevokeSecretInput, Revoked]{ID: "revokeSecret", Method: "DELETE", Path: "/me/secrets/{id}", Needs: api.NeedsLogin,
 		Audit: "user secret revoke", Summary: "End one of your secrets."}
 	GetPolicy = api.Op[api.None, Policy]{ID: "getPolicy", Method: "GET", Path: "/policy", Needs: api.NeedsOperate,
 		Summary: "Who may do what."}
@@ -99,6 +99,11 @@ type CreateSecretRequest struct {
 	Description string        `json:"description" maxLength:"1024" doc:"What it is for."`
 	Days        int           `json:"days" minimum:"1" maximum:"366" doc:"How long it counts."`
 	TTL         time.Duration `json:"ttl,omitempty" minimum:"0" doc:"Ends it sooner than days does, after so many nanoseconds."`
+}
+
+// Revoked is the answer of RevokeSecret.
+type Revoked struct {
+	Warnings []string `json:"warnings,omitempty" doc:"They say who has not confirmed it."`
 }
 
 // RevokeSecretInput is the input of RevokeSecret.

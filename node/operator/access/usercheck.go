@@ -93,7 +93,11 @@ func (o *Access) findUser(name string) (*UserCheck, error) {
 	case err != nil && !errors.Is(err, metadata.ErrAccountUnknown):
 		return nil, err
 	case o.Htpasswd.Lists(name):
-		return &UserCheck{Source: "password file", who: policy.Subject{Kind: policy.User, Name: name}}, nil
+		check := &UserCheck{Source: "password file", who: policy.Subject{Kind: policy.User, Name: name}}
+		if why := o.whyLineIsIgnored(name); why != "" {
+			check.Warnings = []string{why}
+		}
+		return check, nil
 	}
 	var names []string
 	for _, prefix := range o.External.prefixes {

@@ -169,6 +169,8 @@ func (o *Access) identityFor(ctx context.Context, a *api.API, account string, im
 		return caller, err
 	case check.Account == "" && (kind == KindRobot || !o.outsiders().canBeUser(name)):
 		return caller, NoAccount(kind, name)
+	case check.Account == "":
+		answer.Reason = o.whyLineIsIgnored(name)
 	case check.Account == "disabled":
 		answer.Reason = fmt.Sprintf("the account is disabled: 'atoll %s enable %s' lets it log in again", kind, name)
 	case check.who.Kind == policy.Robot && !slices.ContainsFunc(record.GetSecrets(), o.isValid):

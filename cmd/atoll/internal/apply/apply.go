@@ -124,6 +124,8 @@ func (o *options) apply(cmd *cobra.Command, files []configfile.ConfigSource) err
 	switch {
 	case len(result.Changes) == 0 && o.watch && len(result.Warnings) > 0:
 		summary = "nothing to change: the files are as they were applied"
+	case len(result.Changes) == 0 && len(result.Warnings) > 0: // They may say that something is left out.
+		summary = "nothing to change, but see the warnings"
 	case len(result.Changes) == 0:
 		summary = "nothing to change: the cluster matches the files"
 	case o.dryRun:

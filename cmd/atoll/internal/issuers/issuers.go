@@ -66,6 +66,7 @@ func newRemoveCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			cli.PrintWarnings(cmd.ErrOrStderr(), issuer.Warnings)
 			return cli.Printf(cmd, issuer, "issuer %s removed; rules and members that name it stay, and would count for a new one of that name\n", issuer.Name)
 		},
 	})

@@ -54,7 +54,11 @@ images there, or for the account's secrets or passwords. Nothing comes back by t
 			if err != nil {
 				return err
 			}
-			return cli.Printf(cmd, lifted, "lifted %s of the kind %s\n", cli.Count(lifted.Count, "tombstone"), lifted.Kind)
+			effect := ""
+			if lifted.Kind == "name" {
+				effect = "; a default upstream now answers for that, and deleted images stay away unless you give --kind image"
+			}
+			return cli.Printf(cmd, lifted, "lifted %s of the kind %s%s\n", cli.Count(lifted.Count, "tombstone"), lifted.Kind, effect)
 		},
 	}, &in.Kind)
 }
