@@ -24,6 +24,7 @@ const (
 	outcomeRenamed     outcome = "renamed"
 	outcomeLeft        outcome = "left out"
 	outcomeFailed      outcome = "failed"
+	outcomeDisabled    outcome = "disabled"
 	outcomeNotRepeated outcome = "not repeated"
 )
 
@@ -71,6 +72,9 @@ func (r *report) conclude() error {
 		sums = append(sums, fmt.Sprint(r.counts[what], " ", what))
 	}
 	r.say("In all: %s.", strings.Join(sums, ", "))
+	if r.counts[outcomeDisabled] > 0 {
+		r.say("Remove the accounts that were disabled, or replace their secrets and enable them.")
+	}
 	if r.counts[outcomeNotRepeated] > 0 {
 		r.say("Make the changes that were not repeated again, if you still want them.")
 	}

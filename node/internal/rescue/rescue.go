@@ -110,6 +110,9 @@ func (r *Rescue) bringBack(ctx context.Context, old *metadata.Archive, report *r
 		report.say("The cluster's record of changes no longer reaches back to the lost writes. So no existing tag is moved, " +
 			"and images that were deleted before that record begins may come back.")
 	}
+	if err := repeatRevocations(ctx, old.Store, r.Store, parted, report); err != nil {
+		return err
+	}
 	if err := bringBackProjects(ctx, old.Store, r.Store, parted.lost, report); err != nil {
 		return err
 	}
