@@ -89,13 +89,12 @@ func TestOldFilesUndoNoRevocation(t *testing.T) {
 	refuses("lea", oldSecret)
 	s.atoll("user list", "ann", "!admins")
 
-	const moved = "robots: {ci: {secret: {env: THIRD_SECRET}}, next: {secret: {file: new}}}"
-	t.Setenv("THIRD_SECRET", string(newSecret)+"3")
+	byHand := s.atoll("user add kim")
+	folder := folderOf(t, "third", newSecret+"3", "kims", byHand)
+	moved := "robots: {ci: {secret: {file: " + folder + "/third}}, next: {secret: {file: new}}}"
 	s.apply(moved, "--prune --force", "take this secret from ci")
 
-	byHand := s.atoll("user add kim")
-	withPassword := "users: {kim: {password: {env: KIMS_PASSWORD}}}"
-	t.Setenv("KIMS_PASSWORD", byHand)
+	withPassword := "users: {kim: {password: {file: " + folder + "/kims}}}"
 	s.apply(withPassword, "")
 	s.atoll("user passwd kim")
 	s.apply(withPassword, "", "user kim were replaced or revoked")
