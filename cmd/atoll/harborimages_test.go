@@ -33,3 +33,11 @@ func TestHarborsIndexesAndTimesLast(t *testing.T) {
 		next.http(200, "GET", "/v2/payments/api/manifests/"+digest, "")
 	}
 }
+
+func TestHarborsPrivateImagesNeedAPrivateProjectWhereThereAreLogins(t *testing.T) {
+	s, h := startSite(t, 1, enableLogins), harbortest.New(t)
+	h.Artifact("payments/api", time.Now(), time.Time{}, "1")
+	command := "import --images --repositories payments/api " + harborLogin(t, h, t.TempDir())
+	s.refused(command, "1 fault")
+	s.emptySite().atoll(command, "imported 1 tag")
+}

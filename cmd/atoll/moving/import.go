@@ -14,9 +14,11 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/direct"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/harbor"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/gateway/transfer/layout"
+	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
@@ -190,6 +192,12 @@ func (f *importFlags) run(cmd *cobra.Command, from string) error {
 		if err := images.CheckProjects(cmd.Context(), harbor.Cluster{Data: f.data}, selections); err != nil {
 			return err
 		}
+		me, err := cli.Do(cmd.Context(), f.data, access.GetMe, api.None{})
+		if err != nil {
+			return err
+		}
+		// Harbor's projects are private by default, and a cluster whose logins are turned off can keep none so.
+		f.options.PublishPrivate = f.options.PublishPrivate || me.Open
 	}
 	warnOfRestrictions(cmd, source, selections)
 	if _, dated := source.(transfer.UseSource); dated {
