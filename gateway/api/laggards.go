@@ -27,7 +27,8 @@ func (a *API) Unconfirmed(ctx context.Context) (warnings []string) {
 			which = brief.Join(names, maxLaggards, ", ")
 		}
 		if len(names) > 0 {
-			warnings = append(warnings, fmt.Sprintf("%s have not confirmed this (%s): one that runs but is cut off serves pulls as before, until it is back or stopped", what, which))
+			warnings = append(warnings, fmt.Sprintf("%s have not confirmed this (%s): "+
+				"one that runs but is cut off serves pulls as before, until it is back or stopped", what, which))
 		}
 	}
 	warn("nodes", a.Laggards.Nodes)

@@ -144,7 +144,8 @@ func (p *projectRestore) checkNotGone(repository string, manifest *atoll.Manifes
 	if found, err := p.cluster.LocalTombstone(like...); found == nil {
 		return err
 	}
-	p.warnf("images that were deleted for good stay away: to get them too, run \"atoll cluster tombstone lift '%s/**' --kind image\", and restore again", p.project.GetName())
+	p.warnf("images that were deleted for good stay away: "+
+		"to get them too, run \"atoll cluster tombstone lift '%s/**' --kind image\", and restore again", p.project.GetName())
 	return errDeletedSince
 }
 

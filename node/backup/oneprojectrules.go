@@ -177,7 +177,8 @@ func (p *projectRestore) losesRole(member *atoll.Member) bool {
 	if comesBack || here != nil && here.GetCreatedUnixMs() == there.GetCreatedUnixMs() {
 		return false
 	}
-	p.warnf("the member %s is left out, since the cluster does not have the backup's account of that name: 'atoll project member add %s %[1]s --role %[3]s' adds it",
+	p.warnf("the member %s is left out, since the cluster does not have the backup's account of that name: "+
+		"'atoll project member add %s %[1]s --role %[3]s' adds it",
 		member.GetSubject(), p.project.GetName(), policy.RoleName(member.GetRole()))
 	return true
 }

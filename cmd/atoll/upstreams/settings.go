@@ -94,7 +94,8 @@ func (f *settingFlags) addTo(cmd *cobra.Command) *cobra.Command {
 	cmd.MarkFlagsMutuallyExclusive("password-file", "node-password-file")
 	flags.StringVar(&f.caFile, "ca", "", "also trust the CA in `FILE` for the upstream's certificate")
 	flags.StringVar(&f.TTL, "ttl", "", "serve a tag for this `TIME` without a check, like 10m or 1d; by default 10s")
-	flags.StringSliceVar(&f.Repositories, "repositories", nil, "fetch only these names of the upstream, or `PATTERNS` like acme/*, with the private ones that the login can read")
+	flags.StringSliceVar(&f.Repositories, "repositories", nil,
+		"fetch only these names of the upstream, or `PATTERNS` like acme/*, with the private ones that the login can read")
 	flags.BoolVar(&f.publicOnly, "public-only", false, "use the login only for what anonymous clients can pull too, as without --repositories")
 	flags.BoolVar(&f.keepRunning, "keep-running", false, "fetch its images that sites report as running, with all their platforms")
 	flags.BoolVar(&f.isDefault, "default", false, "make this the default upstream, used for names that no repository here has, as docker's registry-mirrors requires")

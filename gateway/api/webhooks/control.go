@@ -17,7 +17,8 @@ func (r *routes) change(ctx context.Context, verb string, in *Named, edit func(*
 	put := &proto.PutWebhook{Webhook: hook}
 	edit(put)
 	if verb == "resume" && webhook.LacksURL(hook) {
-		return nil, api.Invalid("webhook %s has no URL any more: first run 'atoll webhook change %[1]s --url URL', with --header and --secret-file if it had those", in.Name)
+		return nil, api.Invalid("webhook %s has no URL any more: first run 'atoll webhook change %[1]s --url URL', "+
+			"with --header and --secret-file if it had those", in.Name)
 	}
 	if err := r.audited(ctx, verb, in.Name, "", func() error { return r.store.PutWebhook(ctx, put) }); err != nil {
 		return nil, err

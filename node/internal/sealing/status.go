@@ -175,7 +175,8 @@ func (s *Sealer) Problems(context.Context) (problems, notes []string, _ error) {
 		notes = append(notes, fmt.Sprintf("the seal key %s is not in use yet, since %s", status.NextKey, status.Waiting[0]))
 	}
 	if len(status.Lost) > 0 {
-		notes = append(notes, fmt.Sprintf("secrets are missing or can't be opened, such as that of %s: enter those again that 'atoll cluster seal status' lists", status.Lost[0]))
+		notes = append(notes, fmt.Sprintf("secrets are missing or can't be opened, such as that of %s: "+
+			"enter those again that 'atoll cluster seal status' lists", status.Lost[0]))
 	}
 	if len(status.Exposed) > 0 && time.Since(time.UnixMilli(s.Store.LocalSealing().GetSinceUnixMs())) < exposedNotice {
 		notes = append(notes, "old copies of some secrets remain in the clear: replace those that 'atoll cluster seal status' lists")

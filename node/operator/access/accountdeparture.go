@@ -252,7 +252,8 @@ func (o *Access) removalNotes(ctx context.Context, who policy.Subject) (notes []
 	tokens, err := o.leftTokens(ctx, &inquiry{now: o.Now(), theirs: map[string]bool{who.String(): true}})
 	tokens = slices.DeleteFunc(tokens, func(token string) bool { return strings.HasPrefix(token, "join token") })
 	if len(tokens) > 0 {
-		notes = append(notes, "other sites go on using these tokens, which the account has made: "+strings.Join(tokens, ", ")+"; replace them if it may have kept one")
+		notes = append(notes, "other sites go on using these tokens, which the account has made: "+
+			strings.Join(tokens, ", ")+"; replace them if it may have kept one")
 	}
 	return notes, err
 }

@@ -13,7 +13,8 @@ import (
 
 // NewCommand returns the command 'atoll cluster tombstone'.
 func NewCommand() *cobra.Command {
-	group := cli.NewGroup("tombstone", "Show what was taken away, and let it come back", `A tombstone stays where an image was deleted for good, an account removed, or a secret or password
+	group := cli.NewGroup("tombstone", "Show what was taken away, and let it come back",
+		`A tombstone stays where an image was deleted for good, an account removed, or a secret or password
 revoked. Files, imports, mirrors, caches and restores don't bring such a thing back. That of a
 deleted repository only keeps its name from being looked up at the default upstream.`)
 	group.AddCommand(newListCommand(), newLiftCommand())
