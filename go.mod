@@ -7,8 +7,8 @@ require (
 	github.com/KimMachineGun/automemlimit v1.0.2
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/cenkalti/backoff/v7 v7.1.5
-	github.com/chromedp/cdproto v0.162.8
-	github.com/chromedp/chromedp v0.25.0
+	github.com/chromedp/cdproto v0.162.10
+	github.com/chromedp/chromedp v0.25.2
 	github.com/cloudevents/sdk-go/v2 v2.16.2
 	github.com/containerd/containerd/v2 v2.4.4
 	github.com/containerd/errdefs v1.0.0
@@ -21,7 +21,8 @@ require (
 	github.com/go-jose/go-jose/v4 v4.1.9
 	github.com/go-ldap/ldap/v3 v3.4.15
 	github.com/golang-jwt/jwt/v5 v5.5.0
-	github.com/google/nftables v0.3.0
+	github.com/google/nftables v0.4.0
+	// v0.5.4 needs commits of deps.dev and go-rpmdb that not every module proxy serves.
 	github.com/google/osv-scalibr v0.5.3
 	github.com/hanwen/go-fuse/v2 v2.12.1
 	github.com/hashicorp/go-hclog v1.6.3
@@ -54,8 +55,7 @@ require (
 	github.com/regclient/regclient v0.12.1
 	github.com/rs/zerolog v1.36.0
 	github.com/secure-systems-lab/go-securesystemslib v0.11.1
-	// sigstore-go needs this commit, which is newer than the last release.
-	github.com/sigstore/protobuf-specs v0.5.3-0.20261112181914-a84bc5ff572a
+	github.com/sigstore/protobuf-specs v0.5.3
 	github.com/sigstore/sigstore v1.11.4
 	github.com/sigstore/sigstore-go v1.4.2
 	github.com/spf13/cobra v1.10.2
@@ -141,7 +141,7 @@ require (
 	github.com/go-json-experiment/json v1.27.2 // indirect
 	github.com/go-logr/logr v1.4.4 // indirect
 	github.com/go-logr/stdr v1.2.2 // indirect
-	github.com/go-openapi/analysis v1.3.0 // indirect
+	github.com/go-openapi/analysis v1.3.1 // indirect
 	github.com/go-openapi/codegen/mangling v0.0.16 // indirect
 	github.com/go-openapi/core/json v0.0.6 // indirect
 	github.com/go-openapi/errors v0.23.0 // indirect
@@ -151,7 +151,7 @@ require (
 	github.com/go-openapi/loads v0.28.0 // indirect
 	github.com/go-openapi/runtime v0.37.3 // indirect
 	github.com/go-openapi/runtime/server-middleware v0.37.3 // indirect
-	github.com/go-openapi/spec v1.0.7 // indirect
+	github.com/go-openapi/spec v1.1.2 // indirect
 	github.com/go-openapi/strfmt v0.30.0 // indirect
 	github.com/go-openapi/swag/conv v0.34.0 // indirect
 	github.com/go-openapi/swag/fileutils v0.34.0 // indirect
@@ -161,7 +161,7 @@ require (
 	github.com/go-openapi/swag/stringutils v0.34.0 // indirect
 	github.com/go-openapi/swag/typeutils v0.34.0 // indirect
 	github.com/go-openapi/swag/yamlutils v0.34.0 // indirect
-	github.com/go-openapi/validate v1.6.0 // indirect
+	github.com/go-openapi/validate v1.6.1 // indirect
 	github.com/go-restruct/restruct v1.2.0-alpha // indirect
 	github.com/go-viper/mapstructure/v2 v2.6.0 // indirect
 	// osv-scalibr does not compile with v1.
@@ -216,13 +216,13 @@ require (
 	github.com/philhofer/fwd v1.2.1 // indirect
 	github.com/pierrec/lz4/v4 v4.2.1 // indirect
 	github.com/pkg/errors v0.9.1 // indirect
-	github.com/pkg/xattr v0.4.12 // indirect
+	github.com/pkg/xattr v0.4.13 // indirect
 	github.com/prometheus/client_model v0.6.3 // indirect
 	github.com/prometheus/common v0.75.0 // indirect
 	github.com/remyoudompheng/bigfft v0.0.0-20230129092748-24d4a6f8daec // indirect
 	github.com/rs/xid v1.6.0 // indirect
 	github.com/rust-secure-code/go-rustaudit v0.0.0-20250226111315-e20ec32e963c // indirect
-	github.com/sassoftware/relic/v8 v8.2.0 // indirect
+	github.com/sassoftware/relic/v8 v8.3.1 // indirect
 	github.com/sergi/go-diff v1.4.5 // indirect
 	github.com/shibumi/go-pathspec v1.3.0 // indirect
 	github.com/sigstore/rekor v1.6.6 // indirect
@@ -240,8 +240,8 @@ require (
 	github.com/transparency-dev/formats v0.1.1 // indirect
 	github.com/transparency-dev/merkle v0.0.2 // indirect
 	github.com/ulikunitz/xz v0.5.18 // indirect
-	github.com/vbatts/tar-split v0.12.5 // indirect
-	github.com/veraison/go-cose v1.3.0 // indirect
+	github.com/vbatts/tar-split v0.13.0 // indirect
+	github.com/veraison/go-cose v1.3.1 // indirect
 	github.com/vishvananda/netns v0.0.5 // indirect
 	github.com/x448/float16 v0.8.4 // indirect
 	github.com/youmark/pkcs8 v0.0.0-20240726163527-a2c0da244d78 // indirect
