@@ -342,7 +342,6 @@ func (m *Service) admit(ctx context.Context, request *atoll.JoinRequest) (err er
 		return fmt.Errorf("admit node %s: %w", joining.Name, err)
 	}
 	if replaces != "" {
-		m.refusal.Store(nil)
 		m.Log.Warn().Str("name", joining.Name).Str("old", replaces).Str("new", joining.Id).Msg("node replaced: it came back with an empty data folder")
 		if err := m.Replica.RemoveNode(ctx, replaces); err != nil {
 			return fmt.Errorf("replace node %s: %w", joining.Name, err)

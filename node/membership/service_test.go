@@ -1,6 +1,8 @@
 package membership
 
 import (
+	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,7 +16,9 @@ import (
 
 // leaderOf returns the service of a leader to which no other node answers.
 func leaderOf(r *storetest.Registry) *Service {
-	watcher := peers.New(storetest.NodeID, nil, r.Store.LocalNodes, zerolog.Nop())
+	isRemoved := func(node *atoll.Node) bool { return node.State == atoll.NodeState_NODE_STATE_REMOVED }
+	members := func() []*atoll.Node { return slices.DeleteFunc(slices.Clone(r.Store.LocalNodes()), isRemoved) }
+	watcher := peers.New(storetest.NodeID, nil, members, zerolog.Nop())
 	watcher.OwnHeartbeat = func() *atoll.HeartbeatResponse { return &atoll.HeartbeatResponse{} }
 	return &Service{Store: r.Store, Peers: watcher}
 }
@@ -50,5 +54,20 @@ func TestEveryRefusalOfAReplacementIsAProblem(t *testing.T) {
 		if problems := strings.Join(leader.Problems(), "\n"); strings.Contains(problems, "n3 has the address") != isReplacement {
 			t.Errorf("after %s was refused, the problems are %q", name, problems)
 		}
+	}
+}
+
+// The advice names a node to remove, and that name is soon the new node's.
+func TestRefusalEndsWithTheFormerNode(t *testing.T) {
+	r := storetest.Open(t)
+	r.Must(r.Store.PutNode(t.Context(), &atoll.Node{Id: "wiped", Name: "n2"}, ""))
+	leader, joining := leaderOf(r), &atoll.Node{Id: "new", Name: "n2"}
+	leader.noteRefusal(joining, errors.New("run 'atoll node remove n2 --force'"))
+	if len(leader.Problems()) != 1 {
+		t.Fatal("the refusal is no problem")
+	}
+	r.Must(r.Store.PutNode(t.Context(), joining, "wiped"))
+	if problems := leader.Problems(); len(problems) > 0 {
+		t.Errorf("with the new node as a member, the problems are %q", problems)
 	}
 }
