@@ -64,6 +64,8 @@ type content struct {
 	wants map[key]want
 	// hijacked has the digests that the hub has withdrawn, with whether they were young then.
 	hijacked map[string]bool
+	// unrepaired says that the hub has refused the release that was to replace a hijacked image, so its tag is gone.
+	unrepaired bool
 }
 
 // image is a manifest or an index.

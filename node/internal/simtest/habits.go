@@ -80,8 +80,8 @@ func (s *step) checkWithdrawals() error {
 		_, wasHijacked := s.hijacked[image.Digest]
 		switch {
 		case wasHijacked || len(image.Tags) == 0:
-		case image.State == "never_served":
-			continue // It waited under a tag that has vanished with a hijacked image.
+		case image.State == "never_served", s.unrepaired && strings.HasSuffix(image.Repository, hijackedRepository):
+			continue // It came under a tag that has vanished with a hijacked image.
 		default:
 			return fmt.Errorf("%s@%s is listed as withdrawn, although its tag has only moved forward", image.Repository, short(image.Digest))
 		}

@@ -43,6 +43,7 @@ func (s *step) updateTool() error {
 	if err := s.atHijacked().push(s.dice, "latest", s.drawImage(s.dice)); err != nil {
 		return err // The repository may not exist, and a mirror of it would fail for good.
 	}
+	s.unrepaired = false
 	if s.primary.restore != nil {
 		return nil
 	}
@@ -80,7 +81,9 @@ func (s *step) hijack() {
 	s.sleep(s.between(time.Second, minAge/2))
 	err := s.atHijacked().deleteManifest(bad.digest)
 	s.hijacked[bad.digest] = err == nil && time.Since(began) < minAge
-	s.tell("withdrawn: %s; repaired: %s", told(err), told(s.updateTool()))
+	repairErr := s.updateTool()
+	s.unrepaired = s.unrepaired || repairErr != nil && tag == "latest"
+	s.tell("withdrawn: %s; repaired: %s", told(err), told(repairErr))
 }
 
 func (s *step) pullAged() {
