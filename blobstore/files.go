@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/upkeep"
 	"github.com/atollregistry/atoll/consensus/outside"
@@ -78,7 +78,7 @@ func (s *Store) confirm(ctx context.Context, shard *proto.ShardRef) error {
 	return ErrShardUnknown
 }
 
-func (s *Store) confirmOnDisk(ctx context.Context, d *Disk, id layout.ShardID) error {
+func (s *Store) confirmOnDisk(ctx context.Context, d *disk.Disk, id layout.ShardID) error {
 	file, err := d.Identify(id)
 	if err != nil {
 		return err
@@ -96,9 +96,6 @@ func (s *Store) confirmOn(ctx context.Context, node string, shards []*proto.Shar
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout+time.Duration(bytes/upkeep.SlowBytesPerSecond)*time.Second)
 	defer cancel()
 	answer, err := s.askFiles(ctx, node, &proto.ConfirmShardsRequest{Shards: shards}, fileService.Confirm, proto.ShardFilesClient.Confirm)
-	if status.Code(err) == codes.Unimplemented { // For a holder of 0.5.0 or before, the record has to do.
-		return slices.Repeat([]bool{true}, len(shards)), nil
-	}
 	return answer.GetSound(), err
 }
 
@@ -106,7 +103,7 @@ func (s *Store) confirmOn(ctx context.Context, node string, shards []*proto.Shar
 func (f fileService) Find(ctx context.Context, request *proto.FindShardsRequest) (*proto.FindShardsResponse, error) {
 	return onDisks(ctx, f.store.searches, func() (*proto.FindShardsResponse, error) {
 		var files []*proto.ShardFile
-		if id := request.GetExtentId(); len(id) == ExtentIDBytes {
+		if id := request.GetExtentId(); len(id) == layout.ExtentIDBytes {
 			files = f.store.filesOfOrigin(id)
 		} else {
 			files = f.store.sweeps.UnrecordedOfSize(request.GetExtentSize())
@@ -127,7 +124,7 @@ func (s *Store) filesOfOrigin(extentID []byte) (files []*proto.ShardFile) {
 	return files
 }
 
-func filesOfOriginOn(d *Disk, extentID []byte) (files []*proto.ShardFile, err error) {
+func filesOfOriginOn(d *disk.Disk, extentID []byte) (files []*proto.ShardFile, err error) {
 	err = d.List(extentID[0], func(ids []layout.ShardID) error {
 		for _, id := range ids {
 			if !layout.SameOrigin(id.Extent[:], extentID) {
@@ -173,7 +170,7 @@ func (s *Store) askFiles[In, Out any](ctx context.Context, node string, request 
 	if node == s.cluster.Self() {
 		return own(fileService{store: s}, ctx, request)
 	}
-	if !slices.ContainsFunc(s.cluster.Nodes(), func(n NodeInfo) bool { return n.ID == node && n.Healthy }) {
+	if !slices.ContainsFunc(s.cluster.Nodes(), func(n layout.NodeInfo) bool { return n.ID == node && n.Healthy }) {
 		return none, fmt.Errorf("node %s does not answer: %w", node, ErrInsufficientNodes)
 	}
 	conn, err := s.connTo(node)
