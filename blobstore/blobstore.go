@@ -47,7 +47,7 @@ const (
 type Store struct {
 	cfg     Config
 	cluster Cluster
-	catalog Catalog
+	catalog upkeep.Catalog
 	disks   *disk.Disks
 	cache   *cache.Cache // nil if there is none
 	buffers *buffer.Pool
@@ -98,7 +98,7 @@ type Store struct {
 	// spillDamaged is when a scratch file last could not be read. Further ones would have their bytes fetched twice.
 	spillDamaged atomic.Pointer[time.Time]
 	// repairStatus is the repairer's status while this node leads.
-	repairStatus atomic.Pointer[RepairStatus]
+	repairStatus atomic.Pointer[upkeep.RepairStatus]
 	// damaged counts the shards that were found lost or corrupt when read.
 	damaged atomic.Uint64
 	held    heldBytes
@@ -113,7 +113,7 @@ type Store struct {
 
 // Open opens this node's store. Its shards are in Config.Dir and Config.MoreDirs; cluster reaches those of other nodes.
 // Open starts nothing; see Run. Errors: ErrInvalid for a wrong configuration, ErrDisk.
-func Open(cfg Config, cluster Cluster, catalog Catalog) (*Store, error) {
+func Open(cfg Config, cluster Cluster, catalog upkeep.Catalog) (*Store, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("open blob store: %w", err)
 	}
@@ -206,7 +206,7 @@ func awaitBriefly(work *sync.WaitGroup) bool {
 }
 
 // Disks returns the status of every shard folder, in the order of the configuration.
-func (s *Store) Disks() []DiskStatus { return s.disks.Status() }
+func (s *Store) Disks() []disk.DiskStatus { return s.disks.Status() }
 
 // AllDisks returns the disks, in service or not, for measuring their speed.
 func (s *Store) AllDisks() []*disk.Disk { return s.disks.All }

@@ -5,6 +5,8 @@ import (
 	"net"
 
 	"google.golang.org/grpc"
+
+	"github.com/atollregistry/atoll/blobstore/layout"
 )
 
 // Cluster is the store's view of the nodes and its way to reach them. All methods are safe for concurrent use, and all
@@ -14,7 +16,7 @@ type Cluster interface {
 	Self() string
 	// Nodes returns all data nodes that are not removed, in any order. That includes this one, unless it is a witness.
 	// The caller may change the slice.
-	Nodes() []NodeInfo
+	Nodes() []layout.NodeInfo
 	// Conn returns a connection to a node. It fails if the node is not a member or has no address; if the node is down,
 	// calls on the connection fail.
 	Conn(nodeID string) (grpc.ClientConnInterface, error)

@@ -18,7 +18,10 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
+	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/blobstore/link"
 	"github.com/atollregistry/atoll/blobstore/upkeep/upkeeptest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
@@ -61,9 +64,9 @@ func testDiskConfig(dir string) Config {
 	return cfg
 }
 
-func openTestDisk(t testing.TB, cfg Config) *Disk {
+func openTestDisk(t testing.TB, cfg Config) *disk.Disk {
 	t.Helper()
-	d, err := OpenDisk(cfg)
+	d, err := disk.Open(cfg.disks())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +75,7 @@ func openTestDisk(t testing.TB, cfg Config) *Disk {
 }
 
 // hardStop breaks all links of a server.
-func hardStop(links *LinkServer) {
+func hardStop(links *link.LinkServer) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	links.Shutdown(ctx)
@@ -96,7 +99,7 @@ type testNode struct {
 	store    *Store
 	server   *grpc.Server // of what is no shard
 	calls    string       // its address
-	links    *LinkServer
+	links    *link.LinkServer
 	address  string
 	listener net.Listener
 	served   sync.WaitGroup
@@ -236,15 +239,15 @@ func (n *testNode) cut() {
 func (n *testNode) Self() string { return n.id }
 
 // Nodes is Cluster's.
-func (n *testNode) Nodes() []NodeInfo {
+func (n *testNode) Nodes() []layout.NodeInfo {
 	n.mu.Lock()
 	suspects := make(map[string]error)
 	maps.Copy(suspects, n.suspects)
 	n.mu.Unlock()
-	var infos []NodeInfo
+	var infos []layout.NodeInfo
 	for _, other := range n.cluster.nodes {
 		other.mu.Lock()
-		info := NodeInfo{ID: other.id, Zone: other.zone, Healthy: !other.sick, Down: other.down, Draining: other.draining, FreeBytes: 1 << 40, CapacityBytes: 1 << 40}
+		info := layout.NodeInfo{ID: other.id, Zone: other.zone, Healthy: !other.sick, Down: other.down, Draining: other.draining, FreeBytes: 1 << 40, CapacityBytes: 1 << 40}
 		info.RoundTrip = time.Duration(n.cluster.roundTrip.Load())
 		info.SetAside = other.setAside.Load()
 		if other.full && !other.stale && other != n { // Its own disk is asked when it writes.

@@ -114,7 +114,7 @@ type Config struct {
 
 	// WatchSteps is called at every step of writing and removing shards, from many goroutines; it may be nil. Tests end
 	// the process there. No setting sets it.
-	WatchSteps func(Step)
+	WatchSteps func(disk.Step)
 	// WatchReads is called before a folder's disk is read, from many goroutines; it may be nil. isLookup says that only
 	// names or free space are asked for. Tests let a disk hang there. No setting sets it.
 	WatchReads func(folder string, isLookup bool)
@@ -166,15 +166,15 @@ func (c *Config) Validate() error {
 	require(!slices.Contains(c.MoreDirs, c.Dir) && !hasDuplicates(c.MoreDirs), "MoreDirs lists a folder twice")
 	require(c.DiskProbeInterval > 0, "DiskProbeInterval %s is not positive", c.DiskProbeInterval)
 	require(c.DiskGrace > 0, "DiskGrace %s is not positive", c.DiskGrace)
-	require(c.CellBytes > 0 && c.CellBytes <= MaxCellBytes, "CellBytes %d is not 1 to %d", c.CellBytes, MaxCellBytes)
+	require(c.CellBytes > 0 && c.CellBytes <= layout.MaxCellBytes, "CellBytes %d is not 1 to %d", c.CellBytes, layout.MaxCellBytes)
 	require(c.SmallBlobBytes >= 0 && c.SmallBlobBytes <= c.CellBytes, "SmallBlobBytes %d is not 0 to CellBytes", c.SmallBlobBytes)
-	require(c.CopiedBlobBytes >= 0 && c.CopiedBlobBytes <= MaxCellBytes, "CopiedBlobBytes %d is not 0 to %d", c.CopiedBlobBytes, MaxCellBytes)
+	require(c.CopiedBlobBytes >= 0 && c.CopiedBlobBytes <= layout.MaxCellBytes, "CopiedBlobBytes %d is not 0 to %d", c.CopiedBlobBytes, layout.MaxCellBytes)
 	require(c.InlineBlobBytes >= 0 && c.InlineBlobBytes <= c.SmallBlobBytes, "InlineBlobBytes %d is not 0 to SmallBlobBytes", c.InlineBlobBytes)
 	require(c.InlineBlobBytes == 0 || c.InlineBlobBytes < min(intakeBytes, c.CellBytes), "InlineBlobBytes %d is not less than %d and CellBytes", c.InlineBlobBytes, intakeBytes)
 	require(c.MaxExtentBytes >= int64(c.CellBytes), "MaxExtentBytes %d is less than a cell", c.MaxExtentBytes)
-	require(c.CellBytes <= 0 || c.MaxExtentBytes/int64(c.CellBytes) < MaxShardCells, "MaxExtentBytes %d has too many cells", c.MaxExtentBytes)
-	require(c.MaxDataShards >= 1 && c.MaxDataShards <= MaxDataShards, "MaxDataShards %d is not 1 to %d", c.MaxDataShards, MaxDataShards)
-	require(c.Parity >= -1 && c.Parity <= MaxParityShards, "Parity %d is not -1 to %d", c.Parity, MaxParityShards)
+	require(c.CellBytes <= 0 || c.MaxExtentBytes/int64(c.CellBytes) < layout.MaxShardCells, "MaxExtentBytes %d has too many cells", c.MaxExtentBytes)
+	require(c.MaxDataShards >= 1 && c.MaxDataShards <= layout.MaxDataShards, "MaxDataShards %d is not 1 to %d", c.MaxDataShards, layout.MaxDataShards)
+	require(c.Parity >= -1 && c.Parity <= layout.MaxParityShards, "Parity %d is not -1 to %d", c.Parity, layout.MaxParityShards)
 	require(c.BufferBytes > 0, "BufferBytes %d is not positive", c.BufferBytes)
 	require(c.HedgeDelay > 0, "HedgeDelay %s is not positive", c.HedgeDelay)
 	require(c.LateDelay > 0, "LateDelay %s is not positive", c.LateDelay)

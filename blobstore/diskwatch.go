@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/atollregistry/atoll/blobstore/disk"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus/loop"
 )
 
@@ -22,7 +24,7 @@ const (
 )
 
 // watch follows a disk out of service and back, until ctx ends.
-func (s *Store) watch(ctx context.Context, d *Disk) {
+func (s *Store) watch(ctx context.Context, d *disk.Disk) {
 	var claiming sync.WaitGroup
 	defer claiming.Wait()
 	for trial := time.Duration(0); ctx.Err() == nil; {
@@ -53,7 +55,7 @@ func (s *Store) watch(ctx context.Context, d *Disk) {
 
 // writeOff has the shards of a disk reported as missing, unless ctx ends before that is due. It repeats that until ctx ends, to catch
 // records that were under way.
-func (s *Store) writeOff(ctx context.Context, d *Disk, due time.Time) (done bool) {
+func (s *Store) writeOff(ctx context.Context, d *disk.Disk, due time.Time) (done bool) {
 	for latest := time.Now().Add(sharedFaultWait); time.Now().Before(latest); {
 		if s.AllHaveDisksInDoubt() {
 			due = time.Now().Add(s.cfg.DiskGrace) // The disks don't all return in the same second.
@@ -78,8 +80,8 @@ func (s *Store) writeOff(ctx context.Context, d *Disk, due time.Time) (done bool
 
 // AllHaveDisksInDoubt reports whether several nodes are up, and a disk fails on each of them, as when their storage array stalls.
 func (s *Store) AllHaveDisksInDoubt() bool {
-	up := slices.DeleteFunc(s.cluster.Nodes(), func(n NodeInfo) bool { return n.Down })
-	return len(up) > 1 && !slices.ContainsFunc(up, func(n NodeInfo) bool { return !n.DiskInDoubt })
+	up := slices.DeleteFunc(s.cluster.Nodes(), func(n layout.NodeInfo) bool { return n.Down })
+	return len(up) > 1 && !slices.ContainsFunc(up, func(n layout.NodeInfo) bool { return !n.DiskInDoubt })
 }
 
 // HidesShards reports whether the records count shards on this node that can't be read there now.

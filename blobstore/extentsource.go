@@ -57,7 +57,7 @@ func (s *Store) newExtentSource(extent *proto.Extent, l layout.Layout) *extentSo
 		id: extent.GetId(), layout: l, holders: extent.GetHolders(),
 		trust: make([]trust, l.Shards()), late: make([]time.Time, l.Shards()), order: rand.Perm(l.Shards()),
 	}
-	nodes := make(map[string]NodeInfo)
+	nodes := make(map[string]layout.NodeInfo)
 	for _, node := range s.cluster.Nodes() {
 		nodes[node.ID] = node
 	}

@@ -120,7 +120,7 @@ func (s *Store) planExtent(ctx context.Context, plan extentPlan) (placement, err
 		placed, err := s.place(plan)
 		placed.full = plan.full
 		pause := nodePoll
-		switch _, isOfDisk := errors.AsType[DiskState](err); {
+		switch _, isOfDisk := errors.AsType[layout.DiskState](err); {
 		case errors.Is(err, ErrInsufficientNodes) && !isOfDisk:
 			plan.avoid = nil
 		case (errors.Is(err, ErrNoSpace) || isOfDisk) && !plan.patient && !plan.refill && (expectsRoom || s.expectsRoom(plan)):
@@ -141,7 +141,7 @@ func (s *Store) planExtent(ctx context.Context, plan extentPlan) (placement, err
 func (s *Store) place(plan extentPlan) (placement, error) {
 	nodes := s.nodesWithout(plan)
 	withAll, err := s.placeOn(nodes, plan)
-	if err != nil || plan.patient || !slices.ContainsFunc(nodes, func(n NodeInfo) bool { return n.SetAside }) {
+	if err != nil || plan.patient || !slices.ContainsFunc(nodes, func(n layout.NodeInfo) bool { return n.SetAside }) {
 		return withAll, err
 	}
 	nodes = slices.Clone(nodes)
@@ -156,7 +156,7 @@ func (s *Store) place(plan extentPlan) (placement, error) {
 }
 
 // placeOn places an extent on the healthy ones of these nodes.
-func (s *Store) placeOn(nodes []NodeInfo, plan extentPlan) (placement, error) {
+func (s *Store) placeOn(nodes []layout.NodeInfo, plan extentPlan) (placement, error) {
 	v := layout.NewSurvey(s.rules(), nodes)
 	chosen, err := plan.layout, error(nil)
 	if chosen == nil {
@@ -187,7 +187,7 @@ const nodePoll, roomPoll = 100 * time.Millisecond, time.Second
 
 // nodesWithout returns the nodes, with those to avoid marked as unhealthy and those without room as full. All of them
 // still count for the redundancy.
-func (s *Store) nodesWithout(plan extentPlan) []NodeInfo {
+func (s *Store) nodesWithout(plan extentPlan) []layout.NodeInfo {
 	nodes := s.nodes()
 	if plan.refill {
 		nodes = layout.ForRefill(nodes)

@@ -13,12 +13,12 @@ import (
 // describedCluster has nothing but a description of its nodes.
 type describedCluster struct {
 	Cluster
-	nodes func() []NodeInfo
+	nodes func() []layout.NodeInfo
 }
 
 func (describedCluster) Self() string { return "n2" }
 
-func (c describedCluster) Nodes() []NodeInfo { return c.nodes() }
+func (c describedCluster) Nodes() []layout.NodeInfo { return c.nodes() }
 
 func TestPushBesideAReadOnlyNodeWaitsForReturningRoom(t *testing.T) {
 	const size, sweepTime = 1 << 40, 3 * time.Second
@@ -33,8 +33,8 @@ func TestPushBesideAReadOnlyNodeWaitsForReturningRoom(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			describe := func() []NodeInfo {
-				nodes := []NodeInfo{{ID: "n1", Obstacle: layout.DiskReadOnly}, {ID: "n2", FreeBytes: size}, {ID: "n3"}}
+			describe := func() []layout.NodeInfo {
+				nodes := []layout.NodeInfo{{ID: "n1", Obstacle: layout.DiskReadOnly}, {ID: "n2", FreeBytes: size}, {ID: "n3"}}
 				for i, n := range nodes {
 					nodes[i].Healthy, nodes[i].CapacityBytes = true, size
 					if n.ID == test.returnsAt {

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/link"
 	"github.com/atollregistry/atoll/consensus/waittest"
@@ -17,7 +18,7 @@ import (
 )
 
 // spoil puts the node's faults before its disk.
-func (n *testNode) spoil(d *Disk) {
+func (n *testNode) spoil(d *disk.Disk) {
 	space, write := d.Calls.Space, d.Calls.Write
 	d.Calls.Space = func(dir string) (free, total uint64, err error) {
 		if n.isFull() {

@@ -29,7 +29,7 @@ func (a *appender) endsInline() bool {
 // allNodesHaveRoom reports whether no healthy node is down to its reserve. The reserve is for the records, and inline
 // extents are in the records of every node. What a node reported before it became unreachable does not count.
 func (s *Store) allNodesHaveRoom() bool {
-	return !slices.ContainsFunc(s.cluster.Nodes(), func(n NodeInfo) bool { return n.Healthy && n.FreeBytes == 0 })
+	return !slices.ContainsFunc(s.cluster.Nodes(), func(n layout.NodeInfo) bool { return n.Healthy && n.FreeBytes == 0 })
 }
 
 // appendInline makes an inline extent of everything that is left. It needs no holders, but still refuses if the cluster

@@ -223,7 +223,7 @@ func TestInlineTouchesNoDisk(t *testing.T) {
 	if status, ok := n.store.Cache(); !ok || status.Bytes != 0 || c.files() != before {
 		t.Errorf("cache %+v, %d files, and there were %d", status, c.files(), before)
 	}
-	if home := Home(n.Nodes(), sha256Digest(b.content), b.extents, n.id); home != "" {
+	if home := layout.Home(n.Nodes(), sha256Digest(b.content), b.extents, n.id); home != "" {
 		t.Errorf("it has a home: %s", home)
 	}
 }

@@ -30,7 +30,7 @@ func (s *Store) NextPush() (parity int, exposed []string, err error) {
 
 // exposedZones returns the zones that may get more than m of k+m shards, sorted. Placement fills the zones evenly, so that
 // happens only if the shards don't fit with m in each.
-func exposedZones(nodes []NodeInfo, k, m int) (exposed []string) {
+func exposedZones(nodes []layout.NodeInfo, k, m int) (exposed []string) {
 	takers := map[string]int{}
 	for _, n := range nodes {
 		if layout.HasRoom(n, 0) {

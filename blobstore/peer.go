@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/link"
 	"github.com/atollregistry/atoll/proto"
@@ -53,7 +54,9 @@ func (s *Store) openSink(ctx context.Context, node string, header *proto.ShardHe
 }
 
 // LinkServer returns a server for other nodes' connections, over which they read and write shards.
-func (s *Store) LinkServer(admit Admit) *LinkServer { return link.NewLinkServer(s.server, admit) }
+func (s *Store) LinkServer(admit link.Admit) *link.LinkServer {
+	return link.NewLinkServer(s.server, admit)
+}
 
 // connTo returns a connection for calls of a node's Shards service. Any other node that answers at its address refuses
 // them.
@@ -67,7 +70,7 @@ func (s *Store) connTo(node string) (grpc.ClientConnInterface, error) {
 
 // diskSink is a shardSink on this node's disk.
 type diskSink struct {
-	writer    *ShardWriter
+	writer    *disk.ShardWriter
 	promise   uint64
 	pieces    [][]byte
 	checksums []uint32

@@ -35,7 +35,7 @@ type heldBytes struct {
 }
 
 // nodes returns the cluster's data nodes, with what each holds.
-func (s *Store) nodes() []NodeInfo {
+func (s *Store) nodes() []layout.NodeInfo {
 	nodes := s.cluster.Nodes()
 	upgrading := s.cfg.Level != nil && s.cfg.Level() < replacedLevel
 	s.held.mu.Lock()

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/atollregistry/atoll/blobstore/cache"
+	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/proto"
 	"github.com/atollregistry/atoll/proto/traces"
@@ -21,7 +22,7 @@ func IsReadError(err error) bool { return cache.IsReadError(err) }
 
 // openCache opens the cache. It returns nil if the cache is disabled or can't be opened, since the node
 // can do without.
-func openCache(cfg Config, first *Disk) *cache.Cache {
+func openCache(cfg Config, first *disk.Disk) *cache.Cache {
 	if cfg.CacheBytes == 0 {
 		if err := os.RemoveAll(cfg.CacheDir); err != nil {
 			cfg.Logger.Warn().Err(err).Msg("cannot delete the disabled cache")

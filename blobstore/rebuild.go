@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/upkeep"
 	"github.com/atollregistry/atoll/consensus/flow"
@@ -45,7 +46,7 @@ type rebuild struct {
 	// stalled is closed when the disk hangs.
 	stalled chan struct{}
 	// disk takes the shard; nil until that is known.
-	disk atomic.Pointer[Disk]
+	disk atomic.Pointer[disk.Disk]
 }
 
 // stall is called when a step has taken too long.
@@ -63,7 +64,7 @@ func (r *rebuild) within(limit time.Duration, step func() error) error {
 	return step()
 }
 
-func (r *rebuild) create(header *proto.ShardHeader) (w *ShardWriter, err error) {
+func (r *rebuild) create(header *proto.ShardHeader) (w *disk.ShardWriter, err error) {
 	err = r.within(r.store.cfg.StallTimeout, func() error {
 		w, err = r.store.disks.Create(header)
 		return err
@@ -126,7 +127,7 @@ func (r *rebuild) run(ctx context.Context, extent *proto.Extent, number int) err
 }
 
 // storeCells appends cells to a shard, and their checksums to its trailer.
-func (r *rebuild) storeCells(ctx context.Context, w *ShardWriter, header *proto.ShardHeader, trailer *proto.ShardTrailer, cells [][]byte) error {
+func (r *rebuild) storeCells(ctx context.Context, w *disk.ShardWriter, header *proto.ShardHeader, trailer *proto.ShardTrailer, cells [][]byte) error {
 	size := 0
 	for _, cell := range cells {
 		size += len(cell)

@@ -30,7 +30,7 @@ func (s *Store) Repair(ctx context.Context, tasks []*proto.RepairTask) ([]error,
 	if len(tasks) > upkeep.MaxRepairTasks {
 		return nil, fmt.Errorf("%d repair tasks at once, more than %d: %w", len(tasks), upkeep.MaxRepairTasks, ErrInvalid)
 	}
-	if !slices.ContainsFunc(s.cluster.Nodes(), func(n NodeInfo) bool { return n.ID == s.cluster.Self() }) {
+	if !slices.ContainsFunc(s.cluster.Nodes(), func(n layout.NodeInfo) bool { return n.ID == s.cluster.Self() }) {
 		return nil, fmt.Errorf("node %s holds no shards, since it is a witness or no member: %w", s.cluster.Self(), ErrInvalid)
 	}
 	working, end, err := s.begin(ctx)
@@ -163,7 +163,7 @@ const movesInterval = 2 * time.Second
 
 // moveBatch collects moves and records them together.
 type moveBatch struct {
-	catalog Catalog
+	catalog upkeep.Catalog
 	// inDoubt says that a command has failed, and may still be recorded.
 	inDoubt atomic.Bool
 

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus/nettest"
@@ -114,10 +115,10 @@ func TestRebuildFindsTheShardOfADeadProcess(t *testing.T) {
 	synced := make(map[string]bool)
 	c := startCluster(t, 4, func(cfg *Config) {
 		cfg.MaxDataShards = 2
-		cfg.WatchSteps = func(step Step) {
+		cfg.WatchSteps = func(step disk.Step) {
 			mu.Lock()
 			defer mu.Unlock()
-			if step.Op == OpSyncFolder && step.Done {
+			if step.Op == disk.OpSyncFolder && step.Done {
 				synced[step.Path] = true
 			}
 		}
@@ -128,7 +129,7 @@ func TestRebuildFindsTheShardOfADeadProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	to := c.others(c.holderOf(e, 0), c.holderOf(e, 1), c.holderOf(e, 2))[0]
-	left := filepath.Join(to.cfg.Dir, disktest.Path(layout.ShardID{Extent: [ExtentIDBytes]byte(e.GetId()), Number: 1}))
+	left := filepath.Join(to.cfg.Dir, disktest.Path(layout.ShardID{Extent: [layout.ExtentIDBytes]byte(e.GetId()), Number: 1}))
 	if err := os.WriteFile(left, content, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -56,8 +56,8 @@ func (s *Store) Space() (free, capacity uint64) {
 }
 
 // Own returns this node's space: free, returning and overdrawn bytes, its capacity, and the faults of its disks.
-func (s *Store) Own() NodeInfo {
-	var own NodeInfo
+func (s *Store) Own() layout.NodeInfo {
+	var own layout.NodeInfo
 	own.FreeBytes, own.CapacityBytes = s.Space()
 	if s.cfg.CapacityBytes == 0 { // A capacity that is set is used up by what is on record, and replaced shards are not.
 		own.ReturningBytes = s.sweeps.Returning()
@@ -67,7 +67,7 @@ func (s *Store) Own() NodeInfo {
 	own.OnlyFirstDisk = len(s.disks.All) > 1 && slices.Equal(s.disks.Serving(), s.disks.All[:1])
 	if own.FreeBytes == 0 {
 		own.OverdrawnBytes = s.disks.Overdrawn()
-		var states []DiskState
+		var states []layout.DiskState
 		for _, status := range s.disks.Status() {
 			states = append(states, status.State)
 		}
@@ -141,7 +141,9 @@ func (s *Store) Unaccounted() map[string]int64 { return layout.Unaccounted(s.nod
 // expectsRoom reports whether a push that finds no room is about to get some, from replaced shards or from history.
 func (s *Store) expectsRoom(plan extentPlan) bool {
 	nodes := s.nodesWithout(plan)
-	regainsRoom := func(n NodeInfo) bool { return n.Healthy && n.Obstacle == "" && n.ReturningBytes > n.OverdrawnBytes }
+	regainsRoom := func(n layout.NodeInfo) bool {
+		return n.Healthy && n.Obstacle == "" && n.ReturningBytes > n.OverdrawnBytes
+	}
 	if slices.ContainsFunc(nodes, regainsRoom) {
 		return true
 	}

@@ -27,11 +27,11 @@ func (s *Store) repairWork() upkeep.RepairWork {
 }
 
 // RepairStatus returns the status of the repair; ok is false unless this node leads.
-func (s *Store) RepairStatus() (status RepairStatus, ok bool) {
+func (s *Store) RepairStatus() (status upkeep.RepairStatus, ok bool) {
 	if now := s.repairStatus.Load(); now != nil {
 		return *now, true
 	}
-	return RepairStatus{}, false
+	return upkeep.RepairStatus{}, false
 }
 
 // CheckDrain checks whether the other nodes could take a node's shards, and new blobs after that. It plans the move of
@@ -63,7 +63,7 @@ func (s *Store) UnrecordedShards() (shards, bytes uint64) { return s.sweeps.Unre
 func (s *Store) ScrubNow() { s.scrub.Start() }
 
 // ScrubStatus returns the progress of this node's scrub.
-func (s *Store) ScrubStatus() ScrubStatus { return s.scrub.Status() }
+func (s *Store) ScrubStatus() upkeep.ScrubStatus { return s.scrub.Status() }
 
 // CompareShards makes this node check at once that it has all the shards that are on record here.
 func (s *Store) CompareShards() { s.scrub.CompareSoon() }

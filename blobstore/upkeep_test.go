@@ -10,11 +10,12 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/blobstore/upkeep"
 	"github.com/atollregistry/atoll/proto"
 )
 
 // mustPass has a node read all its shards once, and report.
-func (n *testNode) mustPass() ScrubPass {
+func (n *testNode) mustPass() upkeep.ScrubPass {
 	t := n.cluster.t
 	t.Helper()
 	if err := n.store.scrub.ReadAll(context.Background()); err != nil {

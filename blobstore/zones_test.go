@@ -142,11 +142,11 @@ func TestManualOfZones(t *testing.T) {
 		t.Fatal("the page has no table of clusters")
 	}
 	for _, row := range rows {
-		var nodes []NodeInfo
+		var nodes []layout.NodeInfo
 		for zone, text := range strings.Split(row[1], ", ") {
 			count, _ := strconv.Atoi(text) // The pattern allows only numbers.
 			for range count {
-				nodes = append(nodes, NodeInfo{ID: strconv.Itoa(len(nodes)), Zone: strconv.Itoa(zone), Healthy: true, FreeBytes: 1})
+				nodes = append(nodes, layout.NodeInfo{ID: strconv.Itoa(len(nodes)), Zone: strconv.Itoa(zone), Healthy: true, FreeBytes: 1})
 			}
 		}
 		if want := fmt.Sprintf("| %s | %s |", row[1], strings.Join(cellsOfManual(nodes), " | ")); row[0] != want {
@@ -156,7 +156,7 @@ func TestManualOfZones(t *testing.T) {
 }
 
 // cellsOfManual returns what the manual's table has to say about a cluster.
-func cellsOfManual(nodes []NodeInfo) []string {
+func cellsOfManual(nodes []layout.NodeInfo) []string {
 	cfg := DefaultConfig()
 	rules := cfg.rules()
 	auto := layout.Protect(nodes, rules)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/connection"
 	"github.com/atollregistry/atoll/gateway/errcode"
+	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/reference"
 )
 
@@ -60,7 +61,7 @@ func startAuth(t testing.TB, configure ...func(*Config)) *authServer {
 	s.accounts.addUser(t, "root", "password of root")
 	s.accounts.addUser(t, "nobody", "password of nobody")
 	s.robot = s.accounts.addRobot("ci")
-	cfg := Config{Logger: zerolog.Nop(), Auth: &AuthConfig{Accounts: s.accounts, RefreshLife: testRefreshLife}}
+	cfg := Config{Logger: zerolog.Nop(), Auth: &login.AuthConfig{Accounts: s.accounts, RefreshLife: testRefreshLife}}
 	for _, change := range configure {
 		change(&cfg)
 	}

@@ -17,6 +17,13 @@ import (
 // Beside the registry's protocol the port has an API in JSON and pages for people. They share its login, limits and logs, and
 // answer for themselves.
 
+// Pages are the web UI.
+type Pages interface {
+	http.Handler
+	// ServeNoQuorum tells people in a page that there is no quorum, where programs get JSON.
+	ServeNoQuorum(w http.ResponseWriter, r *http.Request)
+}
+
 // besides returns what answers all paths of an operation; nil if the table of handlers does.
 func (g *gateway) besides(o operation) http.Handler {
 	switch o {
@@ -27,11 +34,6 @@ func (g *gateway) besides(o operation) http.Handler {
 	default:
 		return nil
 	}
-}
-
-// outagePages tell people in a page that there is no quorum, where programs get JSON.
-type outagePages interface {
-	ServeNoQuorum(w http.ResponseWriter, r *http.Request)
 }
 
 func (g *gateway) serveBeside(ctx context.Context, x *exchange, handler http.Handler) error {
@@ -59,8 +61,8 @@ func (g *gateway) serveBeside(ctx context.Context, x *exchange, handler http.Han
 	if err == nil {
 		ctx, err = g.identify(ctx, x)
 	}
-	if pages, ok := handler.(outagePages); ok && errors.Is(err, metadata.ErrUnavailable) {
-		pages.ServeNoQuorum(x.w, x.r)
+	if x.operation == opPages && errors.Is(err, metadata.ErrUnavailable) {
+		g.cfg.Pages.ServeNoQuorum(x.w, x.r)
 		return nil
 	}
 	if err != nil {

@@ -55,14 +55,14 @@ func TestPagesAskInTheirTurn(t *testing.T) {
 	s := startAuth(t, func(cfg *Config) {
 		cfg.RequestsPerClient = 1
 		cfg.API = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, api.CallerOf(r.Context()).Name()) })
-		cfg.Pages = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		cfg.Pages = pagesOfAnOutage{http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			inner, err := http.NewRequestWithContext(r.Context(), http.MethodGet, "/api/v1/me", nil)
 			if err != nil {
 				t.Error(err)
 			}
 			inner.RemoteAddr = r.RemoteAddr
 			registry.ServeHTTP(w, inner)
-		})
+		})}
 	})
 	registry = s.gateway
 	if got := s.do(http.MethodGet, "/ui/", ""); got.StatusCode != http.StatusOK || got.body != "anonymous" {

@@ -12,7 +12,9 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/consensus/share"
+	"github.com/atollregistry/atoll/gateway/audit"
 	"github.com/atollregistry/atoll/gateway/limit"
+	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/manifests"
 	"github.com/atollregistry/atoll/gateway/proxies"
 	"github.com/atollregistry/atoll/gateway/redirect"
@@ -29,7 +31,7 @@ type Config struct {
 	// MaxConcurrentUploads limits the requests that send blob bytes at the same time. Each holds buffers of the blob
 	// store. Default 256.
 	MaxConcurrentUploads int
-	// Backlog counts what this node has yet to send, for Homes that are a redirect.LoadSharer; nil for redirects without regard to load.
+	// Backlog counts what this node has yet to send; nil for redirects without regard to load.
 	Backlog *redirect.Backlog
 	// MaxConcurrentPulls limits the requests that receive blob bytes at the same time. Default 1024.
 	MaxConcurrentPulls int
@@ -57,9 +59,9 @@ type Config struct {
 	// Parsing takes several times that. At least MaxManifestBytes; default 16 MiB.
 	ManifestBufferBytes int64
 	// Homes knows the best node to read a blob from; nil for no redirects.
-	Homes Homes
+	Homes redirect.Homes
 	// Redirect says when pulls are redirected to that node. Default RedirectAuto.
-	Redirect RedirectMode
+	Redirect redirect.RedirectMode
 	// RedirectMinBytes is the smallest blob worth a redirect. Default 1 MiB.
 	RedirectMinBytes int64
 	// RedirectTTL is how long a redirect's URL is valid. Default 10 min.
@@ -103,7 +105,7 @@ type Config struct {
 	// Usage counts pulls; nil for not.
 	Usage Usage
 	// Audit is the audit log; nil for none. AuditPulls records pulls too.
-	Audit      *AuditLog
+	Audit      *audit.AuditLog
 	AuditPulls bool
 	// PullEvents hears of pulls; nil for nobody.
 	PullEvents PullEvents
@@ -118,9 +120,10 @@ type Config struct {
 	// Pressure hears which limits hold requests back, and who uses them; nil for nobody.
 	Pressure *share.Pressure
 	// API answers below /api/, Pages below /ui/; nil for nothing. Both learn who asks from api.CallerOf.
-	API, Pages http.Handler
+	API   http.Handler
+	Pages Pages
 	// Auth configures authentication. Nil lets everybody do everything.
-	Auth *AuthConfig
+	Auth *login.AuthConfig
 }
 
 // MaxManifestBytes is the largest manifest that is accepted.
@@ -136,7 +139,7 @@ func DefaultConfig() Config {
 		IdleTimeout:          60 * time.Second,
 		ManifestTimeout:      60 * time.Second,
 		ManifestBufferBytes:  16 << 20,
-		Redirect:             RedirectAuto,
+		Redirect:             redirect.RedirectAuto,
 		RedirectMinBytes:     1 << 20,
 		RedirectTTL:          10 * time.Minute,
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/push"
 	"github.com/atollregistry/atoll/gateway/redirect"
 	"github.com/atollregistry/atoll/gateway/refusal"
+	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -52,9 +53,9 @@ type Uploads interface {
 	NewUpload(ctx context.Context, repository, owner string, ownerLimit int) (id string, err error)
 	// CheckUploads fails with ErrTooManyUploads if the owner is known to have reached the limit.
 	CheckUploads(owner string, ownerLimit int) error
-	// Upload fails with ErrUploadUnknown, also for an id of another repository. An upload without a record exists for
-	// the owner who started it.
-	Upload(ctx context.Context, repository, id, owner string) (*proto.Upload, error)
+	// UploadFrom returns an upload with its extents at an offset or later. It fails with ErrUploadUnknown, also for an
+	// id of another repository. An upload without a record exists for the owner who started it.
+	UploadFrom(ctx context.Context, repository, id, owner string, offset uint64) (*proto.Upload, error)
 	// ExtendUpload appends durable extents if the upload still has the expected size. With Begin, it may have no record
 	// yet. Fails with ErrTooManyUploads, ErrUploadUnknown, ErrUploadSize, ErrUploadFinished.
 	ExtendUpload(ctx context.Context, extend *proto.ExtendUpload) error
@@ -103,7 +104,21 @@ type Metadata interface {
 	Uploads
 	Manifests
 	Lists
-	SigningKeys
+	Origins
+	redirect.SigningKeys
+}
+
+// Origins tell imports, exports and mirrors what they must know of a repository.
+type Origins interface {
+	// Level says which of these records the cluster can store.
+	Level() uint32
+	LocalPolicy() *policy.Compiled
+	// IsGoneForGood reports whether a manifest has a tombstone.
+	IsGoneForGood(repository, digest string) (bool, error)
+	// TagRecord says whether an import has set a tag, and when it was first pushed.
+	TagRecord(ctx context.Context, repository, tag string) (*proto.Tag, error)
+	// SourceUse says how an imported image was used at its source.
+	SourceUse(ctx context.Context, repository, digest string) (*proto.SourceUse, error)
 }
 
 // Blobs stores the bytes of blobs. *blobstore.Store implements it.

@@ -84,7 +84,7 @@ func startWithIssuer(t *testing.T) (*authServer, *testIssuer) {
 	t.Helper()
 	i := startIssuer(t)
 	s := startAuth(t, func(cfg *Config) {
-		cfg.Auth.Issuers = []Issuer{{URL: i.server.URL, Audience: "atoll", GroupsClaim: "groups", Prefix: "sso:"}}
+		cfg.Auth.Issuers = []login.Issuer{{URL: i.server.URL, Audience: "atoll", GroupsClaim: "groups", Prefix: "sso:"}}
 	})
 	s.accounts.setPolicy(t, issuerPolicy)
 	return s, i
@@ -94,13 +94,13 @@ func startWithIssuer(t *testing.T) (*authServer, *testIssuer) {
 func TestIssuer(t *testing.T) {
 	s, i := startWithIssuer(t)
 	token := i.token("1", nil)
-	exchanged := s.tokens(basic(IssuerUser, token), map[string][]string{
+	exchanged := s.tokens(basic(login.IssuerUser, token), map[string][]string{
 		"scope": {"repository:a/app:pull,push repository:b/app:pull repository:main/app:pull"}, "offline_token": {"true"},
 	})
 	if exchanged.Scope != "repository:a/app:pull,push repository:main/app:pull" || exchanged.RefreshToken != "" || exchanged.ExpiresIn > 600 {
 		t.Errorf("%+v", exchanged)
 	}
-	for name, who := range map[string]as{"password": basic(IssuerUser, token), "bearer": bearer(token), "exchanged": bearer(exchanged.Token)} {
+	for name, who := range map[string]as{"password": basic(login.IssuerUser, token), "bearer": bearer(token), "exchanged": bearer(exchanged.Token)} {
 		for path, want := range map[string]int{"/v2/a/app/blobs/uploads/": 202, "/v2/b/app/blobs/uploads/": 403, "/v2/public/app/blobs/uploads/": 403} {
 			if a := s.do(http.MethodPost, path, "", who); a.StatusCode != want {
 				t.Errorf("%s: %s: %d %s, want %d", name, path, a.StatusCode, a.body, want)
@@ -111,7 +111,7 @@ func TestIssuer(t *testing.T) {
 		t.Errorf("the issuer was asked %d times", n)
 	}
 	s.pass(15 * time.Minute)
-	for name, who := range map[string]as{"password": basic(IssuerUser, token), "bearer": bearer(token), "exchanged": bearer(exchanged.Token)} {
+	for name, who := range map[string]as{"password": basic(login.IssuerUser, token), "bearer": bearer(token), "exchanged": bearer(exchanged.Token)} {
 		s.want(http.StatusUnauthorized, http.MethodPost, "/v2/a/app/blobs/uploads/", "", who)
 		_ = name
 	}
@@ -121,7 +121,7 @@ func TestIssuer(t *testing.T) {
 func TestIssuerOfStrangers(t *testing.T) {
 	i := startIssuer(t)
 	s := startAuth(t, func(cfg *Config) {
-		cfg.Auth.Issuers = []Issuer{{URL: i.server.URL, Audience: "atoll", Prefix: "gh:", RequiredClaim: "owner=team"}}
+		cfg.Auth.Issuers = []login.Issuer{{URL: i.server.URL, Audience: "atoll", Prefix: "gh:", RequiredClaim: "owner=team"}}
 	})
 	for _, c := range []struct {
 		owner any
@@ -131,7 +131,7 @@ func TestIssuerOfStrangers(t *testing.T) {
 		{nil, 401}, {"", 401}, {"teams", 401}, {[]string{"other"}, 401}, {1, 401}, {map[string]any{"team": "team"}, 401},
 	} {
 		token := i.token("1", jwt.MapClaims{"owner": c.owner})
-		for name, who := range map[string]as{"password": basic(IssuerUser, token), "bearer": bearer(token)} {
+		for name, who := range map[string]as{"password": basic(login.IssuerUser, token), "bearer": bearer(token)} {
 			if a := s.do(http.MethodGet, "/v2/", "", who); a.StatusCode != c.want {
 				t.Errorf("owner %v, as %s: %d %s, want %d", c.owner, name, a.StatusCode, a.body, c.want)
 			}
@@ -156,7 +156,7 @@ func TestIssuersForgedTokens(t *testing.T) {
 		"alg none":       forge(t, jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType, nil, jwt.MapClaims{"iss": i.server.URL, "aud": "atoll", "sub": "x", "exp": time.Now().Add(time.Hour).Unix()}),
 		"HS256":          forge(t, jwt.SigningMethodHS256, []byte("1"), map[string]any{"kid": "1"}, jwt.MapClaims{"iss": i.server.URL, "aud": "atoll", "sub": "x", "exp": time.Now().Add(time.Hour).Unix()}),
 	} {
-		for _, who := range []as{bearer(token), basic(IssuerUser, token)} {
+		for _, who := range []as{bearer(token), basic(login.IssuerUser, token)} {
 			if a := s.do(http.MethodGet, "/v2/", "", who); a.StatusCode != http.StatusUnauthorized {
 				t.Errorf("%s: %d %s", name, a.StatusCode, a.body)
 			}
@@ -167,7 +167,7 @@ func TestIssuersForgedTokens(t *testing.T) {
 // A pipeline with a token for another audience is told the right one.
 func TestIssuersTokenForAnotherAudience(t *testing.T) {
 	s, i := startWithIssuer(t)
-	for _, who := range []as{bearer(i.token("1", jwt.MapClaims{"aud": "other"})), basic(IssuerUser, i.token("1", jwt.MapClaims{"aud": "other"}))} {
+	for _, who := range []as{bearer(i.token("1", jwt.MapClaims{"aud": "other"})), basic(login.IssuerUser, i.token("1", jwt.MapClaims{"aud": "other"}))} {
 		a := s.do(http.MethodGet, "/token", "", who)
 		if a.StatusCode != http.StatusUnauthorized || !strings.Contains(string(a.body), `wrong token audience: this registry expects \"atoll\"`) {
 			t.Errorf("%d %s", a.StatusCode, a.body)
@@ -209,7 +209,7 @@ func TestLoginLastsForTheJob(t *testing.T) {
 	i := startIssuer(t)
 	start := func(life time.Duration) *authServer {
 		return startAuth(t, func(cfg *Config) {
-			cfg.Auth.Issuers, cfg.Auth.LoginLife = []Issuer{{URL: i.server.URL, Audience: "atoll", Prefix: "ci:"}}, life
+			cfg.Auth.Issuers, cfg.Auth.LoginLife = []login.Issuer{{URL: i.server.URL, Audience: "atoll", Prefix: "ci:"}}, life
 		})
 	}
 	short := i.token("1", jwt.MapClaims{"exp": time.Now().Add(5 * time.Minute).Unix()})
@@ -227,7 +227,7 @@ func TestLoginLastsForTheJob(t *testing.T) {
 		s := start(c.life)
 		s.pass(c.after)
 		for range 2 { // remembered the second time
-			for name, who := range map[string]as{"password": basic(IssuerUser, c.token), "bearer": bearer(c.token)} {
+			for name, who := range map[string]as{"password": basic(login.IssuerUser, c.token), "bearer": bearer(c.token)} {
 				if a := s.do(http.MethodGet, "/v2/", "", who); a.StatusCode != c.want {
 					t.Errorf("logins last %v, after %v, as %s: %d %s, want %d", c.life, c.after, name, a.StatusCode, a.body, c.want)
 				}
@@ -235,7 +235,7 @@ func TestLoginLastsForTheJob(t *testing.T) {
 		}
 		if c.want == http.StatusOK && c.life > c.after && c.token == short {
 			left := int((c.life - c.after).Seconds())
-			if got := s.tokens(basic(IssuerUser, c.token), nil); got.ExpiresIn > left {
+			if got := s.tokens(basic(login.IssuerUser, c.token), nil); got.ExpiresIn > left {
 				t.Errorf("%d s before the login's end a token for %d s is given out", left, got.ExpiresIn)
 			}
 		}
@@ -253,7 +253,7 @@ func TestIssuerOfItsOwnAuthority(t *testing.T) {
 		says  string
 	}{{nil, 503, "set the issuer's ca in auth.issuers"}, {roots, 200, ""}} {
 		s := startAuth(t, func(cfg *Config) {
-			cfg.Auth.Issuers = []Issuer{{URL: i.server.URL, Audience: "atoll", Prefix: "sso:", Roots: c.roots}}
+			cfg.Auth.Issuers = []login.Issuer{{URL: i.server.URL, Audience: "atoll", Prefix: "sso:", Roots: c.roots}}
 		})
 		for range 2 { // the second time the issuer is not asked
 			if a := s.do(http.MethodGet, "/v2/", "", bearer(i.token("1", nil))); a.StatusCode != c.want || !strings.Contains(a.body, c.says) {
@@ -282,7 +282,7 @@ func TestPipelinesOfTheManual(t *testing.T) {
 	}
 	github, i := settings.Auth.Issuers[0], startIssuer(t)
 	s := startAuth(t, func(cfg *Config) {
-		cfg.Auth.Issuers = []Issuer{{URL: i.server.URL, Audience: github["audience"], Prefix: github["prefix"], RequiredClaim: github["required-claim"]}}
+		cfg.Auth.Issuers = []login.Issuer{{URL: i.server.URL, Audience: github["audience"], Prefix: github["prefix"], RequiredClaim: github["required-claim"]}}
 	})
 	s.accounts.setPolicy(t, string(blocks[1][1]))
 	for _, c := range []struct {
@@ -307,7 +307,7 @@ func TestPipelinesOfTheManual(t *testing.T) {
 			"head_ref": "", "base_ref": "", "event_name": "push", "ref_type": "branch",
 			"nbf": now.Add(-10 * time.Minute).Unix(), "exp": now.Add(5 * time.Minute).Unix(), "iat": now.Unix(),
 		})
-		if a := s.do(http.MethodPost, "/v2/web/app/blobs/uploads/", "", basic(IssuerUser, token)); a.StatusCode != c.want {
+		if a := s.do(http.MethodPost, "/v2/web/app/blobs/uploads/", "", basic(login.IssuerUser, token)); a.StatusCode != c.want {
 			t.Errorf("%+v: %d %s", c, a.StatusCode, a.body)
 		}
 	}
@@ -333,7 +333,7 @@ rules:
 		{"ann", []string{"Team", "team a", "*"}, 403},
 		{"ann", append(slices.Repeat([]string{strings.Repeat("x", 1000)}, 30), "Team A"), 202}, // too much for a token
 	} {
-		token := basic(IssuerUser, i.token("1", jwt.MapClaims{"sub": c.subject, "groups": c.groups}))
+		token := basic(login.IssuerUser, i.token("1", jwt.MapClaims{"sub": c.subject, "groups": c.groups}))
 		for name, who := range map[string]as{"password": token, "token": bearer(s.token(token, "repository:a/app:pull,push"))} {
 			if a := s.do(http.MethodPost, "/v2/a/app/blobs/uploads/", "", who); a.StatusCode != c.want {
 				t.Errorf("%.40s as %s: %d %s, want %d", c.subject, name, a.StatusCode, a.body, c.want)

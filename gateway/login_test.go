@@ -152,7 +152,7 @@ func TestCheapHashesCostTheSame(t *testing.T) {
 	if err := os.WriteFile(file, []byte(lines), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	users, err := OpenHtpasswd(file, zerolog.Nop())
+	users, err := login.OpenHtpasswd(file, zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -218,7 +218,7 @@ func writeHtpasswd(t *testing.T, file string, users map[string]string) {
 func TestHtpasswd(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "htpasswd")
 	writeHtpasswd(t, file, map[string]string{"dora": "of dora", "alice": "of the file"})
-	users, err := OpenHtpasswd(file, zerolog.Nop())
+	users, err := login.OpenHtpasswd(file, zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -259,7 +259,7 @@ func TestHtpasswd(t *testing.T) {
 func TestNamesOfPeople(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "htpasswd")
 	writeHtpasswd(t, file, map[string]string{"Jörg": "password of Jörg", "Dr. No": "password of Dr. No", "ann@example.com": "of the file", "eve": "password of eve"})
-	users, err := OpenHtpasswd(file, zerolog.Nop())
+	users, err := login.OpenHtpasswd(file, zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}

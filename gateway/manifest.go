@@ -256,24 +256,16 @@ func (g *gateway) deleteManifest(ctx context.Context, x *exchange) error {
 	return x.reply(http.StatusAccepted)
 }
 
-// importedTags is a Metadata that knows which tags an import has set. *metadata.Store is one.
-type importedTags interface {
-	Level() uint32
-	TagRecord(ctx context.Context, repository, tag string) (*proto.Tag, error)
-}
-
 // noteImport adds what an import or a mirror says of the manifest and the one tag of a PUT, as far as the cluster can record it.
 func (g *gateway) noteImport(x *exchange, put *proto.PutManifest) (err error) {
 	put.Copied = x.r.Header.Get(headers.Copied) != ""
-	if g.sourceUsesFor(x) != nil {
+	if g.isAboutSourceUse(x) {
 		put.SourceUse = headers.SourceUse(x.r.Header)
 	}
-	store, ok := g.metadata.(importedTags)
-	recordable := ok && store.Level() >= metadata.TagImportLevel
-	if !recordable || len(put.Tags) != 1 {
+	if g.metadata.Level() < metadata.TagImportLevel || len(put.Tags) != 1 {
 		return nil
 	}
-	if store.Level() >= metadata.TagOriginLevel {
+	if g.metadata.Level() >= metadata.TagOriginLevel {
 		put.Origin = headers.TagOrigin(x.r.Header)
 	}
 	put.TagImport, err = headers.TagImport(x.r.Header)
@@ -283,14 +275,13 @@ func (g *gateway) noteImport(x *exchange, put *proto.PutManifest) (err error) {
 // tellImported adds the headers that a copying client asks for: whether an import or a mirror has set the tag, so that the
 // next one may move it, and when the tag was first pushed.
 func (g *gateway) tellImported(ctx context.Context, x *exchange, digest string) error {
-	store, ok := g.metadata.(importedTags)
 	imports := x.r.Header.Get(headers.Import) != ""
 	copies := x.r.Header.Get(headers.Pushed) != ""
 	asked := (imports || copies) && !x.byDigest()
-	if !ok || !asked {
+	if !asked {
 		return nil
 	}
-	tag, err := store.TagRecord(ctx, x.repository, x.reference)
+	tag, err := g.metadata.TagRecord(ctx, x.repository, x.reference)
 	if err != nil || tag.GetDigest() != digest { // The tag may have moved since the manifest was read.
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -296,7 +297,7 @@ func (m *memoryMetadata) find(repository, id string) (*proto.Upload, error) {
 	return upload, nil
 }
 
-func (m *memoryMetadata) Upload(_ context.Context, repository, id, owner string) (*proto.Upload, error) {
+func (m *memoryMetadata) UploadFrom(_ context.Context, repository, id, owner string, _ uint64) (*proto.Upload, error) {
 	unlock, err := m.enter("Upload")
 	if err != nil {
 		return nil, err
@@ -427,4 +428,18 @@ func (m *memoryMetadata) CatchUp(context.Context) error {
 		m.keys, m.newKeys = m.newKeys, nil
 	}
 	return nil
+}
+
+// The methods of Origins describe a cluster without projects, into which nothing was ever imported.
+
+func (*memoryMetadata) Level() uint32 { return metadata.NewestLevel }
+
+func (*memoryMetadata) LocalPolicy() *policy.Compiled { return policy.Compile(policy.Default()) }
+
+func (*memoryMetadata) IsGoneForGood(_, _ string) (bool, error) { return false, nil }
+
+func (*memoryMetadata) TagRecord(_ context.Context, _, _ string) (*proto.Tag, error) { return nil, nil }
+
+func (*memoryMetadata) SourceUse(_ context.Context, _, _ string) (*proto.SourceUse, error) {
+	return nil, nil
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/connection"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
+	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/proxies"
 )
 
@@ -34,7 +35,7 @@ func startProxied(t *testing.T, secured bool, trusted []netip.Prefix) *proxied {
 	p := &proxied{Server: httptest.NewUnstartedServer(nil)}
 	logger := zerolog.New(&p.log)
 	accounts := newMemoryAccounts(t, testPolicy)
-	handler := New(Config{Logger: logger, TrustedProxies: trusted, ProxyNotes: &p.notes, Auth: &AuthConfig{Accounts: accounts}}, newMemoryMetadata(), newMemoryBlobs())
+	handler := New(Config{Logger: logger, TrustedProxies: trusted, ProxyNotes: &p.notes, Auth: &login.AuthConfig{Accounts: accounts}}, newMemoryMetadata(), newMemoryBlobs())
 	p.Config = connection.NewServer(handler, nil, zerolog.Nop())
 	p.Listener = connection.NewListener(p.Listener, connection.ListenerConfig{MaxConnections: 10, PlainHTTP: !secured, TrustedProxies: trusted, ProxyNotes: &p.notes, Logger: logger})
 	if secured {

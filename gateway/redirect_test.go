@@ -400,3 +400,7 @@ func TestLocationForOllama(t *testing.T) {
 		}
 	}
 }
+
+func (oneHome) Neighbours() []string { return nil }
+
+func (oneHome) Offer(context.Context, string, redirect.Offer) bool { return true }

@@ -36,8 +36,7 @@ const offsetParameter = "offset"
 
 // tellsOffsets reports whether Locations include the upload's size.
 func (g *gateway) tellsOffsets() bool {
-	cluster, leveled := g.metadata.(interface{ Level() uint32 })
-	return !leveled || cluster.Level() >= metadata.SkippedBytesLevel
+	return g.metadata.Level() >= metadata.SkippedBytesLevel
 }
 
 // placeChunk checks where in the upload the request's body begins, and skips bytes that the client sends again.

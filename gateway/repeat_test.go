@@ -157,7 +157,7 @@ func TestOffsets(t *testing.T) {
 	r.want(http.StatusAccepted, http.MethodPatch, upload, strings.NewReader(content[:7]))
 	r.want(http.StatusBadRequest, http.MethodPut, upload+"&digest="+reference.DigestOf(reference.SHA256, []byte(content)), nil)
 	r.want(http.StatusNotFound, http.MethodGet, upload, nil)
-	if _, err := r.metadata.Upload(t.Context(), "a", "upload-2", ""); !errors.Is(err, metadata.ErrUploadUnknown) {
+	if _, err := r.metadata.UploadFrom(t.Context(), "a", "upload-2", "", 0); !errors.Is(err, metadata.ErrUploadUnknown) {
 		t.Errorf("the upload of the wrong bytes is there: %v", err)
 	}
 }
@@ -209,7 +209,7 @@ func TestUploadBesideTheFirstRelease(t *testing.T) {
 			t.Errorf("the upload goes on at %q", next)
 		}
 	}
-	if upload, err := cluster.Upload(t.Context(), "a", path.Base(location), ""); err != nil || len(upload.GetHashStates()) != 1 {
+	if upload, err := cluster.UploadFrom(t.Context(), "a", path.Base(location), "", 0); err != nil || len(upload.GetHashStates()) != 1 {
 		t.Errorf("the upload is %v: %v", upload, err)
 	}
 	ask(http.MethodPut, location+"?digest="+reference.DigestOf(reference.SHA256, []byte("one, two")), "", http.StatusCreated)

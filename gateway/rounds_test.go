@@ -9,6 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
@@ -45,11 +46,11 @@ func (m askingMetadata) NewUpload(ctx context.Context, repository, owner string,
 	return m.Metadata.NewUpload(ctx, repository, owner, limit)
 }
 
-func (m askingMetadata) Upload(ctx context.Context, repository, id, owner string) (*proto.Upload, error) {
+func (m askingMetadata) UploadFrom(ctx context.Context, repository, id, owner string, offset uint64) (*proto.Upload, error) {
 	if err := m.store.CatchUp(ctx); err != nil {
 		return nil, err
 	}
-	return m.Metadata.Upload(ctx, repository, id, owner)
+	return m.Metadata.UploadFrom(ctx, repository, id, owner, offset)
 }
 
 // One read index covers both the rights and the upload.
@@ -63,7 +64,7 @@ func TestStepsOfAnUploadTakeOneRound(t *testing.T) {
 	store := metadata.NewStore(machine, log, metadata.StoreConfig{})
 	accounts := askingAccounts{newMemoryAccounts(t, testPolicy), store}
 	accounts.addUser(t, "alice", "password of alice", "team-a")
-	handler := New(Config{Logger: zerolog.Nop(), Auth: &AuthConfig{Accounts: accounts}}, askingMetadata{newMemoryMetadata(), store}, newMemoryBlobs())
+	handler := New(Config{Logger: zerolog.Nop(), Auth: &login.AuthConfig{Accounts: accounts}}, askingMetadata{newMemoryMetadata(), store}, newMemoryBlobs())
 	step := func(method, target, body string, status int) (location string) {
 		request, response := httptest.NewRequestWithContext(t.Context(), method, target, strings.NewReader(body)), httptest.NewRecorder()
 		user("alice")(request)

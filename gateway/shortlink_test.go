@@ -7,7 +7,7 @@ import (
 
 func TestNamesLeadBrowsersToTheirPages(t *testing.T) {
 	s := startAuth(t, func(cfg *Config) {
-		cfg.Pages = http.NotFoundHandler()
+		cfg.Pages = pagesOfAnOutage{http.NotFoundHandler()}
 		cfg.TrustedProxies = loopback
 	})
 	s.push(user("alice"), "a/app", "{}")

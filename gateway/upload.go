@@ -80,7 +80,9 @@ func (g *gateway) mountAny(ctx context.Context, x *exchange, digest string) (mou
 	if err != nil {
 		return false, fmt.Errorf("look up repositories of blob %s: %w", digest, err)
 	}
-	i := slices.IndexFunc(repositories, func(from string) bool { return g.mayPull(x, from) && !g.wouldPublish(from, x.repository) })
+	i := slices.IndexFunc(repositories, func(from string) bool {
+		return g.mayPull(x, from) && !g.metadata.LocalPolicy().WouldPublish(from, x.repository)
+	})
 	if i < 0 {
 		return false, nil
 	}

@@ -86,9 +86,6 @@ type Inventory struct {
 
 // Inventory reads a repository, a page in each transaction. An unknown one is empty. Errors: ErrLevel, ErrUnavailable.
 func (s *Store) Inventory(ctx context.Context, repository string) (*Inventory, error) {
-	if deprecatedOptionsOf(ctx).paced {
-		return s.InventoryInBackground(ctx, repository)
-	}
 	return s.inventory(ctx, repository, 0)
 }
 

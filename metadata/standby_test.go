@@ -36,7 +36,7 @@ func copyKind(t *testing.T, from, to *Store, kind string) int {
 		if size > 0 {
 			commit.Extents = []*proto.Extent{extentOf(fmt.Sprint("e", to.LocalLogIndex()), size, "a", "b")}
 		}
-		must(to.CommitBlob(FromPrimary(t.Context()), commit))
+		must(to.AsStandby().CommitBlob(t.Context(), commit))
 	}
 	progress, err := to.LocalStandbyProgress()
 	must(err)

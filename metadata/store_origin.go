@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/atollregistry/atoll/proto"
@@ -38,8 +37,7 @@ func (s *Store) AsRefill(source string) *Store {
 
 // stampOrigin says in a command who is behind it, as far as the level allows.
 func (s *Store) stampOrigin(ctx context.Context, command *proto.Command, level uint32) {
-	deprecated := deprecatedOptionsOf(ctx)
-	command.FromPrimary = s.origin.primary || deprecated.fromPrimary
+	command.FromPrimary = s.origin.primary
 	command.RefillSource = s.origin.refillSource
 	command.Unchanged = s.origin.unchanged
 	command.FromFiles = s.origin.files && level >= TombstonesLevel
@@ -52,7 +50,7 @@ func (s *Store) stampOrigin(ctx context.Context, command *proto.Command, level u
 	}
 	if level >= historyLevel {
 		command.FromBackup = s.origin.backup || IsFromBackup(ctx)
-		command.UpstreamRevision = cmp.Or(s.origin.upstream, deprecated.upstream).GetRevision()
+		command.UpstreamRevision = s.origin.upstream.GetRevision()
 	}
 }
 

@@ -266,7 +266,7 @@ func (s *Store) ageLimit() uint64 { return uint64(s.cfg.FinishedTTL.Milliseconds
 // Upload returns an upload to the repository. A finished one has its digest, but neither extents nor hash states.
 // An upload without a record exists only for its owner. Errors: ErrUploadUnknown, ErrUnavailable.
 func (s *Store) Upload(ctx context.Context, repository, id, owner string) (*proto.Upload, error) {
-	return s.UploadFrom(ctx, repository, id, owner, deprecatedOptionsOf(ctx).extentsFrom)
+	return s.UploadFrom(ctx, repository, id, owner, 0)
 }
 
 // UploadFrom is Upload with only the extents at an offset or later. An upload can have very many, and appending needs none of them.

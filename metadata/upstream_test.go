@@ -35,13 +35,13 @@ func TestCachedRepositories(t *testing.T) {
 
 	put := &proto.PutManifest{Repository: "hub/app", Manifest: manifestOf("image"), Tags: []string{"v1"}}
 	put.Manifest.Blobs = []*proto.Descriptor{{Digest: digestOf("config"), Size: 7}, {Digest: layer, Size: 7}}
-	fetched := FromUpstream(ctx, s.LocalUpstream("hub"))
+	cache := s.AsCacheOf(s.LocalUpstream("hub"))
 	want(ErrCached, s.PutManifest(ctx, put))
 	want(ErrCached, s.MountBlob(ctx, "hub/app", "own/app", layer))
 	want(ErrCached, s.CommitBlob(ctx, &proto.CommitBlob{Repository: "hub/app", Digest: digestOf("")}))
-	want(nil, s.PutManifest(fetched, put))
+	want(nil, cache.PutManifest(ctx, put))
 	wantBytes(5)
-	want(nil, s.MountBlob(fetched, "hub/app", "own/app", layer))
+	want(nil, cache.MountBlob(ctx, "hub/app", "own/app", layer))
 	wantBytes(5 + 7)
 	if rest, err := s.RestOfImage(ctx, "hub/app", layer); err != nil || len(rest) != 1 || rest[0].GetDigest() != digestOf("config") {
 		t.Errorf("the rest is %v, %v", rest, err)
@@ -52,6 +52,6 @@ func TestCachedRepositories(t *testing.T) {
 		t.Errorf("%d repositories deleted", deleted)
 	}
 	wantBytes(0)
-	want(ErrChanged, s.PutManifest(fetched, put))
+	want(ErrChanged, cache.PutManifest(ctx, put))
 	want(ErrReferenceUnknown, s.PutManifest(ctx, put))
 }

@@ -9,7 +9,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/certificate"
 	"github.com/atollregistry/atoll/gateway/directory"
 	"github.com/atollregistry/atoll/gateway/login"
@@ -24,10 +23,10 @@ import (
 
 // logins has the sources of logins. Those that are not configured are nil.
 type logins struct {
-	htpasswd    *gateway.Htpasswd
+	htpasswd    *login.Htpasswd
 	revocations *certificate.Revocations
 	directory   *directory.Directory
-	issuers     []gateway.Issuer
+	issuers     []login.Issuer
 	// sources report their faults to the status.
 	sources  []operator.LoginSource
 	recorder *login.Recorder
@@ -39,14 +38,14 @@ type logins struct {
 }
 
 // openAuth returns the gateway's configuration for logins; nil if clients need not log in.
-func (p *parts) openAuth() (*gateway.AuthConfig, error) {
+func (p *parts) openAuth() (*login.AuthConfig, error) {
 	p.openWorkloads()
 	cfg := p.cfg.Auth
 	if !cfg.Enabled {
 		p.log.Warn().Msg("logins are disabled: everybody may read, write and delete everything (auth.enabled is false)")
 		return nil, nil
 	}
-	auth := &gateway.AuthConfig{
+	auth := &login.AuthConfig{
 		Accounts: p.store, Sessions: p.store, Service: cfg.Service, Realm: cfg.Realm, TokenLife: cfg.TokenLife, RefreshLife: cfg.RefreshLife, LoginLife: cfg.LoginLife,
 		Recorder: login.NewRecorder(p.store, p.store.LocalPolicy, p.component("gateway"), p.now), Log: p.component("gateway"),
 		Used: p.store.NoteAccountUse, SessionUsed: p.store.NoteSessionUse, Guesses: &p.logins.guesses,
@@ -56,7 +55,7 @@ func (p *parts) openAuth() (*gateway.AuthConfig, error) {
 	p.logins.recorder = auth.Recorder
 	p.logins.sources = append(p.logins.sources, operator.LoginSource{Fault: func() string { return "" }, Findings: p.logins.recorder.Findings})
 	if cfg.Htpasswd != "" {
-		users, err := gateway.OpenHtpasswd(cfg.Htpasswd, p.component("gateway"))
+		users, err := login.OpenHtpasswd(cfg.Htpasswd, p.component("gateway"))
 		if p.unlessMember(err) != nil {
 			return nil, fmt.Errorf("auth.htpasswd: %w", err)
 		}

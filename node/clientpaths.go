@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/redirect"
 	"github.com/atollregistry/atoll/node/internal/clientpath"
 	"github.com/atollregistry/atoll/node/transport"
 )
@@ -22,7 +22,7 @@ func (p *parts) ownClientPaths() *clientpath.Own {
 	if p.ready.forPulls() != nil {
 		return nil
 	}
-	redirects := p.cfg.Registry.URL != "" && gateway.RedirectMode(p.cfg.Registry.Redirect) != gateway.RedirectOff
+	redirects := p.cfg.Registry.URL != "" && redirect.RedirectMode(p.cfg.Registry.Redirect) != redirect.RedirectOff
 	return &clientpath.Own{
 		Config: &p.cfg, Certificates: p.certificates, Floating: p.floating.Accepting(),
 		TakesRedirects: redirects && (p.issuer == nil || p.issuer.Covers(p.self)),

@@ -4,7 +4,7 @@ import (
 	"net"
 
 	"github.com/atollregistry/atoll/consensus/linux"
-	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/connection"
 )
 
 const (
@@ -23,7 +23,7 @@ func (p *parts) clientListener() net.Listener {
 	if limit == 0 {
 		limit = connectionLimit()
 	}
-	listener := gateway.NewListener(p.listeners.registry, gateway.ListenerConfig{
+	listener := connection.NewListener(p.listeners.registry, connection.ListenerConfig{
 		MaxConnections: limit, PlainHTTP: p.cfg.Registry.PlainHTTP, Logger: p.component("gateway"), Metrics: p.metrics,
 		TrustedProxies: p.proxies, ProxyNotes: &p.proxyNotes, Pacer: p.cluster.Pacer,
 	})
@@ -34,7 +34,7 @@ func (p *parts) clientListener() net.Listener {
 // operationsListener is the operations port, bounded. Some balancers put a PROXY header
 // in front of their checks, too.
 func (p *parts) operationsListener() net.Listener {
-	return gateway.NewListener(p.listeners.operations, gateway.ListenerConfig{
+	return connection.NewListener(p.listeners.operations, connection.ListenerConfig{
 		MaxConnections: maxOperationsConnections, PlainHTTP: true, Logger: p.component("operations"),
 		TrustedProxies: p.proxies, ProxyNotes: &p.proxyNotes,
 	})

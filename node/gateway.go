@@ -10,6 +10,8 @@ import (
 	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/certificate"
+	"github.com/atollregistry/atoll/gateway/connection"
 	"github.com/atollregistry/atoll/gateway/headers"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/proxies"
@@ -33,10 +35,10 @@ type registryPort struct {
 	proxies     []netip.Prefix // that are trusted
 	proxyNotes  proxies.Notes
 	// certificates provides the certificate that clients see, and clientAuthority verifies theirs; nil if not used.
-	certificates    gateway.Certificates
-	clientAuthority *gateway.ClientAuthority
+	certificates    certificate.Certificates
+	clientAuthority *certificate.ClientAuthority
 	// acme is certificates if an ACME authority signs them; else nil.
-	acme *gateway.ACME
+	acme *certificate.ACME
 	// issuer is certificates if the cluster signs them; else nil.
 	issuer *registryca.Issuer
 }
@@ -94,7 +96,7 @@ func (p *parts) openGateway(seam func(http.Handler) http.Handler) (err error) {
 		API:       a, Pages: pages, Usage: p.store, Want: p.store.Want, AwaitLeader: p.awaitLeader, Logger: logger, Metrics: p.metrics,
 		MaxConcurrentUploads: p.cfg.Limits.Uploads, MaxConcurrentPulls: p.cfg.Limits.Pulls, Places: &p.places,
 		Homes:   homes{p.self.Id, p.peers.Nodes, p.members, p.takesRedirects, p.blobs.AtHand, p.blobs.Keeps, p.peers.Conn, p.cfg.Registry.RedirectAcrossZones},
-		Backlog: &p.backlog, Redirect: gateway.RedirectMode(p.cfg.Registry.Redirect),
+		Backlog: &p.backlog, Redirect: redirect.RedirectMode(p.cfg.Registry.Redirect),
 		RedirectMinBytes: p.cfg.Registry.RedirectMinBytes, RedirectTTL: p.cfg.Registry.RedirectTTL, PublicURL: public, TrustedProxies: p.proxies, ProxyNotes: &p.proxyNotes,
 		RequestsPerSecond: p.cfg.Limits.RequestsPerSecond, RequestBurst: p.cfg.Limits.RequestBurst, RequestsPerClient: p.cfg.Limits.RequestsPerClient,
 		RequireIndexChildren: p.cfg.Registry.RequireIndexChildren,
@@ -106,7 +108,7 @@ func (p *parts) openGateway(seam func(http.Handler) http.Handler) (err error) {
 	p.untraced.Handler = through(seam, gateway.New(cfg, p.store, p.blobs))
 	p.handler.Handler = p.tracing.Handler(p.untraced.Handler)
 	pages.Connect(p.handler.Handler)
-	p.registry = gateway.NewServer(p.handler.Handler, clientTLS, logger)
+	p.registry = connection.NewServer(p.handler.Handler, clientTLS, logger)
 	for _, c := range p.capabilities {
 		p.registry.Handler = through(c.middleware, p.registry.Handler)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/upgrade"
@@ -52,7 +53,7 @@ func (p *parts) heartbeat() *atoll.HeartbeatResponse {
 }
 
 // ownInfo returns what placement needs of the heartbeat.
-func (p *parts) ownInfo() blobstore.NodeInfo {
+func (p *parts) ownInfo() layout.NodeInfo {
 	own := p.blobs.Own()
 	own.ReturningBytes += p.stateRoom.BorrowedBytes()
 	own.Healthy = !p.ready.closing.Load()

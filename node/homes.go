@@ -6,8 +6,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/atollregistry/atoll/blobstore"
-	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/gateway/redirect"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -16,7 +15,7 @@ import (
 type homes struct {
 	self string
 	// nodes returns the members that hold shards, with their latest state.
-	nodes   func() []blobstore.NodeInfo
+	nodes   func() []layout.NodeInfo
 	members func() []*atoll.Node
 	// serves reports whether a client sent to another node would be served there.
 	serves func(member *atoll.Node) bool
@@ -30,23 +29,21 @@ type homes struct {
 	acrossZones bool
 }
 
-var _ redirect.LoadSharer = homes{}
-
 // Home implements gateway.Homes. A holder that clients can't reach, or that might be dead, is
 // no home, unless it is this node, which the client has reached.
-func (h homes) Home(digest string, extents []*atoll.Extent) gateway.Home {
+func (h homes) Home(digest string, extents []*atoll.Extent) redirect.Home {
 	urls := map[string]string{}
 	for _, member := range h.members() {
 		if member.Id != h.self && member.RedirectUrl != "" && h.serves(member) {
 			urls[member.Id] = member.RedirectUrl
 		}
 	}
-	nodes := slices.DeleteFunc(h.nodes(), func(n blobstore.NodeInfo) bool { return n.ID != h.self && urls[n.ID] == "" })
-	id := blobstore.Home(nodes, digest, extents, h.self)
-	return gateway.Home{URL: urls[id], Self: id == h.self, AtHand: h.atHand(digest, extents), Keeps: h.keeps(extents), Nodes: len(nodes)}
+	nodes := slices.DeleteFunc(h.nodes(), func(n layout.NodeInfo) bool { return n.ID != h.self && urls[n.ID] == "" })
+	id := layout.Home(nodes, digest, extents, h.self)
+	return redirect.Home{URL: urls[id], Self: id == h.self, AtHand: h.atHand(digest, extents), Keeps: h.keeps(extents), Nodes: len(nodes)}
 }
 
-// Neighbours implements redirect.LoadSharer with the nodes of this one's zone, unless acrossZones is set. Another zone may be far from the clients.
+// Neighbours implements redirect.Homes with the nodes of this one's zone, unless acrossZones is set. Another zone may be far from the clients.
 func (h homes) Neighbours() (urls []string) {
 	members := h.members()
 	self := slices.IndexFunc(members, func(member *atoll.Node) bool { return member.Id == h.self })
@@ -62,7 +59,7 @@ func (h homes) Neighbours() (urls []string) {
 	return urls
 }
 
-// Offer implements redirect.LoadSharer.
+// Offer implements redirect.Homes.
 func (h homes) Offer(ctx context.Context, url string, offer redirect.Offer) bool {
 	members := h.members()
 	at := slices.IndexFunc(members, func(member *atoll.Node) bool { return member.Id != h.self && member.RedirectUrl == url })

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/atollregistry/atoll/blobstore"
-	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/gateway/redirect"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -15,9 +15,9 @@ func TestHomes(t *testing.T) {
 	}
 	var silent []string
 	h := homes{
-		self: "a", members: func() []*atoll.Node { return members }, nodes: func() (nodes []blobstore.NodeInfo) {
+		self: "a", members: func() []*atoll.Node { return members }, nodes: func() (nodes []layout.NodeInfo) {
 			for _, member := range members {
-				nodes = append(nodes, blobstore.NodeInfo{ID: member.Id, Healthy: true})
+				nodes = append(nodes, layout.NodeInfo{ID: member.Id, Healthy: true})
 			}
 			return nodes
 		},
@@ -27,15 +27,15 @@ func TestHomes(t *testing.T) {
 		},
 		keeps: func([]*atoll.Extent) bool { return false },
 	}
-	home := func(holders ...string) gateway.Home {
+	home := func(holders ...string) redirect.Home {
 		return h.Home("sha256:1", []*atoll.Extent{{Holders: holders, Layout: &atoll.Layout{DataShards: 1}}})
 	}
-	self, b, nobody := gateway.Home{Self: true, AtHand: true}, gateway.Home{URL: "http://b"}, gateway.Home{}
+	self, b, nobody := redirect.Home{Self: true, AtHand: true}, redirect.Home{URL: "http://b"}, redirect.Home{}
 	for _, c := range []struct {
 		name    string
 		holders []string
 		silent  []string
-		want    gateway.Home
+		want    redirect.Home
 	}{
 		{"the one other holder", []string{"b"}, nil, b},
 		{"this node", []string{"a"}, nil, self},
@@ -52,7 +52,7 @@ func TestHomes(t *testing.T) {
 		}
 	}
 	members = members[2:] // without a and b
-	if got := home("b"); got != (gateway.Home{Nodes: 1}) {
+	if got := home("b"); got != (redirect.Home{Nodes: 1}) {
 		t.Errorf("home is %+v, which was removed", got)
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/alloctest"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -29,7 +30,7 @@ func hotFunctions(t testing.TB) []alloctest.Function {
 	store := soloStore(t)
 	pushImage(t, store)
 	open := gateway.New(gateway.Config{Logger: zerolog.Nop()}, store, nil)
-	closed := gateway.New(gateway.Config{Logger: zerolog.Nop(), Auth: &gateway.AuthConfig{Accounts: store}}, store, nil)
+	closed := gateway.New(gateway.Config{Logger: zerolog.Nop(), Auth: &login.AuthConfig{Accounts: store}}, store, nil)
 	token := hotToken(t, store, closed)
 	head := func(handler http.Handler, authorization string) func() {
 		r := httptest.NewRequest(http.MethodHead, "/v2/team/app/manifests/v1", nil)

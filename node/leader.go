@@ -13,7 +13,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/certificate"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/peers"
@@ -41,7 +41,7 @@ type leadership struct {
 	peers   *peers.Watcher
 	blobs   *blobstore.Store
 	// acme gets the certificate that clients see; nil if it comes from files.
-	acme *gateway.ACME
+	acme *certificate.ACME
 	// acmePanics hears of the panics of that work.
 	acmePanics func(*loop.Panic)
 	upgrades   *upgrade.Tracker

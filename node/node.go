@@ -61,7 +61,7 @@ type Node struct {
 	// shown are the settings that it runs with, for operators.
 	shown debug.Settings
 	// nextConfig is what a restart would use, if the configuration was loaded again.
-	nextConfig  atomic.Pointer[Config]
+	nextConfig  atomic.Pointer[settings.Config]
 	layerReader layerReader
 	// joinToken reads the join token only once, since its file may be a pipe. token names it.
 	joinToken func() (*identity.Token, error)
@@ -151,7 +151,7 @@ func (n *Node) serve(ctx context.Context) error {
 	n.log.Info().Str("release", upgrade.Release()).Msg("atoll starts")
 	n.prepare()
 	err := n.serveOnce(ctx)
-	if !errors.Is(err, ErrRemoved) || n.rescuing {
+	if !errors.Is(err, identity.ErrRemoved) || n.rescuing {
 		return err
 	}
 	if done, failure := n.giveUpID(n.token, errors.Is(err, errReplacedHere)); !done || failure != nil {

@@ -17,6 +17,8 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/blobstore/link"
+	"github.com/atollregistry/atoll/blobstore/upkeep"
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/consensus/loop"
@@ -91,7 +93,7 @@ type parts struct {
 	layerReader layerReader
 	configFault *operator.ConfigFault
 	shown       *debug.Settings
-	nextConfig  *atomic.Pointer[Config]
+	nextConfig  *atomic.Pointer[settings.Config]
 
 	closers []func() error // in the order of opening
 }
@@ -109,7 +111,7 @@ type clusterPort struct {
 	addresses *transport.AddressBook
 	rpc       *grpc.Server
 	lines     *line.Server
-	links     *blobstore.LinkServer
+	links     *link.LinkServer
 }
 
 // open opens the node from the disk up. On an error it closes what it has opened.
@@ -337,7 +339,7 @@ func (p *parts) openServices(n *Node) (err error) {
 		n.tune(&cfg)
 	}
 	p.eraLength = max(cfg.SweepGrace/2, minEraLength) // two eras are as long as the grace
-	if p.blobs, err = blobstore.Open(cfg, p.peers, through[blobstore.Catalog](n.seams.Catalog, p.store)); err != nil {
+	if p.blobs, err = blobstore.Open(cfg, p.peers, through[upkeep.Catalog](n.seams.Catalog, p.store)); err != nil {
 		return err
 	}
 	p.sweeps.Store(p.blobs)

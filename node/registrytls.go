@@ -6,7 +6,6 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/certificate"
 	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/node/internal/registryca"
@@ -30,14 +29,14 @@ func (p *parts) clientTLS(logger zerolog.Logger) (_ *tls.Config, err error) {
 		}
 		p.certificates = p.acme
 	default:
-		certificate, err := gateway.OpenCertificate(settings.Cert, settings.Key, logger)
+		certificate, err := certificate.OpenCertificate(settings.Cert, settings.Key, logger)
 		if err != nil {
 			return nil, err
 		}
 		p.certificates, p.followed["registry.tls.cert"] = certificate, certificate
 	}
 	if settings.ClientCA != "" {
-		if p.clientAuthority, err = gateway.OpenClientAuthority(settings.ClientCA, logger); p.unlessMember(err) != nil {
+		if p.clientAuthority, err = certificate.OpenClientAuthority(settings.ClientCA, logger); p.unlessMember(err) != nil {
 			return nil, err
 		}
 		p.followed["registry.tls.client-ca"] = p.clientAuthority
@@ -48,12 +47,12 @@ func (p *parts) clientTLS(logger zerolog.Logger) (_ *tls.Config, err error) {
 	return certificate.TLSConfigFrom(settings.OldestVersion(), p.certificates, p.clientAuthority), nil
 }
 
-func (p *parts) openACME(cfg settings.ACMEConfig, logger zerolog.Logger) (*gateway.ACME, error) {
+func (p *parts) openACME(cfg settings.ACMEConfig, logger zerolog.Logger) (*certificate.ACME, error) {
 	ca := textfile.AuthoritiesIn(cfg.CA)
 	if _, err := ca.Pool(nil); p.unlessMember(err) != nil {
 		return nil, fmt.Errorf("acme.ca: %w", err)
 	}
-	return gateway.NewACME(gateway.ACMEConfig{
+	return certificate.NewACME(certificate.ACMEConfig{
 		Directory: cfg.Directory, CA: ca, Domains: cfg.Domains, Email: cfg.Email, Logger: logger, Network: p.network,
 		BindingKeyID: cfg.EABKeyID, BindingKeyFile: cfg.EABKeyFile,
 	}, p.store), nil

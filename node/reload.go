@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/audit"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -26,7 +26,7 @@ func (n *Node) Reload() {
 	if err != nil {
 		p.log.Error().Err(err).Msg("can't use the new certificate for the cluster port, keeping the old one")
 	}
-	if p.cfg.Audit.File != "" && p.cfg.Audit.File != gateway.AuditStdout {
+	if p.cfg.Audit.File != "" && p.cfg.Audit.File != audit.Stdout {
 		settings = append(settings, "audit.file")
 		if err := p.trail.Audit.Reopen(); err != nil {
 			p.log.Error().Err(err).Msg("can't reopen the audit log, keeping the old file")
@@ -40,7 +40,7 @@ func (n *Node) Reload() {
 func (n *Node) ConfigUnusable(why error) { n.configFault.Set(why) }
 
 // WouldRestartWith records the valid configuration that has been loaded since the start, so that 'atoll upgrade check' judges its files.
-func (n *Node) WouldRestartWith(cfg Config) { n.nextConfig.Store(&cfg) }
+func (n *Node) WouldRestartWith(cfg settings.Config) { n.nextConfig.Store(&cfg) }
 
 // ShowSettings records the settings that the node runs with, as 'atoll config show --running' tells them.
 func (n *Node) ShowSettings(shown []settings.Shown) { n.shown.Store(&shown) }

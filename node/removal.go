@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/membership"
 	"github.com/atollregistry/atoll/node/transport"
 	"github.com/atollregistry/atoll/proto"
@@ -45,7 +46,7 @@ func (p *parts) awaitRemoval(ctx context.Context) error {
 	p.log.Warn().Msg("this node was removed from the cluster: stopping")
 	p.ready.closing.Store(true)
 	if p.wasReplacedHere(ctx) {
-		return fmt.Errorf("%w: %w", errReplacedHere, ErrRemoved)
+		return fmt.Errorf("%w: %w", errReplacedHere, identity.ErrRemoved)
 	}
 	leaving, cancel := context.WithTimeout(ctx, transport.LeaveTimeout)
 	defer cancel()
@@ -54,7 +55,7 @@ func (p *parts) awaitRemoval(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return nil
 	}
-	return ErrRemoved
+	return identity.ErrRemoved
 }
 
 // awaitSuperseded returns an error once a recovered cluster has replaced this node's, or nil when ctx ends.

@@ -76,7 +76,7 @@ func (p *parts) run(ctx context.Context, listenOperator listenFunc) error {
 	}
 	p.stop(work, cancel, clients, operations, adminServer)
 	err = group.Wait()
-	if cause := context.Cause(ctx); errors.Is(cause, ErrRemoved) {
+	if cause := context.Cause(ctx); errors.Is(cause, identity.ErrRemoved) {
 		return errors.Join(cause, err)
 	}
 	return err
@@ -118,7 +118,7 @@ func (p *parts) join(ctx, work context.Context) error {
 		if ctx.Err() != nil {
 			return nil // stopped before it was a member
 		}
-		if errors.Is(err, ErrRemoved) && p.wasReplacedHere(ctx) {
+		if errors.Is(err, identity.ErrRemoved) && p.wasReplacedHere(ctx) {
 			return fmt.Errorf("%w: %w", errReplacedHere, err)
 		}
 		return p.askIfMounted(err)

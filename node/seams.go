@@ -3,7 +3,7 @@ package node
 import (
 	"net/http"
 
-	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/upkeep"
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/metadata"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -17,7 +17,7 @@ type Seams struct {
 	// Machine applies committed commands.
 	Machine func(consensus.StateMachine) consensus.StateMachine
 	// Catalog is the blob store's view of the records.
-	Catalog func(blobstore.Catalog) blobstore.Catalog
+	Catalog func(upkeep.Catalog) upkeep.Catalog
 	// Handler serves clients.
 	Handler func(http.Handler) http.Handler
 	// AfterCommand is metadata.MachineConfig.AfterCommand.

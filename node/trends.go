@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/trends"
 	"github.com/atollregistry/atoll/node/operator"
@@ -17,7 +17,7 @@ func trendCapability(c *core, operations *operator.Operations) capability {
 		silent := func(n *atoll.Node) bool {
 			return n.State == atoll.NodeState_NODE_STATE_ACTIVE && !n.Witness && operator.StateOf(n, c.peers.Reachable(n.Id)) != operator.StateActive
 		}
-		obstacle, _ := errors.AsType[blobstore.DiskState](c.blobs.CheckPush())
+		obstacle, _ := errors.AsType[layout.DiskState](c.blobs.CheckPush())
 		return trends.Room{
 			Known: !slices.ContainsFunc(c.members(), silent), Obstacle: obstacle,
 			Bytes: c.blobs.Pushable(), Factor: c.blobs.Protection().Factor(), Healing: operations.Healing(),

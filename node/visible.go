@@ -3,7 +3,7 @@ package node
 import (
 	"io"
 
-	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/audit"
 	"github.com/atollregistry/atoll/metadata"
 )
 
@@ -15,7 +15,7 @@ type visibleLog struct{ w io.Writer }
 
 // Write implements io.Writer.
 func (v visibleLog) Write(line []byte) (int, error) {
-	if _, err := v.w.Write(gateway.VisibleJSON(metadata.HideSecrets(line))); err != nil {
+	if _, err := v.w.Write(audit.VisibleJSON(metadata.HideSecrets(line))); err != nil {
 		return 0, err
 	}
 	return len(line), nil

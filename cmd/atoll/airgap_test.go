@@ -12,7 +12,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/copies"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/gateway/transfer"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // export returns the name of a new file.
@@ -66,7 +66,7 @@ func TestImportedBanOfAnIndexHasItsPlatforms(t *testing.T) {
 	warned.atoll("image import " + file)
 	warned.http(403, "GET", "/v2/tool/manifests/"+platform, "")
 
-	earlier := outer.emptySite(func(cfg *node.Config) { cfg.Auth.EverybodyOperates = true })
+	earlier := outer.emptySite(func(cfg *settings.Config) { cfg.Auth.EverybodyOperates = true })
 	earlier.pushOn("tool", "amd64", "malware")
 	server := earlier.behind(func(w http.ResponseWriter, q *http.Request) bool {
 		isNewRoute := strings.HasSuffix(q.URL.Path, copies.DateImport.Path)

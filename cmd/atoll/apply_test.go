@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api/configfile"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/nodetest"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 var applyProjects = flag.Int("apply-projects", 0, "have TestApplyManyProjects apply so many projects to three nodes, within a minute")
@@ -27,7 +27,7 @@ const (
 	newSecret = "Vn4Xk7RbQ1wTz6JdL9sMh2FcA8yEp5Ug"
 )
 
-func withLogins(cfg *node.Config) { cfg.Auth.Enabled = true }
+func withLogins(cfg *settings.Config) { cfg.Auth.Enabled = true }
 
 // folderOf writes files, given as name and text in turn, and returns their folder.
 func folderOf(t *testing.T, pairs ...string) string {
@@ -102,7 +102,7 @@ mirrors:
 
 func TestDumpAndApply(t *testing.T) {
 	audit := filepath.Join(t.TempDir(), "audit")
-	s := startSite(t, 1, withLogins, func(cfg *node.Config) { cfg.Audit.File = audit })
+	s := startSite(t, 1, withLogins, func(cfg *settings.Config) { cfg.Audit.File = audit })
 	empty := s.dump()
 	s.apply(empty, "--prune", "nothing to change")
 	s.apply(everything, "--dry-run", "add project payments", "+ user:lea as owner", "13 changes to make", "retention or immutable tags change in project payments")
@@ -239,7 +239,7 @@ func TestApplyWatchesAConfigMap(t *testing.T) {
 
 func TestApplyKeepsItsCallerInAndOthersOut(t *testing.T) {
 	audit := filepath.Join(t.TempDir(), "audit")
-	s := startSite(t, 1, withLogins, func(cfg *node.Config) { cfg.Audit.File = audit })
+	s := startSite(t, 1, withLogins, func(cfg *settings.Config) { cfg.Audit.File = audit })
 	s.apply(`{robots: {root: {groups: [admins], secret: {file: old}}}, users: {ann: {groups: [a]}}, projects: {closes: {visibility: public}, opens: }}`, "", "4 changes made")
 	s.as("root", oldSecret)
 	post := func(status int, text, plan string) string {

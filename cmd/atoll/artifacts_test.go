@@ -16,8 +16,8 @@ import (
 	"github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/nodetest"
+	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 // markup would end any element or attribute that it is put into as it is, and clear a terminal.
@@ -179,7 +179,7 @@ func testDownloads(s *site) {
 	s.artifact("other", "text/x", 2, s.layer("team/things", "text/plain", "a", []byte("a")))
 	s.has("a blob of another manifest", s.http(http.StatusNotFound, http.MethodGet, "/api/v1/image/file?repository=team/things&reference=other&file="+file.Digest.String(), ""), "no such file")
 	s.http(http.StatusBadRequest, http.MethodGet, "/api/v1/image/file?repository=team/things&reference=site&file=../manifests/site", "")
-	stranger := basicLogin("stranger", s.printed[node.AccountAnswer]("robot add stranger --pull other/**").Secret)
+	stranger := basicLogin("stranger", s.printed[access.AccountAnswer]("robot add stranger --pull other/**").Secret)
 	s.http(http.StatusForbidden, http.MethodGet, link, "", "Authorization", stranger)
 	s.atoll("gate ban team/things:site --reason leaked")
 	s.has("the download of what is banned", s.http(http.StatusForbidden, http.MethodGet, link, ""), "banned")

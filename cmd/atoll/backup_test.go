@@ -12,13 +12,14 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/gateway/registrytest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/nodetest"
 	"github.com/atollregistry/atoll/node/s3test"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // emptySite starts another cluster of one node.
-func (s *site) emptySite(configure ...func(*node.Config)) *site {
+func (s *site) emptySite(configure ...func(*settings.Config)) *site {
 	return &site{Cluster: nodetest.Start(s.t, 1, configure...), t: s.t}
 }
 
@@ -133,7 +134,7 @@ func TestUnfinishedRestore(t *testing.T) {
 	}
 
 	unfinished := func() *site {
-		s := old.emptySite(func(cfg *node.Config) { cfg.Auth.EverybodyOperates = true })
+		s := old.emptySite(func(cfg *settings.Config) { cfg.Auth.EverybodyOperates = true })
 		s.refused("restore --from "+dir, "atoll cluster restore abandon")
 		s.has("the page", s.http(http.StatusOK, http.MethodGet, "/ui/cluster", ""), "Abandon the restore")
 		s.has("a pull", s.http(http.StatusServiceUnavailable, http.MethodGet, "/v2/team/app/manifests/latest", ""), "being restored", "Retry-After")
@@ -194,6 +195,6 @@ func TestRestoreBesideOwnSettings(t *testing.T) {
 	s.policy(`rules: [{subjects: [anonymous], repositories: ["hub/**"], rights: [pull]}]`)
 	s.refused("restore --from "+dir, "lets anonymous clients pull in hub/**")
 	s.policy(`rules: [{subjects: [authenticated], repositories: ["hub/**"], rights: [push]}]`)
-	s.has("warnings", fmt.Sprint(s.printed[node.RestoreSummary]("restore --from "+dir).Warnings), "user:ann comes back disabled", "pull, push in hub/**")
+	s.has("warnings", fmt.Sprint(s.printed[backup.RestoreSummary]("restore --from "+dir).Warnings), "user:ann comes back disabled", "pull, push in hub/**")
 	s.atoll("user list", "ann disabled")
 }

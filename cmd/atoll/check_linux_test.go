@@ -15,8 +15,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/nodetest"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 const checkPolicy = `
@@ -34,11 +35,11 @@ type checkedSite struct {
 	secrets      string
 }
 
-func startCheckedSite(t *testing.T, nodes int, configure ...func(*node.Config)) *checkedSite {
+func startCheckedSite(t *testing.T, nodes int, configure ...func(*settings.Config)) *checkedSite {
 	s, dir := &checkedSite{}, t.TempDir()
-	s.site = startSite(t, nodes, append(configure, withLogins, func(cfg *node.Config) {
+	s.site = startSite(t, nodes, append(configure, withLogins, func(cfg *settings.Config) {
 		host, _, _ := strings.Cut(cfg.Registry.Listen, ":")
-		files, err := node.MakeRegistryCertificate(dir, []string{host})
+		files, err := identity.MakeRegistryCertificate(dir, []string{host})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -178,9 +179,9 @@ func TestCheckFollowsRedirects(t *testing.T) {
 }
 
 func TestCheckWithoutQuorum(t *testing.T) {
-	for reads, step := range map[string]string{node.ReadsConsistent: "image", node.ReadsAvailable: "quorum"} {
+	for reads, step := range map[string]string{settings.ReadsConsistent: "image", settings.ReadsAvailable: "quorum"} {
 		t.Run(reads, func(t *testing.T) {
-			s := startCheckedSite(t, 3, func(cfg *node.Config) { cfg.Reads = reads })
+			s := startCheckedSite(t, 3, func(cfg *settings.Config) { cfg.Reads = reads })
 			s.check("ci", "", "!error:")
 			s.Eventually(nodetest.FormTimeout, "all nodes vote", func() error {
 				if out := s.atoll("status --json"); strings.Count(out, `"voter": true`) != 3 {
@@ -190,7 +191,7 @@ func TestCheckWithoutQuorum(t *testing.T) {
 			})
 			s.Isolate(s.Members[0])
 			s.check("ci", "", "login ok", step+" FAILED", "no quorum", "atoll status")
-			if reads == node.ReadsConsistent { // Otherwise only a client that may read something is warned.
+			if reads == settings.ReadsConsistent { // Otherwise only a client that may read something is warned.
 				s.check("", "", "image FAILED", "no quorum")
 				s.check("ci", "team/app:v1", "manifest FAILED 503", "quorum")
 			}

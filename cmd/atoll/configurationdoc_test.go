@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/config"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 //go:generate go test -run ^TestConfigurationPage$ . -write-configuration
@@ -51,7 +51,7 @@ func TestConfigurationPage(t *testing.T) {
 // settingRows returns the rows of each group: a section of the configuration file, or "node" for keys outside of sections.
 func settingRows() map[string][]string {
 	rows := map[string][]string{}
-	defaults := config.Values(node.DefaultConfig())
+	defaults := config.Values(settings.DefaultConfig())
 	for _, s := range config.Settings() {
 		group, _, inSection := strings.Cut(s.Key, ".")
 		if !inSection {

@@ -9,7 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 func TestOneRuleAtATime(t *testing.T) {
@@ -75,7 +76,7 @@ func TestOwnersChangeTheirRules(t *testing.T) {
 
 func TestWhy(t *testing.T) {
 	s, logins := startTeams(t)
-	robot := s.printed[node.AccountAnswer]("robot add shop+ci --push shop/**")
+	robot := s.printed[access.AccountAnswer]("robot add shop+ci --push shop/**")
 	s.as("shop+ci", string(robot.Secret))
 	digest := s.push("shop/web", "v1")
 	const pull, push = "why shop/web:v1 --account shop+ci", "why shop/web:v2 --push --account shop+ci"
@@ -149,7 +150,7 @@ func TestNoRouteLocksOperatorsOut(t *testing.T) {
 
 func TestNamesWorkInEveryForm(t *testing.T) {
 	s, _ := startTeams(t)
-	robot := s.printed[node.AccountAnswer]("robot add shop+ci --push shop/**")
+	robot := s.printed[access.AccountAnswer]("robot add shop+ci --push shop/**")
 	s.as("shop+ci", string(robot.Secret))
 	s.push("shop/web", "v1")
 	for _, name := range []string{"shop+ci", "robot:shop+ci", "Shop+CI", "robot:Shop+CI"} {
@@ -197,7 +198,7 @@ func TestDeletionNamesTheOtherTagsOfAnImage(t *testing.T) {
 }
 
 func TestTwoNodesAreNoted(t *testing.T) {
-	s := startSite(t, 3, func(cfg *node.Config) { cfg.Auth.EverybodyOperates = true })
+	s := startSite(t, 3, func(cfg *settings.Config) { cfg.Auth.EverybodyOperates = true })
 	s.atoll("status", "!only two voters")
 	s.has("the page", s.submit(http.StatusConflict, "cluster", "do=remove&node=n3"), "only two nodes are left")
 	s.atoll("node remove n3", "warning: without node n3 only two nodes are left")

@@ -15,7 +15,8 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // callAs sends JSON to the API with a login.
@@ -28,7 +29,7 @@ func (s *site) callAs(login string, status int, method, path, body string) strin
 func (s *site) addRobotAs(login, name, pattern string) string {
 	s.t.Helper()
 	said := s.callAs(login, http.StatusOK, "POST", "/accounts", fmt.Sprintf(`{"name": %q, "kind": "robot", "rules": [{"repositories": [%q], "rights": ["admin"]}]}`, name, pattern))
-	var answer node.AccountAnswer
+	var answer access.AccountAnswer
 	if err := json.Unmarshal([]byte(said[strings.Index(said, `{"account"`):]), &answer); err != nil {
 		s.t.Fatal(err)
 	}
@@ -45,10 +46,10 @@ func startTeams(t *testing.T) (*site, map[string]string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := startSite(t, 1, enableLogins, func(cfg *node.Config) { cfg.Auth.Htpasswd = users })
+	s := startSite(t, 1, enableLogins, func(cfg *settings.Config) { cfg.Auth.Htpasswd = users })
 	logins := map[string]string{"ann": basicLogin("Ann", "of ann")}
 	for _, user := range []string{"lea --group leads", "bob", "root --group admins"} {
-		answer := s.printed[node.AccountAnswer]("user add " + user)
+		answer := s.printed[access.AccountAnswer]("user add " + user)
 		logins[answer.Account.Name] = basicLogin(answer.Account.Name, answer.Secret)
 	}
 	for _, line := range []string{
@@ -121,7 +122,7 @@ func TestSomebodyLeaves(t *testing.T) {
 
 func TestInvitations(t *testing.T) {
 	audit := filepath.Join(t.TempDir(), "audit")
-	s := startSite(t, 3, enableLogins, func(cfg *node.Config) { cfg.Audit.File = audit + cfg.Name })
+	s := startSite(t, 3, enableLogins, func(cfg *settings.Config) { cfg.Audit.File = audit + cfg.Name })
 	accept := func(status int, link, password string) string {
 		t.Helper()
 		return s.http(status, "POST", "/api/v1/invitations/accept", fmt.Sprintf(`{"invitation": %q, "password": %q}`, link, password), "Content-Type", "application/json")
@@ -150,7 +151,7 @@ func TestInvitations(t *testing.T) {
 	if got := fmt.Sprint(statuses); strings.Count(got, "200") != 1 || strings.Count(got, "404") != 2 {
 		t.Fatalf("the nodes answer %s", got)
 	}
-	old := basicLogin("jürgen", node.Secret(fmt.Sprint("password ", slices.Index(statuses, 200))))
+	old := basicLogin("jürgen", access.Secret(fmt.Sprint("password ", slices.Index(statuses, 200))))
 	s.atoll("user list", "jürgen enabled")
 	s.atoll("log", "+ invitation until", "- invitation until", "new password")
 

@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api/edges"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/edge"
 	"github.com/atollregistry/atoll/node/nodetest"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 func TestEdgesLeaveDecisionsToTheCluster(t *testing.T) {
@@ -75,7 +75,7 @@ func TestEdgesLeaveDecisionsToTheCluster(t *testing.T) {
 
 func TestEdgesOpenOnlyWhatWasAskedFor(t *testing.T) {
 	audit := filepath.Join(t.TempDir(), "audit.log")
-	s := startEdgeSite(t, 1, func(cfg *node.Config) { cfg.Audit.File, cfg.Audit.Pulls = audit, true })
+	s := startEdgeSite(t, 1, func(cfg *settings.Config) { cfg.Audit.File, cfg.Audit.Pulls = audit, true })
 	s.atoll("project add secret --visibility private --owner user:lea")
 	e, app, secret := s.newEdge("one").start(), s.image("team/app", "v1"), s.image("secret/app", "v1")
 	e.get("", app.tag, "status 401")

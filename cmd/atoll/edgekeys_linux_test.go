@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/nodetest"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 func TestEdgesMoveToANewKey(t *testing.T) {
@@ -42,7 +42,7 @@ func TestEdgesMoveToANewKey(t *testing.T) {
 
 func TestEdgesNeedATokenAfterARevokedKey(t *testing.T) {
 	audit := filepath.Join(t.TempDir(), "audit.log")
-	s := startEdgeSite(t, 1, func(cfg *node.Config) { cfg.Audit.File = audit })
+	s := startEdgeSite(t, 1, func(cfg *settings.Config) { cfg.Audit.File = audit })
 	s.atoll("edge group set gpu --open apps/** --offline 1d")
 	e, image := s.newEdge("one").start(), s.image("apps/web", "v1")
 	e.pulls("", image)

@@ -23,9 +23,9 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/edge"
 	"github.com/atollregistry/atoll/node/nodetest"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 const edgeRights = `rules:
@@ -45,7 +45,7 @@ type edgeSite struct {
 	fault atomic.Pointer[func(http.ResponseWriter, *http.Request) bool]
 }
 
-func startEdgeSite(t *testing.T, nodes int, configure ...func(*node.Config)) *edgeSite {
+func startEdgeSite(t *testing.T, nodes int, configure ...func(*settings.Config)) *edgeSite {
 	s := &edgeSite{gatedSite: &gatedSite{startSite(t, nodes, append(configure, enableLogins)...), t.TempDir(), map[string]string{}}}
 	for _, name := range []string{"ci", "other", "kubelet"} {
 		s.secrets[name] = s.atoll("robot add " + name)

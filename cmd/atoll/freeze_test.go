@@ -9,7 +9,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api/timeline"
 	"github.com/atollregistry/atoll/gateway/registrytest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 func init() {
@@ -58,7 +58,7 @@ func TestFreeze(t *testing.T) {
 
 func TestClusterPageFreezesAndBacksUp(t *testing.T) {
 	folder := t.TempDir()
-	s := startSite(t, 1, withLogins, func(cfg *node.Config) { cfg.Backup.To = folder })
+	s := startSite(t, 1, withLogins, func(cfg *settings.Config) { cfg.Backup.To = folder })
 	s.apply("robots: {root: {groups: [admins], secret: {file: old}}}", "", "1 change made")
 	s.as("root", oldSecret)
 	s.push("app", "1")
@@ -70,7 +70,7 @@ func TestClusterPageFreezesAndBacksUp(t *testing.T) {
 
 func TestBackUpNow(t *testing.T) {
 	folder := t.TempDir()
-	s := startSite(t, 3, func(cfg *node.Config) { cfg.Backup.To = folder })
+	s := startSite(t, 3, func(cfg *settings.Config) { cfg.Backup.To = folder })
 	s.atoll("backup now", "has a good backup")
 	backups := func() int {
 		out, err := runCommand(t, "backup", "list", folder)

@@ -15,8 +15,8 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api/gates"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/nodetest"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 const gateRights = `rules:
@@ -135,9 +135,9 @@ const formType = "application/x-www-form-urlencoded"
 
 // The subtests build on each other.
 func TestGates(t *testing.T) {
-	g := gatedOn(startSite(t, 3, enableLogins, func(cfg *node.Config) {
+	g := gatedOn(startSite(t, 3, enableLogins, func(cfg *settings.Config) {
 		cfg.Registry.PlainHTTP, cfg.Audit.File = false, filepath.Join(filepath.Dir(cfg.Data[0]), cfg.Name+".audit")
-		cfg.Registry.TLS = node.RegistryTLSConfig{Cert: cfg.Cluster.Cert, Key: cfg.Cluster.Key}
+		cfg.Registry.TLS = settings.RegistryTLSConfig{Cert: cfg.Cluster.Cert, Key: cfg.Cluster.Key}
 	}))
 	for _, step := range []struct {
 		name string

@@ -8,7 +8,6 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/internal/harbor/harbortest"
 	"github.com/atollregistry/atoll/gateway/slapdtest"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -23,7 +22,7 @@ func TestHarborsGroupIsToldFromItsNamesakes(t *testing.T) {
 		entries += fmt.Sprintf("\ndn: cn=%s,%s\nobjectClass: groupOfNames\nmember: uid=%s,%s\n", group, slapdtest.GroupBase, member, slapdtest.UserBase)
 	}
 	slapd := slapdtest.StartWith(t, entries, "")
-	s := startSite(t, 1, enableLogins, func(cfg *node.Config) {
+	s := startSite(t, 1, enableLogins, func(cfg *settings.Config) {
 		cfg.Auth.LDAP = settings.LDAPConfig{
 			URL: []string{"ldaps://" + slapd.TLS}, CA: slapd.CA, BindDN: slapdtest.BindDN, BindPasswordFile: slapd.PasswordFile,
 			UserBase: slapdtest.UserBase, GroupBase: slapdtest.GroupBase, Prefix: "ldap:",

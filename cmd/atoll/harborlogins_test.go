@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // importedHashOf hashes as Harbor does, which keeps a robot's salt when its secret changes.
@@ -104,7 +104,7 @@ func TestImportedHashesWithoutQuorum(t *testing.T) {
 
 func TestWhoReliesOnStaleLogins(t *testing.T) {
 	audit := filepath.Join(t.TempDir(), "audit")
-	s := startSite(t, 3, withLogins, func(cfg *node.Config) { cfg.Audit.File = audit + cfg.Name })
+	s := startSite(t, 3, withLogins, func(cfg *settings.Config) { cfg.Audit.File = audit + cfg.Name })
 	s.apply("projects: {base: {visibility: public}}\n"+robotWithHash("ci", oldSecret, "expires: 2001-01-01"), "", "2 changes made")
 	s.askToken(401, "ci", oldSecret, "repository:base/app:pull")
 	s.atoll("settings set auth.stale-as-anonymous true")

@@ -15,8 +15,8 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/gateway/registrytest"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/nodetest"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // namedUse is a use of a repository's name. NAME stands for it as it is written. The answer must match says, in which REPO and DIGEST
@@ -117,7 +117,7 @@ func TestOneNameMeansOneImage(t *testing.T) {
 }
 
 func TestADeletionHitsNoOtherRepository(t *testing.T) {
-	s := startSite(t, 1, func(cfg *node.Config) { cfg.Registry.URL = "http://registry.invalid" })
+	s := startSite(t, 1, func(cfg *settings.Config) { cfg.Registry.URL = "http://registry.invalid" })
 	digest := s.push(ownName, "v1")
 	s.push("registry.invalid/"+ownName, "v1")
 	const stray = "https://registry.invalid/registry.invalid/" + ownName
@@ -139,7 +139,7 @@ func TestADeletionHitsNoOtherRepository(t *testing.T) {
 }
 
 func TestAPolicyWithTheOwnHostGetsAWarning(t *testing.T) {
-	s := startSite(t, 1, func(cfg *node.Config) { cfg.Registry.PublicURL = "http://registry.invalid" })
+	s := startSite(t, 1, func(cfg *settings.Config) { cfg.Registry.PublicURL = "http://registry.invalid" })
 	const rules = `{rules: [], immutable: [{repositories: ["registry.invalid/prod/**", "hub.invalid/**"], tags: ["v*"]}]}`
 	s.apply("policy: "+rules, "--dry-run --json", "write prod/**", "!hub.invalid/** matches no repo")
 	s.policy(rules, "write prod/**", "!hub.invalid/** matches no repo")

@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/issuertest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 const podAudience = "registry.invalid"
 
 // startShop has a private project for the pods of prod's namespace shop, and an internal one.
-func startShop(t *testing.T, nodes int, configure ...func(*node.Config)) *site {
+func startShop(t *testing.T, nodes int, configure ...func(*settings.Config)) *site {
 	s := startCheckedSite(t, nodes, configure...).site
 	s.policy(`rules: [{repositories: ["**"], subjects: ["robot:root"], rights: [admin]}, {repositories: ["**"], subjects: [authenticated], rights: [pull]}]`)
 	s.atoll("project add shop")
@@ -164,8 +164,8 @@ func TestPodsPullAfterADisaster(t *testing.T) {
 
 func TestAnIssuerOfTheSettingsBesideItsRecord(t *testing.T) {
 	gitlab := issuertest.Start(t)
-	s := startShop(t, 1, func(cfg *node.Config) {
-		cfg.Auth.Issuers = []node.IssuerConfig{{Issuer: gitlab.URL, Audience: podAudience, Prefix: "old:"}}
+	s := startShop(t, 1, func(cfg *settings.Config) {
+		cfg.Auth.Issuers = []settings.IssuerConfig{{Issuer: gitlab.URL, Audience: podAudience, Prefix: "old:"}}
 	})
 	job := func(project string) string {
 		return gitlab.Sign(map[string]any{"iss": gitlab.URL, "aud": podAudience, "sub": "job", "project_path": project, "exp": time.Now().Add(time.Hour).Unix()})

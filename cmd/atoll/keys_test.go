@@ -7,7 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 func TestKeysAreListed(t *testing.T) {
@@ -18,7 +19,7 @@ func TestKeysAreListed(t *testing.T) {
 	if err := os.Chtimes(file, time.Time{}, time.Now().Add(-73*time.Hour)); err != nil {
 		t.Fatal(err)
 	}
-	s := startSite(t, 1, func(cfg *node.Config) {
+	s := startSite(t, 1, func(cfg *settings.Config) {
 		cfg.Auth.EverybodyOperates = true
 		cfg.Backup.To = t.TempDir()
 		cfg.Backup.KeyFile = file
@@ -45,7 +46,7 @@ func TestWeakPasswordsGetAWarning(t *testing.T) {
 		s.has("a new user", s.http(200, "POST", "/api/v1/accounts", fields+`, "name": "`+test.user+`"}`, "Content-Type", "application/json"), test.says)
 		s.has("a new password", s.http(200, "PATCH", "/api/v1/accounts/"+test.user, fields+"}", "Content-Type", "application/json"), test.says)
 
-		link := s.printed[node.AccountAnswer]("user invite " + test.user).Link
+		link := s.printed[access.AccountAnswer]("user invite " + test.user).Link
 		form := url.Values{"invitation": {string(link)}, "password": {test.password}, "again": {test.password}}
 		s.has("an invitation", submit("/ui/invitation", form), test.says)
 

@@ -17,10 +17,11 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/audit"
 	"github.com/atollregistry/atoll/gateway/issuertest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
-func basicLogin(name string, secret node.Secret) string {
+func basicLogin(name string, secret access.Secret) string {
 	return "Basic " + base64.StdEncoding.EncodeToString([]byte(name+":"+string(secret)))
 }
 
@@ -34,9 +35,9 @@ func (s *site) metrics() string {
 
 func TestSecretsThatExpire(t *testing.T) {
 	log := filepath.Join(t.TempDir(), "audit")
-	s := startSite(t, 1, func(cfg *node.Config) { cfg.Auth.Enabled, cfg.Audit.File = true, log })
+	s := startSite(t, 1, func(cfg *settings.Config) { cfg.Auth.Enabled, cfg.Audit.File = true, log })
 	const expired = "the secret has expired"
-	other := s.printed[node.AccountAnswer]("robot add other --ttl 15d").Secret
+	other := s.printed[access.AccountAnswer]("robot add other --ttl 15d").Secret
 	s.atoll("status", "!secrets of")
 	s.atoll("robot add soon --ttl 13d")
 	s.atoll("status", "robots expire within 14 days: soon (", "!other")
@@ -44,7 +45,7 @@ func TestSecretsThatExpire(t *testing.T) {
 	s.atoll("robot rotate soon --ttl 90d")
 	s.atoll("status", "!secrets of")
 
-	old := s.printed[node.AccountAnswer]("robot add old --ttl 1s").Secret
+	old := s.printed[access.AccountAnswer]("robot add old --ttl 1s").Secret
 	s.await(expired, func() bool { return strings.Contains(s.atoll("status"), "robots have expired: old (") })
 	for range 12 { // more than would be throttled
 		s.has("the registry", s.http(http.StatusUnauthorized, http.MethodGet, "/v2/", "", "Authorization", basicLogin("old", old)), expired)
@@ -71,8 +72,8 @@ func TestSecretsThatExpire(t *testing.T) {
 
 func TestMistakeInAnIssuersSettings(t *testing.T) {
 	issuer := issuertest.Start(t)
-	s := startSite(t, 1, func(cfg *node.Config) {
-		cfg.Auth.Enabled, cfg.Auth.Issuers = true, []node.IssuerConfig{{Issuer: issuer.URL + "/", Audience: "atoll", Prefix: "ci:"}}
+	s := startSite(t, 1, func(cfg *settings.Config) {
+		cfg.Auth.Enabled, cfg.Auth.Issuers = true, []settings.IssuerConfig{{Issuer: issuer.URL + "/", Audience: "atoll", Prefix: "ci:"}}
 	})
 	advice := fmt.Sprintf("it calls itself %q", issuer.URL)
 	s.await("the status has the mistake, though nobody has logged in", func() bool {
@@ -90,16 +91,16 @@ func TestMistakeInAnIssuersSettings(t *testing.T) {
 // A form reaches the login, which refuses its password with 401, only if it comes from the registry's own page.
 func TestFormsBehindAProxy(t *testing.T) {
 	for name, c := range map[string]struct {
-		registry  func(*node.Config)
+		registry  func(*settings.Config)
 		forwarded string
 		status    int
 	}{
-		"trusted":    {func(cfg *node.Config) { cfg.Registry.TrustedProxies = []string{"127.0.0.0/8"} }, "registry.test:8080", http.StatusUnauthorized},
-		"untrusted":  {func(*node.Config) {}, "registry.test:8080", http.StatusForbidden},
-		"public URL": {func(cfg *node.Config) { cfg.Registry.PublicURL = "http://registry.test:8080" }, "", http.StatusUnauthorized},
+		"trusted":    {func(cfg *settings.Config) { cfg.Registry.TrustedProxies = []string{"127.0.0.0/8"} }, "registry.test:8080", http.StatusUnauthorized},
+		"untrusted":  {func(*settings.Config) {}, "registry.test:8080", http.StatusForbidden},
+		"public URL": {func(cfg *settings.Config) { cfg.Registry.PublicURL = "http://registry.test:8080" }, "", http.StatusUnauthorized},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := startSite(t, 1, c.registry, func(cfg *node.Config) { cfg.Auth.Enabled = true })
+			s := startSite(t, 1, c.registry, func(cfg *settings.Config) { cfg.Auth.Enabled = true })
 			for origin, status := range map[string]int{
 				"http://registry.test:8080": c.status, "http://registry.test": http.StatusForbidden, "http://other.test": http.StatusForbidden,
 			} {
@@ -115,8 +116,8 @@ func TestFormsBehindAProxy(t *testing.T) {
 
 func TestLogoutHasTheIssuerAskAgain(t *testing.T) {
 	issuer := issuertest.Start(t)
-	s := startSite(t, 1, func(cfg *node.Config) {
-		cfg.Auth.Enabled, cfg.Auth.Issuers = true, []node.IssuerConfig{{Issuer: issuer.URL, ClientID: issuertest.ClientID, Prefix: "sso:"}}
+	s := startSite(t, 1, func(cfg *settings.Config) {
+		cfg.Auth.Enabled, cfg.Auth.Issuers = true, []settings.IssuerConfig{{Issuer: issuer.URL, ClientID: issuertest.ClientID, Prefix: "sso:"}}
 	})
 	jar, err := cookiejar.New(nil)
 	if err != nil {
@@ -149,7 +150,7 @@ func TestRemovedUserStaysOutDespiteThePasswordFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := startSite(t, 1, func(cfg *node.Config) { cfg.Auth.Enabled, cfg.Auth.Htpasswd = true, users })
+	s := startSite(t, 1, func(cfg *settings.Config) { cfg.Auth.Enabled, cfg.Auth.Htpasswd = true, users })
 	token := s.bearerOf("Ann", "old")
 	for _, line := range []string{"user add ann", "robot add ci", "user remove ann", "robot remove ci"} {
 		s.atoll(line)

@@ -19,6 +19,8 @@ import (
 	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/edge"
+	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/lineage"
 )
 
 func main() {
@@ -51,7 +53,7 @@ const (
 )
 
 func exitCode(err error) int {
-	if errors.Is(err, node.ErrRemoved) || errors.Is(err, node.ErrSuperseded) || errors.Is(err, node.ErrCopy) || errors.Is(err, node.ErrWritesLost) || errors.Is(err, edge.ErrRefused) {
+	if errors.Is(err, identity.ErrRemoved) || errors.Is(err, lineage.ErrSuperseded) || errors.Is(err, node.ErrCopy) || errors.Is(err, node.ErrWritesLost) || errors.Is(err, edge.ErrRefused) {
 		return exitRemoved
 	}
 	if errors.Is(err, cluster.ErrUnreadable) || errors.Is(err, cluster.ErrUnanswered) {

@@ -12,6 +12,9 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/lineage"
+	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/ramdisk"
 )
 
@@ -89,7 +92,7 @@ func TestCancelled(t *testing.T) {
 
 // A service manager can tell a node that was removed from one that failed.
 func TestExitCode(t *testing.T) {
-	for err, want := range map[error]int{fmt.Errorf("join: %w", node.ErrRemoved): 3, fmt.Errorf("join: %w", node.ErrSuperseded): 3, node.ErrCopy: 3, node.ErrWritesLost: 3, node.ErrFatal: 1} {
+	for err, want := range map[error]int{fmt.Errorf("join: %w", identity.ErrRemoved): 3, fmt.Errorf("join: %w", lineage.ErrSuperseded): 3, node.ErrCopy: 3, node.ErrWritesLost: 3, node.ErrFatal: 1} {
 		if got := exitCode(err); got != want {
 			t.Errorf("%v ends with %d, want %d", err, got, want)
 		}
@@ -97,7 +100,7 @@ func TestExitCode(t *testing.T) {
 }
 
 func TestCheckHealth(t *testing.T) {
-	for health, want := range map[node.Health]int{node.HealthOK: 0, node.HealthDegraded: 1, node.HealthReadOnly: 1, node.HealthLosing: 2} {
+	for health, want := range map[operator.Health]int{operator.HealthOK: 0, operator.HealthDegraded: 1, operator.HealthReadOnly: 1, operator.HealthLosing: 2} {
 		code := 0
 		if err := cluster.CheckHealth(health); err != nil {
 			code = exitCode(err)

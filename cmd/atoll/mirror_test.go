@@ -18,12 +18,12 @@ import (
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api/mirrors"
 	"github.com/atollregistry/atoll/gateway/registrytest"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/nodetest"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // another starts a second cluster, of one node. Its images differ from those of the first.
-func (s *site) another(configure ...func(*node.Config)) *site {
+func (s *site) another(configure ...func(*settings.Config)) *site {
 	s.t.Helper()
 	needtest.Slow(s.t, "takes two clusters")
 	other := &site{Cluster: nodetest.Start(s.t, 1, configure...), t: s.t}
@@ -75,7 +75,7 @@ func (s *site) beRobot(name, rights string) {
 	s.Members[0].User = url.UserPassword(name, s.atoll("robot add "+name+" "+rights))
 }
 
-func enableLogins(cfg *node.Config) { cfg.Auth.Enabled = true }
+func enableLogins(cfg *settings.Config) { cfg.Auth.Enabled = true }
 
 // TestMirrorsOfTheManual runs the commands of docs/mirrors.md.
 func TestMirrorsOfTheManual(t *testing.T) {
@@ -250,7 +250,7 @@ func (s *site) awaitOutput(line, says string) {
 // The source is no atoll, and has faults. The operator uses the pages.
 func TestMirrorOfAnotherRegistry(t *testing.T) {
 	audit := filepath.Join(t.TempDir(), "audit")
-	s := startSite(t, 1, func(cfg *node.Config) { cfg.Auth.EverybodyOperates, cfg.Audit.File = true, audit })
+	s := startSite(t, 1, func(cfg *settings.Config) { cfg.Auth.EverybodyOperates, cfg.Audit.File = true, audit })
 	source := registrytest.New(t, registrytest.Options{TLS: true, User: "ann", Password: "s3cret"})
 	image := source.Image("app", "", []byte("layer"))
 	for i := range 10 {

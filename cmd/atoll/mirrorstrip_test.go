@@ -3,11 +3,11 @@ package main
 import (
 	"testing"
 
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 func TestMirrorStripsNames(t *testing.T) {
-	withForms := func(cfg *node.Config) { cfg.Auth.EverybodyOperates = true }
+	withForms := func(cfg *settings.Config) { cfg.Auth.EverybodyOperates = true }
 	for _, direction := range []string{"from", "to"} {
 		t.Run(direction, func(t *testing.T) {
 			source := startSite(t, 1, withForms)

@@ -13,7 +13,10 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cluster"
 	"github.com/atollregistry/atoll/cmd/atoll/config"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/lineage"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // renamedCommands are shown with another name than in 0.1.0, where that name is an alias now.
@@ -92,7 +95,7 @@ func flagOffered(f *pflag.Flag) string {
 // offeredSettings lists what can be configured, and by which variables.
 func offeredSettings(t *testing.T, today offers) {
 	t.Helper()
-	defaults := config.Values(node.DefaultConfig())
+	defaults := config.Values(settings.DefaultConfig())
 	for _, s := range config.Settings() {
 		is := s.Kind.String()
 		if value := defaults[s.Key]; value != nil {
@@ -102,7 +105,7 @@ func offeredSettings(t *testing.T, today offers) {
 		today.add(t, "environment "+s.Environment(), s.Key)
 	}
 	today.add(t, "environment "+config.Variable, "configuration file")
-	for _, field := range reflect.VisibleFields(reflect.TypeFor[node.IssuerConfig]()) {
+	for _, field := range reflect.VisibleFields(reflect.TypeFor[settings.IssuerConfig]()) {
 		today.add(t, "setting auth.issuers[]."+field.Tag.Get("koanf"), field.Type.String())
 	}
 }
@@ -110,8 +113,8 @@ func offeredSettings(t *testing.T, today offers) {
 // offeredExitCodes lists what service managers know a process's end by.
 func offeredExitCodes(today offers) {
 	for when, err := range map[string]error{
-		"atoll status --check finds something to do": cluster.CheckHealth(node.HealthDegraded), "atoll status --check finds blobs that can't be read": cluster.CheckHealth(node.HealthLosing),
-		"failed": errors.New("any"), "removed from the cluster": node.ErrRemoved, "the cluster was recovered without the node": node.ErrSuperseded,
+		"atoll status --check finds something to do": cluster.CheckHealth(operator.HealthDegraded), "atoll status --check finds blobs that can't be read": cluster.CheckHealth(operator.HealthLosing),
+		"failed": errors.New("any"), "removed from the cluster": identity.ErrRemoved, "the cluster was recovered without the node": lineage.ErrSuperseded,
 	} {
 		today["exit "+when] = fmt.Sprint(exitCode(err))
 	}

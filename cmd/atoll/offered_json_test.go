@@ -47,12 +47,12 @@ import (
 	"github.com/atollregistry/atoll/gateway/audit"
 	"github.com/atollregistry/atoll/gateway/diagnosis"
 	"github.com/atollregistry/atoll/gateway/transfer"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/settings"
 	"github.com/atollregistry/atoll/node/space"
+	"github.com/atollregistry/atoll/node/verify"
 )
 
 // printedJSON is what a command prints with --json. That it does, a running node shows
@@ -68,21 +68,21 @@ type printedJSON struct {
 // printedJSONs has every command with the flag, in an order in which they work.
 func printedJSONs(policyFile string) []printedJSON {
 	return []printedJSON{
-		{"atoll status", []string{}, node.Status{}},
-		{"atoll user add", []string{"ann", "--group=admins", "--description=x"}, node.AccountAnswer{}},
-		{"atoll user passwd", []string{"ann"}, node.AccountAnswer{}},
-		{"atoll user list", []string{}, []node.Account{}},
-		{"atoll robot create", []string{"ci", "--ttl=1h"}, node.AccountAnswer{}},
-		{"atoll robot rotate", []string{"ci"}, node.AccountAnswer{}},
-		{"atoll robot list", []string{}, []node.Account{}},
-		{"atoll policy show", []string{}, node.Policy{}},
-		{"atoll policy set", []string{policyFile}, node.PolicyChange{}},
-		{"atoll policy check", []string{"user:ann", "app"}, node.PolicyCheck{}},
-		{"atoll token list", []string{}, []node.JoinTokenInfo{}},
-		{"atoll ca status", []string{}, node.AuthorityStatus{}},
-		{"atoll repair", []string{}, node.Repair{}},
-		{"atoll scrub", []string{}, []node.Scrub{}},
-		{"atoll verify", []string{}, node.Verified{}},
+		{"atoll status", []string{}, operator.Status{}},
+		{"atoll user add", []string{"ann", "--group=admins", "--description=x"}, access.AccountAnswer{}},
+		{"atoll user passwd", []string{"ann"}, access.AccountAnswer{}},
+		{"atoll user list", []string{}, []access.Account{}},
+		{"atoll robot create", []string{"ci", "--ttl=1h"}, access.AccountAnswer{}},
+		{"atoll robot rotate", []string{"ci"}, access.AccountAnswer{}},
+		{"atoll robot list", []string{}, []access.Account{}},
+		{"atoll policy show", []string{}, access.Policy{}},
+		{"atoll policy set", []string{policyFile}, access.PolicyChange{}},
+		{"atoll policy check", []string{"user:ann", "app"}, access.PolicyCheck{}},
+		{"atoll token list", []string{}, []operator.JoinTokenInfo{}},
+		{"atoll ca status", []string{}, operator.AuthorityStatus{}},
+		{"atoll repair", []string{}, operator.Repair{}},
+		{"atoll scrub", []string{}, []operator.Scrub{}},
+		{"atoll verify", []string{}, verify.Verified{}},
 		{"atoll task list", []string{}, []operator.Task{}},
 		{"atoll task show", nil, cluster.ShownTask{}}, // needs one
 		{"atoll repository list", []string{}, []contents.Repository{}},
@@ -98,7 +98,7 @@ func printedJSONs(policyFile string) []printedJSON {
 		{"atoll retention plan", []string{}, cluster.Plan{}},
 		{"atoll retention run", []string{}, operator.Task{}},
 		{"atoll settings list", []string{}, []space.Setting{}},
-		{"atoll gc", []string{}, node.Collection{}},
+		{"atoll gc", []string{}, operator.Collection{}},
 		{"atoll upgrade", []string{}, operator.Upgrade{}},
 		{"atoll upgrade hold", []string{}, operator.Upgrade{}},
 		{"atoll upgrade resume", []string{}, operator.Upgrade{}},
@@ -107,19 +107,19 @@ func printedJSONs(policyFile string) []printedJSON {
 		{"atoll bench", nil, bench.Report{}},
 		{"atoll bench compare", nil, bench.Report{}},
 		{"atoll dev", nil, dev.Line{}},
-		{"atoll rebalance", []string{}, node.Repair{}},
-		{"atoll drain", []string{"n1", "--cancel"}, node.Drain{}},
-		{"atoll token create", []string{}, node.JoinToken{}},
-		{"atoll backup", []string{"--to", policyFile + ".backup"}, node.BackupSummary{}},
+		{"atoll rebalance", []string{}, operator.Repair{}},
+		{"atoll drain", []string{"n1", "--cancel"}, operator.Drain{}},
+		{"atoll token create", []string{}, operator.JoinToken{}},
+		{"atoll backup", []string{"--to", policyFile + ".backup"}, backup.BackupSummary{}},
 		{"atoll export", []string{"app:one", "--to", policyFile + ".tar"}, transfer.Report{}},
 		{"atoll import", []string{policyFile + ".tar"}, transfer.Report{}},
 		{"atoll backup list", nil, []backup.Listed{}},
 		{"atoll config show", []string{"--running"}, []settings.Shown{}},
 		{"atoll debug", nil, debug.Report{}},
-		{"atoll restore", nil, node.RestoreSummary{}},
-		{"atoll remove", nil, node.Removal{}},
-		{"atoll ca rotate", nil, node.AuthorityStatus{}},
-		{"atoll keys rotate", nil, node.KeysRotated{}},
+		{"atoll restore", nil, backup.RestoreSummary{}},
+		{"atoll remove", nil, operator.Removal{}},
+		{"atoll ca rotate", nil, operator.AuthorityStatus{}},
+		{"atoll keys rotate", nil, operator.KeysRotated{}},
 		{"atoll secret add", nil, access.NewSecret{}},
 		{"atoll secret list", nil, []access.AccountSecret{}},
 		{"atoll copy", nil, copies.Copied{}},
@@ -149,7 +149,7 @@ func printedJSONs(policyFile string) []printedJSON {
 		{"atoll whoami", nil, permissions.OwnPermissions{}},
 		{"atoll group list", []string{}, []permissions.Group{}},
 		{"atoll user check", nil, access.UserCheck{}},
-		{"atoll user invite", nil, node.AccountAnswer{}},
+		{"atoll user invite", nil, access.AccountAnswer{}},
 		{"atoll user disable", nil, access.Departed{}},
 		{"atoll user logout", nil, access.Departed{}},
 		{"atoll user remove", nil, access.Departed{}},
@@ -283,7 +283,7 @@ func offeredJSON(t *testing.T, today offers) {
 	walk(distinctCommands())
 	today.add(t, "file dev.json", jsonType(t, today, reflect.TypeFor[dev.File]()))
 	today.add(t, "file audit log", jsonType(t, today, reflect.TypeFor[audit.AuditRecord]()))
-	today.add(t, "file backup.json", jsonType(t, today, reflect.TypeFor[node.BackupSummary]()))
+	today.add(t, "file backup.json", jsonType(t, today, reflect.TypeFor[backup.BackupSummary]()))
 }
 
 // jsonType says how a type looks in JSON. An object has the name of its Go type, without

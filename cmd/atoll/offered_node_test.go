@@ -23,7 +23,9 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/operator/socket"
 )
 
 // offeredByNode lists what a running node answers, and what it measures.
@@ -86,7 +88,7 @@ func startOffered(t *testing.T) *offeredNode {
 	t.Helper()
 	needtest.Nodes(t)
 	dir := t.TempDir()
-	certificate, err := node.MakeRegistryCertificate(filepath.Join(dir, "registry"), []string{"127.0.0.1"})
+	certificate, err := identity.MakeRegistryCertificate(filepath.Join(dir, "registry"), []string{"127.0.0.1"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,7 +111,7 @@ func startOffered(t *testing.T) *offeredNode {
 			}
 			defer folder.Close()
 			var dialer net.Dialer
-			return dialer.DialContext(ctx, "unix", fmt.Sprintf("/proc/self/fd/%d/%s", folder.Fd(), node.AdminSocket))
+			return dialer.DialContext(ctx, "unix", fmt.Sprintf("/proc/self/fd/%d/%s", folder.Fd(), socket.Name))
 		},
 	}}
 	ctx, stop := context.WithCancel(context.Background())
@@ -160,7 +162,7 @@ func (n *offeredNode) work(t *testing.T) {
 // logIn gets a token as a robot, and none with a wrong secret.
 func (n *offeredNode) logIn(t *testing.T) {
 	t.Helper()
-	var made node.AccountAnswer
+	var made access.AccountAnswer
 	if err := json.Unmarshal([]byte(n.operate(t, "robot", "create", "worker", "--json")), &made); err != nil {
 		t.Fatal(err)
 	}

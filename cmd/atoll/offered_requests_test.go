@@ -3,10 +3,10 @@ package main
 import (
 	"time"
 
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/settings"
+	"github.com/atollregistry/atoll/node/verify"
 )
 
 // adminRequest is a request to admin.sock that is carried out.
@@ -25,31 +25,31 @@ type adminRequest struct {
 func adminRequests() []adminRequest {
 	revision, life := uint64(1), time.Hour
 	return []adminRequest{
-		{"GET", "/status", nil, node.Status{}},
+		{"GET", "/status", nil, operator.Status{}},
 		{"POST", "/access", restoredAccess{Policy: []byte{}, Accounts: [][]byte{}}, accessRestored{}},
-		{"PUT", "/policy", node.NewPolicy{Text: somePolicy, Revision: &revision, DryRun: true}, node.PolicyChange{}},
-		{"GET", "/policy", nil, node.Policy{}},
-		{"GET", "/policy/check?subject=user:bob&repository=app&group=admins", nil, node.PolicyCheck{}},
-		{"POST", "/accounts", node.NewAccount{Name: "cd", Kind: node.KindRobot, TTL: life}, node.AccountAnswer{}},
-		{"PATCH", "/accounts/cd", node.AccountChange{Kind: node.KindRobot, Rotate: &node.Rotation{TTL: &life, Keep: life}}, node.AccountAnswer{}},
-		{"GET", "/accounts?kind=robot", nil, []node.Account{}},
-		{"GET", "/accounts/cd?kind=robot", nil, node.Account{}},
-		{"DELETE", "/accounts/cd?kind=robot", nil, node.AccountAnswer{}},
-		{"POST", "/tokens?ttl=1h&uses=1&member=n1&description=x", nil, node.JoinToken{}},
-		{"GET", "/tokens", nil, []node.JoinTokenInfo{}},
+		{"PUT", "/policy", access.NewPolicy{Text: somePolicy, Revision: &revision, DryRun: true}, access.PolicyChange{}},
+		{"GET", "/policy", nil, access.Policy{}},
+		{"GET", "/policy/check?subject=user:bob&repository=app&group=admins", nil, access.PolicyCheck{}},
+		{"POST", "/accounts", access.NewAccount{Name: "cd", Kind: access.KindRobot, TTL: life}, access.AccountAnswer{}},
+		{"PATCH", "/accounts/cd", access.AccountChange{Kind: access.KindRobot, Rotate: &access.Rotation{TTL: &life, Keep: life}}, access.AccountAnswer{}},
+		{"GET", "/accounts?kind=robot", nil, []access.Account{}},
+		{"GET", "/accounts/cd?kind=robot", nil, access.Account{}},
+		{"DELETE", "/accounts/cd?kind=robot", nil, access.AccountAnswer{}},
+		{"POST", "/tokens?ttl=1h&uses=1&member=n1&description=x", nil, operator.JoinToken{}},
+		{"GET", "/tokens", nil, []operator.JoinTokenInfo{}},
 		{"DELETE", "/tokens/{token}", nil, empty{}},
-		{"GET", "/ca", nil, node.AuthorityStatus{}},
-		{"POST", "/ca/rotate", nil, node.AuthorityStatus{}},
-		{"POST", "/keys/rotate", nil, node.KeysRotated{}},
-		{"GET", "/repair", nil, node.Repair{}},
-		{"POST", "/repair?bytes-per-second=2000000&concurrency=3&rebalance-paused=true&reencode=false", nil, node.Repair{}},
-		{"GET", "/scrub", nil, []node.Scrub{}},
-		{"POST", "/scrub", nil, []node.Scrub{}},
-		{"GET", "/drain?node=n1", nil, node.Drain{}},
-		{"POST", "/drain?node=n1&cancel=true", nil, node.Drain{}},
-		{"POST", "/remove?node=n1&force=false", nil, node.Removal{}},
-		{"POST", "/collect?dry-run=true", nil, node.Collection{}},
-		{"POST", "/verify?rate=0", nil, node.Verified{}},
+		{"GET", "/ca", nil, operator.AuthorityStatus{}},
+		{"POST", "/ca/rotate", nil, operator.AuthorityStatus{}},
+		{"POST", "/keys/rotate", nil, operator.KeysRotated{}},
+		{"GET", "/repair", nil, operator.Repair{}},
+		{"POST", "/repair?bytes-per-second=2000000&concurrency=3&rebalance-paused=true&reencode=false", nil, operator.Repair{}},
+		{"GET", "/scrub", nil, []operator.Scrub{}},
+		{"POST", "/scrub", nil, []operator.Scrub{}},
+		{"GET", "/drain?node=n1", nil, operator.Drain{}},
+		{"POST", "/drain?node=n1&cancel=true", nil, operator.Drain{}},
+		{"POST", "/remove?node=n1&force=false", nil, operator.Removal{}},
+		{"POST", "/collect?dry-run=true", nil, operator.Collection{}},
+		{"POST", "/verify?rate=0", nil, verify.Verified{}},
 		{"GET", "/upgrade", nil, operator.Upgrade{}},
 		{"POST", "/upgrade/hold", nil, operator.Upgrade{}},
 		{"POST", "/upgrade/resume", nil, operator.Upgrade{}},

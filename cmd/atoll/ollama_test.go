@@ -8,14 +8,15 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/nodetest"
+	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // ollama logs in once, drops the answer's body, and fetches ranges from its Location without credentials. In a cache, that URL
 // has to work while the blob is still on its way.
 func TestOllamaPullsThroughACache(t *testing.T) {
-	s := startSite(t, 1, func(cfg *node.Config) { cfg.Auth.Enabled = true })
+	s := startSite(t, 1, func(cfg *settings.Config) { cfg.Auth.Enabled = true })
 	far, model, rest := s.emptySite(), nodetest.Bytes(1, 2<<20), make(chan struct{})
 	if _, err := far.PushImage("model", "v1", [][]byte{model}, far.Members...); err != nil {
 		t.Fatal(err)
@@ -33,7 +34,7 @@ func TestOllamaPullsThroughACache(t *testing.T) {
 		_, _ = w.Write(model[1<<20:])
 		return true
 	}))
-	secret := s.printed[node.AccountAnswer]("robot add ollama --pull hub/**").Secret
+	secret := s.printed[access.AccountAnswer]("robot add ollama --pull hub/**").Secret
 	path := "/v2/hub/model/blobs/" + nodetest.Digest(model)
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.Members[0].URL()+path, nil)
 	if err != nil {

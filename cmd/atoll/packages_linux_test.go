@@ -20,6 +20,8 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/packages"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/nodetest"
+	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/settings"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -34,7 +36,7 @@ func init() {
 }
 
 // startReadingSite starts a cluster that was founded without reading layers, as by an earlier release.
-func startReadingSite(t *testing.T, count int, configure ...func(*node.Config)) (s *site, nodes []*node.Node) {
+func startReadingSite(t *testing.T, count int, configure ...func(*settings.Config)) (s *site, nodes []*node.Node) {
 	s = startSite(t, count, configure...)
 	return s, s.readLayers()
 }
@@ -96,7 +98,7 @@ func (s *site) foundImages(line string) (names string) {
 
 func TestPackages(t *testing.T) {
 	s, nodes := startReadingSite(t, 3, withLogins)
-	s.Members[0].User = url.UserPassword("ci", string(s.printed[node.AccountAnswer]("robot add ci --push=**").Secret))
+	s.Members[0].User = url.UserPassword("ci", string(s.printed[access.AccountAnswer]("robot add ci --push=**").Secret))
 	base, upgrade, app := debianLayer("3.0.1-1", 100), debianLayer("3.0.11-1", 100), layerWith("app/package.json", `{"name":"<web>","version":"1.0.0"}`)
 	old := s.pushLayers("team/app", "old", base, app)
 	s.atoll("image packages team/app:old", "0 packages, not examined", "atoll cluster settings set inventory true")
@@ -133,7 +135,7 @@ func TestPackages(t *testing.T) {
 }
 
 func checkPackageRights(s *site) {
-	secret := string(s.printed[node.AccountAnswer]("robot add reader --pull=team/**").Secret)
+	secret := string(s.printed[access.AccountAnswer]("robot add reader --pull=team/**").Secret)
 	s.policy("rules: []")
 	s.Members[2].User = url.UserPassword("reader", secret)
 	for path, want := range map[string]string{

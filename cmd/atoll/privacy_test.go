@@ -9,14 +9,14 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/gateway/registrytest"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/nodetest"
+	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 // addUser returns the login of a new user. The line may go on with flags.
 func (s *site) addUser(line string) string {
 	s.t.Helper()
-	answer := s.printed[node.AccountAnswer]("user add " + line)
+	answer := s.printed[access.AccountAnswer]("user add " + line)
 	return basicLogin(answer.Account.Name, answer.Secret)
 }
 

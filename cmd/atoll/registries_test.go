@@ -26,8 +26,8 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/registrytest"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/nodetest"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 var distribution = flag.String("distribution", "docker-registry", "the `PROGRAM` of the distribution project that TestRealRegistry runs")
@@ -251,7 +251,7 @@ func TestOnlySomePlatforms(t *testing.T) {
 
 func TestPasswordsThatAreRenewed(t *testing.T) {
 	folder := t.TempDir()
-	s := startSite(t, 1, func(cfg *node.Config) { cfg.PasswordFolder, cfg.Auth.EverybodyOperates = folder, true })
+	s := startSite(t, 1, func(cfg *settings.Config) { cfg.PasswordFolder, cfg.Auth.EverybodyOperates = folder, true })
 	other := registrytest.New(t, registrytest.Options{Profile: "ECR", User: "AWS", Password: "first"})
 	write := func(password string) {
 		t.Helper()

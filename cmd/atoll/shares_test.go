@@ -8,8 +8,9 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/gateway/api/uploads"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/nodetest"
+	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 func init() {
@@ -27,7 +28,7 @@ func (s *site) beginUpload(repository string, chunk []byte) string {
 
 func TestUnfinishedUploadsCount(t *testing.T) {
 	s := startSite(t, 1, enableLogins)
-	owner := basicLogin("tom", node.Secret(s.atoll("user add tom")))
+	owner := basicLogin("tom", access.Secret(s.atoll("user add tom")))
 	s.atoll("project add ci --owner user:tom --quota 150KiB")
 	s.beRobot("all", "--push **")
 	layer := nodetest.Bytes(1, layerBytes)
@@ -65,7 +66,7 @@ func TestUnfinishedUploadsCount(t *testing.T) {
 }
 
 func TestUploadWithoutAQuotaLeavesRoom(t *testing.T) {
-	s := startSite(t, 1, func(cfg *node.Config) { cfg.Capacity = 24 << 20 })
+	s := startSite(t, 1, func(cfg *settings.Config) { cfg.Capacity = 24 << 20 })
 	path := s.beginUpload("free/app", []byte("x"))
 	s.has("a huge chunk", s.http(http.StatusInsufficientStorage, "PATCH", path+"?offset=1", strings.Repeat("x", 19<<20)), "their share of the free space")
 	s.atoll("status", "unfinished uploads to free/** have reached")

@@ -17,9 +17,10 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cluster"
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api/contents"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/nodetest"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // layerBytes is large enough for shards.
@@ -32,13 +33,13 @@ type site struct {
 	layers atomic.Uint64
 }
 
-func startSite(t *testing.T, nodes int, configure ...func(*node.Config)) *site {
+func startSite(t *testing.T, nodes int, configure ...func(*settings.Config)) *site {
 	t.Helper()
 	if nodes > 1 {
 		needtest.Slow(t, "starts a cluster")
 	}
 	t.Parallel()
-	quick := func(cfg *node.Config) {
+	quick := func(cfg *settings.Config) {
 		cfg.Collect.Interval, cfg.ShutdownTimeout = 200*time.Millisecond, 5*time.Second
 	}
 	return &site{Cluster: nodetest.Start(t, nodes, append(configure, quick)...), t: t}
@@ -211,7 +212,7 @@ func TestWrongPushIsUndone(t *testing.T) {
 	s.atoll("repository usage", "images without a tag stay", "in 1 image, the most in team/app", "atoll retention add '**' --untagged-after 90d")
 	s.has("the page", s.http(200, "GET", "/ui/usage", ""), "in 1 image without a tag stay")
 	s.atoll("retention add ** --untagged-after 1s")
-	s.await("one config and one layer are left", func() bool { return s.printed[node.Status]("status").Blobs.Whole == 2 })
+	s.await("one config and one layer are left", func() bool { return s.printed[operator.Status]("status").Blobs.Whole == 2 })
 	s.refused("image restore team/app@"+wrong, "history")
 	s.atoll("settings unset collect.grace", "is now 1d")
 }
@@ -344,10 +345,10 @@ func TestHistoryGivesWayToFullDisks(t *testing.T) {
 }
 
 func TestUsageAndWhoSeesIt(t *testing.T) {
-	s := startSite(t, 1, func(cfg *node.Config) { cfg.Auth.Enabled = true })
+	s := startSite(t, 1, func(cfg *settings.Config) { cfg.Auth.Enabled = true })
 	m, robots := s.Members[0], map[string]*url.Userinfo{}
 	for name, rights := range map[string]string{"ci": "--push=**", "scanner": "--pull=**", "guest": "--push=team/app"} {
-		robots[name] = url.UserPassword(name, string(s.printed[node.AccountAnswer]("robot add "+name+" "+rights).Secret))
+		robots[name] = url.UserPassword(name, string(s.printed[access.AccountAnswer]("robot add "+name+" "+rights).Secret))
 	}
 	s.policy(`{rules: [], quotas: [{repositories: ["team/**"], tags: 5}], retention: [{repositories: ["**"], keep: {pulled-within: 1d}}]}`)
 	s.atoll("settings set usage.uncounted robot:Scanner")

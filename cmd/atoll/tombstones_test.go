@@ -5,7 +5,8 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/gateway/registrytest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 func TestFilesBringBackNothingThatWasTakenAway(t *testing.T) {
@@ -17,7 +18,7 @@ projects: {pay: {members: {user:sam: owner}}}
 users: {sam: {}, lea: {password: {file: new}}}
 robots: {ci: {secret: {file: old}}}
 `
-	logsIn := func(status int, name string, secret node.Secret) {
+	logsIn := func(status int, name string, secret access.Secret) {
 		t.Helper()
 		s.http(status, "GET", "/v2/", "", "Authorization", basicLogin(name, secret))
 	}
@@ -76,7 +77,7 @@ func TestFilesGiveANamesakeOnlyWhatThePolicyGivesIt(t *testing.T) {
 
 func TestOldFilesUndoNoRevocation(t *testing.T) {
 	s := startSite(t, 1, enableLogins)
-	refuses := func(name string, secret node.Secret) {
+	refuses := func(name string, secret access.Secret) {
 		t.Helper()
 		s.http(401, "GET", "/v2/", "", "Authorization", basicLogin(name, secret))
 	}
@@ -98,11 +99,11 @@ func TestOldFilesUndoNoRevocation(t *testing.T) {
 	s.apply(withPassword, "")
 	s.atoll("user passwd kim")
 	s.apply(withPassword, "", "user kim were replaced or revoked")
-	refuses("kim", node.Secret(byHand))
+	refuses("kim", access.Secret(byHand))
 }
 
 func TestCopiesBringBackNoImageThatWasDeletedForGood(t *testing.T) {
-	s := startSite(t, 1, func(cfg *node.Config) { cfg.Auth.EverybodyOperates = true })
+	s := startSite(t, 1, func(cfg *settings.Config) { cfg.Auth.EverybodyOperates = true })
 	source := registrytest.New(t, registrytest.Options{})
 	leak := offer(source, "app", "1", `{"has":"a secret"}`)
 	s.atoll("image import --prefix imported/ " + source.URL)
@@ -152,7 +153,7 @@ func TestNameNeverChangesHandsByItself(t *testing.T) {
 
 func TestNodeThatStartsAloneServesNoClient(t *testing.T) {
 	s := startSite(t, 3, enableLogins)
-	leaked := basicLogin("ci", node.Secret(s.atoll("robot add ci --pull **")))
+	leaked := basicLogin("ci", access.Secret(s.atoll("robot add ci --pull **")))
 	away := s.Members[2]
 	s.http(200, "GET", "/v2/", "", "Authorization", leaked)
 	s.has("a revocation that all confirm", s.warnings("robot rotate ci --keep 1h"), "!not confirmed")

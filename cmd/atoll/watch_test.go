@@ -20,8 +20,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/nodetest"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // collector takes traces by OTLP.
@@ -66,7 +67,7 @@ func TestWatchedCluster(t *testing.T) {
 	traces, to := &collector{}, filepath.Join(t.TempDir(), "backups")
 	server := httptest.NewServer(traces)
 	t.Cleanup(server.Close)
-	s := startSite(t, 3, func(cfg *node.Config) {
+	s := startSite(t, 3, func(cfg *settings.Config) {
 		cfg.Tracing.Endpoint, cfg.CacheBytes, cfg.Auth.EverybodyOperates = server.URL, 1<<30, true
 		cfg.Backup.To, cfg.Backup.At = to, time.Now().UTC().Add(12*time.Hour).Format("15:04")
 	})
@@ -92,7 +93,7 @@ func TestWatchedCluster(t *testing.T) {
 	parent := []string{"Traceparent", "00-" + trace + "-00f067aa0ba902b7-01"}
 	s.Eventually(nodetest.FormTimeout, "n3 sees three voters", func() error {
 		seen, err := n3.Status()
-		if err == nil && slices.ContainsFunc(seen.Nodes, func(n node.NodeStatus) bool { return !n.Voter || n.LastContactMS < 0 }) {
+		if err == nil && slices.ContainsFunc(seen.Nodes, func(n operator.NodeStatus) bool { return !n.Voter || n.LastContactMS < 0 }) {
 			err = fmt.Errorf("%+v", seen.Nodes)
 		}
 		return err

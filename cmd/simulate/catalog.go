@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -42,7 +43,7 @@ type catalog struct {
 }
 
 // newCatalog makes images and places their layers on nodes.
-func newCatalog(random *rand.Rand, nodes []blobstore.NodeInfo, count int) (*catalog, error) {
+func newCatalog(random *rand.Rand, nodes []layout.NodeInfo, count int) (*catalog, error) {
 	c := &catalog{}
 	stacks := make([][]*layer, max(1, count*bases/images))
 	for i := range stacks {
@@ -62,7 +63,7 @@ func newCatalog(random *rand.Rand, nodes []blobstore.NodeInfo, count int) (*cata
 	return c, nil
 }
 
-func newLayers(random *rand.Rand, nodes []blobstore.NodeInfo, count int, median float64) ([]*layer, error) {
+func newLayers(random *rand.Rand, nodes []layout.NodeInfo, count int, median float64) ([]*layer, error) {
 	made := make([]*layer, count)
 	for i := range made {
 		l, err := newLayer(random, nodes, layerBytes(random, median))
@@ -81,21 +82,21 @@ func layerBytes(random *rand.Rand, median float64) uint64 {
 }
 
 // newLayer places a layer as a push does: all extents of an upload prefer the same nodes.
-func newLayer(random *rand.Rand, nodes []blobstore.NodeInfo, size uint64) (*layer, error) {
+func newLayer(random *rand.Rand, nodes []layout.NodeInfo, size uint64) (*layer, error) {
 	cfg := blobstore.DefaultConfig()
 	l := &layer{digest: fmt.Sprintf("sha256:%016x%016x", random.Uint64(), random.Uint64()), size: size}
 	upload := fmt.Sprintf("%016x", random.Uint64())
 	for left := size; left > 0; {
 		bytes := min(left, uint64(cfg.MaxExtentBytes))
-		layout, holders, err := blobstore.PlanExtent(cfg, nodes, upload, size <= uint64(cfg.CopiedBlobBytes))
+		shards, holders, err := blobstore.PlanExtent(cfg, nodes, upload, size <= uint64(cfg.CopiedBlobBytes))
 		if err != nil {
 			return nil, err
 		}
-		id := make([]byte, blobstore.ExtentIDBytes)
+		id := make([]byte, layout.ExtentIDBytes)
 		for i := range id {
 			id[i] = byte(random.Uint32())
 		}
-		l.extents = append(l.extents, &proto.Extent{Id: id, Size: bytes, Layout: layout, Holders: holders})
+		l.extents = append(l.extents, &proto.Extent{Id: id, Size: bytes, Layout: shards, Holders: holders})
 		left -= bytes
 	}
 	l.homes = slices.Repeat([]int{-1}, len(nodes))
@@ -103,10 +104,10 @@ func newLayer(random *rand.Rand, nodes []blobstore.NodeInfo, size uint64) (*laye
 }
 
 // newNodes returns the nodes of a cluster: alike, well, and empty.
-func newNodes(count int) []blobstore.NodeInfo {
-	nodes := make([]blobstore.NodeInfo, count)
+func newNodes(count int) []layout.NodeInfo {
+	nodes := make([]layout.NodeInfo, count)
 	for i := range nodes {
-		nodes[i] = blobstore.NodeInfo{ID: fmt.Sprintf("node-%03d", i), Healthy: true, FreeBytes: nodeBytes, CapacityBytes: nodeBytes}
+		nodes[i] = layout.NodeInfo{ID: fmt.Sprintf("node-%03d", i), Healthy: true, FreeBytes: nodeBytes, CapacityBytes: nodeBytes}
 	}
 	return nodes
 }

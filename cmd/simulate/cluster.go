@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore"
-	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/gateway/redirect"
 )
 
@@ -14,16 +14,16 @@ const redirectLeast = 1 << 20 // bytes
 
 // cluster is nodes with what they have sent, received and read.
 type cluster struct {
-	infos []blobstore.NodeInfo
+	infos []layout.NodeInfo
 	nodes []*node
 	// offered is the neighbour that was last offered a pull.
 	offered int
 }
 
 type node struct {
-	info       blobstore.NodeInfo
+	info       layout.NodeInfo
 	cache      *cacheModel
-	popularity *gateway.Popularity
+	popularity *redirect.Popularity
 	// sending counts the running pulls of each layer.
 	sending map[*layer]uint64
 	load    load
@@ -40,7 +40,7 @@ type load struct {
 func newCluster(count int, cacheBytes uint64) *cluster {
 	c := &cluster{infos: newNodes(count)}
 	for _, info := range c.infos {
-		c.nodes = append(c.nodes, &node{info: info, cache: newCacheModel(cacheBytes), popularity: gateway.NewPopularity(), sending: map[*layer]uint64{}})
+		c.nodes = append(c.nodes, &node{info: info, cache: newCacheModel(cacheBytes), popularity: redirect.NewPopularity(), sending: map[*layer]uint64{}})
 	}
 	return c
 }
@@ -76,7 +76,7 @@ func (n *node) backlog(size uint64) (bytes uint64) {
 // home returns the blob's home for clients that ask a node.
 func (c *cluster) home(asked int, l *layer) int {
 	if l.homes[asked] < 0 {
-		l.homes[asked] = c.number(blobstore.Home(c.infos, l.digest, l.extents, c.infos[asked].ID))
+		l.homes[asked] = c.number(layout.Home(c.infos, l.digest, l.extents, c.infos[asked].ID))
 	}
 	return l.homes[asked]
 }
@@ -135,7 +135,7 @@ func (c *cluster) fetch(at int, l *layer) map[int]uint64 {
 
 // number returns the number of a node. Ids are in order.
 func (c *cluster) number(id string) int {
-	i, _ := slices.BinarySearchFunc(c.infos, id, func(n blobstore.NodeInfo, id string) int {
+	i, _ := slices.BinarySearchFunc(c.infos, id, func(n layout.NodeInfo, id string) int {
 		switch {
 		case n.ID < id:
 			return -1

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -65,7 +66,7 @@ const dead = 0
 
 // wreck is a cluster without a node, and what the others do about it.
 type wreck struct {
-	nodes   []blobstore.NodeInfo
+	nodes   []layout.NodeInfo
 	numbers map[string]int
 	// work is what each node has to spend of its pace, and loads what it does to networks and disks.
 	work  []float64

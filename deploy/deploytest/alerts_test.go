@@ -32,6 +32,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/upkeep"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/consensus/needtest"
@@ -41,11 +42,15 @@ import (
 	"github.com/atollregistry/atoll/gateway/registrytest"
 	state "github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/edge"
+	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/nodetest"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/operator/socket"
+	"github.com/atollregistry/atoll/node/settings"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -66,7 +71,7 @@ func push(t *testing.T, c *nodetest.Cluster, tag string) {
 
 func scrub(t *testing.T, m *nodetest.Member) {
 	t.Helper()
-	_, err := node.StartScrub(t.Context(), m.Config.Home())
+	_, err := operator.StartScrub(t.Context(), m.Config.Home())
 	check(t, err)
 }
 
@@ -88,10 +93,10 @@ func authority(t *testing.T, name string, lifetime time.Duration) (dir string) {
 	return dir
 }
 
-func registryCertificate(t *testing.T, host string, lifetime time.Duration) node.RegistryCertificate {
+func registryCertificate(t *testing.T, host string, lifetime time.Duration) identity.RegistryCertificate {
 	t.Helper()
 	dir := authority(t, "registry", lifetime)
-	files, err := node.MakeRegistryCertificate(dir, []string{host})
+	files, err := identity.MakeRegistryCertificate(dir, []string{host})
 	check(t, err)
 	backdate(t, dir, files.Cert)
 	return files
@@ -114,7 +119,7 @@ func backdate(t *testing.T, authorityDir, file string) {
 func TestAlertsOfClients(t *testing.T) {
 	runsNodes(t)
 	needPromtool(t)
-	c := nodetest.Start(t, 2, func(cfg *node.Config) {
+	c := nodetest.Start(t, 2, func(cfg *settings.Config) {
 		certify(t, cfg, 15*day)
 		cfg.Capacity = capacity
 		cfg.Registry.URL = "https://" + cfg.Registry.Listen
@@ -130,7 +135,7 @@ func TestAlertsOfClients(t *testing.T) {
 func TestAlertsOfACluster(t *testing.T) {
 	runsNodes(t)
 	needPromtool(t)
-	c := nodetest.Start(t, 3, func(cfg *node.Config) { cfg.Capacity = capacity })
+	c := nodetest.Start(t, 3, func(cfg *settings.Config) { cfg.Capacity = capacity })
 	p, n1, n2, n3 := watch(t, c), c.Members[0], c.Members[1], c.Members[2]
 	for seed := uint64(0); len(n3.ShardFiles()) == 0; seed++ {
 		_, err := c.PushBlob("app", nodetest.Bytes(seed, layerBytes), c.Members...)
@@ -160,13 +165,13 @@ func TestAlertsOfACluster(t *testing.T) {
 func TestAlertOfTwoVoters(t *testing.T) {
 	runsNodes(t)
 	needPromtool(t)
-	watch(t, nodetest.Start(t, 2, func(cfg *node.Config) { cfg.Capacity = capacity })).expect("the cluster has two nodes", "AtollTwoVoters")
+	watch(t, nodetest.Start(t, 2, func(cfg *settings.Config) { cfg.Capacity = capacity })).expect("the cluster has two nodes", "AtollTwoVoters")
 }
 
 func TestAlertsOfMaintenanceAndRoom(t *testing.T) {
 	runsNodes(t)
 	needPromtool(t)
-	c := nodetest.Start(t, 3, func(cfg *node.Config) { cfg.Capacity = 10 * layerBytes })
+	c := nodetest.Start(t, 3, func(cfg *settings.Config) { cfg.Capacity = 10 * layerBytes })
 	p, n1, n3 := watch(t, c), c.Members[0], c.Members[2]
 	for seed := range uint64(9) {
 		if seed == 7 {
@@ -192,7 +197,7 @@ func TestAlertsOfMaintenanceAndRoom(t *testing.T) {
 func TestAlertsOfZones(t *testing.T) {
 	runsNodes(t)
 	needPromtool(t)
-	c := nodetest.Start(t, 3, func(cfg *node.Config) { cfg.Capacity, cfg.Parity, cfg.Zone = capacity, 0, "zone-of-"+cfg.Name })
+	c := nodetest.Start(t, 3, func(cfg *settings.Config) { cfg.Capacity, cfg.Parity, cfg.Zone = capacity, 0, "zone-of-"+cfg.Name })
 	p, n3 := watch(t, c), c.Members[2]
 	for seed := uint64(0); len(n3.ShardFiles()) == 0; seed++ {
 		_, err := c.PushBlob("app", nodetest.Bytes(seed, layerBytes), c.Members...)
@@ -207,11 +212,11 @@ func TestAlertsOfZones(t *testing.T) {
 func TestAlertsOfRollbacks(t *testing.T) {
 	runsNodes(t)
 	needPromtool(t)
-	c := nodetest.Start(t, 3, func(cfg *node.Config) { cfg.Capacity = capacity })
+	c := nodetest.Start(t, 3, func(cfg *settings.Config) { cfg.Capacity = capacity })
 	p, n1, n2, n3 := watch(t, c), c.Members[0], c.Members[1], c.Members[2]
 	wantRemedy := func(words string) {
 		t.Helper()
-		if status, err := n3.Status(); err != nil || !strings.Contains(status.Remedy, words) || status.Health == node.HealthOK {
+		if status, err := n3.Status(); err != nil || !strings.Contains(status.Remedy, words) || status.Health == operator.HealthOK {
 			t.Errorf("the status does not advise %q: %+v, %v", words, status, err)
 		}
 	}
@@ -263,7 +268,7 @@ func TestAlertOfASlowDisk(t *testing.T) {
 	t.Cleanup(func() { check(t, os.RemoveAll(dir)) })
 	program := filepath.Join(dir, "atoll")
 	run(t, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-buildvcs=false", "-o", program, "../../cmd/atoll")
-	c := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Capacity, cfg.ShutdownTimeout = capacity, time.Second })
+	c := nodetest.Start(t, 1, func(cfg *settings.Config) { cfg.Capacity, cfg.ShutdownTimeout = capacity, time.Second })
 	p, m := watch(t, c), c.Members[0]
 	m.Stop()
 	// The same node runs as a process whose syncs are delayed. With -D it is this test's child, and strace ends with it.
@@ -288,7 +293,7 @@ func TestAlertOfASlowDisk(t *testing.T) {
 	}
 }
 
-func certify(t *testing.T, cfg *node.Config, lifetime time.Duration) {
+func certify(t *testing.T, cfg *settings.Config, lifetime time.Duration) {
 	files := registryCertificate(t, "localhost", lifetime)
 	cfg.Registry.PlainHTTP, cfg.Registry.TLS.Cert, cfg.Registry.TLS.Key = false, files.Cert, files.Key
 }
@@ -296,7 +301,7 @@ func certify(t *testing.T, cfg *node.Config, lifetime time.Duration) {
 func TestAlertsOfANode(t *testing.T) {
 	runsNodes(t)
 	needPromtool(t)
-	c := nodetest.Start(t, 1, func(cfg *node.Config) {
+	c := nodetest.Start(t, 1, func(cfg *settings.Config) {
 		certify(t, cfg, 15*day)
 		cfg.Capacity, cfg.CacheBytes, cfg.Limits.Connections, cfg.Auth.Enabled = capacity, capacity, 8, true
 		cfg.Audit.File, cfg.ShutdownTimeout = filepath.Join(t.TempDir(), "audit"), time.Second
@@ -310,10 +315,10 @@ func TestAlertsOfANode(t *testing.T) {
 		check(t, err)
 	}
 	setPolicy := func(more string) {
-		_, err := node.SetPolicy(t.Context(), sound.Home(), node.NewPolicy{Text: `rules: [{repositories: ["**"], subjects: ["robot:ci"], rights: [admin]}]` + "\n" + more})
+		_, err := operator.SetPolicy(t.Context(), sound.Home(), access.NewPolicy{Text: `rules: [{repositories: ["**"], subjects: ["robot:ci"], rights: [admin]}]` + "\n" + more})
 		check(t, err)
 	}
-	robot, err := node.CreateAccount(t.Context(), sound.Home(), node.NewAccount{Name: "ci", Kind: "robot"})
+	robot, err := operator.CreateAccount(t.Context(), sound.Home(), access.NewAccount{Name: "ci", Kind: "robot"})
 	check(t, err)
 	m.User = url.UserPassword("ci", string(robot.Secret))
 	setPolicy("")
@@ -423,12 +428,12 @@ func TestAlertsOfANode(t *testing.T) {
 func TestAlertsOfSettingsAndDisks(t *testing.T) {
 	runsNodes(t)
 	needPromtool(t)
-	c := nodetest.Start(t, 1, func(cfg *node.Config) {
+	c := nodetest.Start(t, 1, func(cfg *settings.Config) {
 		cfg.Capacity, cfg.ShutdownTimeout, cfg.Backup.To = capacity, time.Second, t.TempDir()
 	})
 	p, m := watch(t, c), c.Members[0]
 	sound := m.Config
-	restart := func(change func(*node.Config)) {
+	restart := func(change func(*settings.Config)) {
 		m.Stop()
 		m.Config = sound
 		change(&m.Config)
@@ -437,18 +442,18 @@ func TestAlertsOfSettingsAndDisks(t *testing.T) {
 	}
 	push(t, c, "v1")
 
-	restart(func(cfg *node.Config) { certify(t, cfg, 13*day) })
+	restart(func(cfg *settings.Config) { certify(t, cfg, 13*day) })
 	p.expect("the registry's certificate ends", "AtollCertificateExpiring")
-	restart(func(cfg *node.Config) {
+	restart(func(cfg *settings.Config) {
 		dir := authority(t, "atoll", 13*day)
-		made, err := node.MakeCertificates(node.CertificatesConfig{Dir: dir, Nodes: []string{cfg.Name}})
+		made, err := identity.MakeCertificates(identity.CertificatesConfig{Dir: dir, Nodes: []string{cfg.Name}})
 		check(t, err)
 		backdate(t, dir, made[0].Cert)
 		cfg.Cluster.CA, cfg.Cluster.Cert, cfg.Cluster.Key = made[0].CA, made[0].Cert, made[0].Key
 	})
 	p.expect("the node's certificate ends", "AtollNodeCertificateExpiring")
 
-	restart(func(*node.Config) {})
+	restart(func(*settings.Config) {})
 	report := running.ReportInput{Name: "prod", Body: running.RunningReport{Lines: "app:1", SilentAfterSeconds: 1}}
 	_, reportErr := running.Report.Call(t.Context(), remote.Sender(m.Config.Home()), report)
 	check(t, reportErr)
@@ -456,14 +461,14 @@ func TestAlertsOfSettingsAndDisks(t *testing.T) {
 	_, reportErr = running.RemoveReporter.Call(t.Context(), remote.Sender(m.Config.Home()), report.OfReporter)
 	check(t, reportErr)
 
-	restart(func(cfg *node.Config) { cfg.Capacity = layerBytes * 11 / 10 })
+	restart(func(cfg *settings.Config) { cfg.Capacity = layerBytes * 11 / 10 })
 	p.expect("a tenth is free", "AtollSpaceLow")
-	restart(func(cfg *node.Config) { cfg.Capacity = layerBytes })
+	restart(func(cfg *settings.Config) { cfg.Capacity = layerBytes })
 	p.expect("nothing is free", "AtollSpaceLow", "AtollNodeFull")
 
-	restart(func(cfg *node.Config) { cfg.Backup.To += "/unmounted" })
+	restart(func(cfg *settings.Config) { cfg.Backup.To += "/unmounted" })
 	p.expect("the backups' folder is missing", "AtollBackupFailing")
-	restart(func(cfg *node.Config) { cfg.Backup.To, cfg.Backup.Every = cfg.Backup.To+"/unmounted", time.Second })
+	restart(func(cfg *settings.Config) { cfg.Backup.To, cfg.Backup.Every = cfg.Backup.To+"/unmounted", time.Second })
 	p.expect("it has been for two intervals", "AtollBackupFailing", "AtollBackupOverdue")
 	sound.Backup.To = ""
 
@@ -471,20 +476,20 @@ func TestAlertsOfSettingsAndDisks(t *testing.T) {
 	m.Tune = func(cfg *blobstore.Config) {
 		cfg.DiskProbeInterval, cfg.DiskGrace = 500*time.Millisecond, 5*time.Second
 	}
-	restart(func(cfg *node.Config) { cfg.Data = []string{cfg.Home(), disk} })
+	restart(func(cfg *settings.Config) { cfg.Data = []string{cfg.Home(), disk} })
 	shard := m.ShardFiles()[0]
 	check(t, os.Rename(disk, disk+".gone"))
 	p.expect("a disk is gone", "AtollDiskFailed")
 
 	m.Tune = nil
-	restart(func(cfg *node.Config) {
+	restart(func(cfg *settings.Config) {
 		cfg.Scrub.Period = time.Hour
 		progress := fmt.Sprintf(`{"current": {"started": %q, "ended": %[1]q}, "last": {"ended": "2020-01-01T00:00:00Z"}}`, time.Now().Format(time.RFC3339))
 		check(t, os.WriteFile(filepath.Join(cfg.Home(), "shards", "scrub.json"), []byte(progress), 0o600))
 	})
 	p.expect("no scrub has ended for years", "AtollScrubOverdue", "AtollNodeProblem")
 
-	restart(func(*node.Config) { nodetest.FlipBit(t, shard) })
+	restart(func(*settings.Config) { nodetest.FlipBit(t, shard) })
 	scrub(t, m)
 	p.expect("the only shard of a blob rots", "AtollShardsDamaged", "AtollBlobsLost")
 }
@@ -496,7 +501,7 @@ func TestAlertOfAStateWithoutRoom(t *testing.T) {
 	disk := t.TempDir()
 	check(t, exec.Command("mount", "-t", "tmpfs", "-o", "size=96m", "tmpfs", disk).Run())
 	t.Cleanup(func() { _ = exec.Command("umount", "-l", disk).Run() })
-	p := watch(t, nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Data = []string{filepath.Join(disk, "data")} }))
+	p := watch(t, nodetest.Start(t, 1, func(cfg *settings.Config) { cfg.Data = []string{filepath.Join(disk, "data")} }))
 	_ = os.WriteFile(filepath.Join(disk, "other"), make([]byte, 96<<20), 0o600) // It takes what is left.
 	p.expect("another program fills the disk", "AtollStateLacksRoom", "AtollSpaceLow", "AtollNodeFull", "AtollNodeProblem")
 }
@@ -504,7 +509,7 @@ func TestAlertOfAStateWithoutRoom(t *testing.T) {
 func TestAlertOfAHalt(t *testing.T) {
 	runsNodes(t)
 	needPromtool(t)
-	c := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Capacity = capacity })
+	c := nodetest.Start(t, 1, func(cfg *settings.Config) { cfg.Capacity = capacity })
 	m := c.Members[0]
 	m.Stop()
 	m.Options = append(m.Options, node.WithSeams(node.Seams{AfterCommand: func(command *proto.Command) error {
@@ -524,10 +529,10 @@ func TestAlertOfAHalt(t *testing.T) {
 
 // watchStore starts a node whose records a test writes itself.
 func watchStore(t *testing.T) (*prometheus, *state.Store) {
-	c := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Capacity = capacity })
+	c := nodetest.Start(t, 1, func(cfg *settings.Config) { cfg.Capacity = capacity })
 	m, stores := c.Members[0], make(chan *state.Store, 1)
 	m.Stop()
-	m.Options = append(m.Options, node.WithSeams(node.Seams{Catalog: func(catalog blobstore.Catalog) blobstore.Catalog {
+	m.Options = append(m.Options, node.WithSeams(node.Seams{Catalog: func(catalog upkeep.Catalog) upkeep.Catalog {
 		stores <- catalog.(*state.Store)
 		return catalog
 	}}))
@@ -584,20 +589,20 @@ func TestAlertOfAnUnfinishedRestore(t *testing.T) {
 	needPromtool(t)
 	old, dir := nodetest.Start(t, 1), t.TempDir()
 	push(t, old, "v1")
-	_, err := node.Backup(t.Context(), old.Members[0].Config.Home(), dir, true, false)
+	_, err := backup.Backup(t.Context(), old.Members[0].Config.Home(), dir, true, false)
 	check(t, err)
 	layer := strings.TrimPrefix(nodetest.Digest(nodetest.Bytes(1, layerBytes)), "sha256:")
 	file := filepath.Join(dir, "blobs", "sha256", layer[:2], layer)
 	check(t, os.Rename(file, file+".away"))
 
-	next := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Capacity = capacity })
+	next := nodetest.Start(t, 1, func(cfg *settings.Config) { cfg.Capacity = capacity })
 	p, home := watch(t, next), next.Members[0].Config.Home()
-	if summary, err := node.Restore(t.Context(), home, dir, false); err == nil && summary.FaultCount == 0 {
+	if summary, err := backup.Restore(t.Context(), home, dir, false); err == nil && summary.FaultCount == 0 {
 		t.Fatal("a backup without its layer was restored")
 	}
 	p.expect("a layer is missing", "AtollRestoreUnfinished")
 	check(t, os.Rename(file+".away", file))
-	_, err = node.Restore(t.Context(), home, dir, true)
+	_, err = backup.Restore(t.Context(), home, dir, true)
 	check(t, err)
 	p.expect("the restore was resumed")
 }
@@ -605,12 +610,12 @@ func TestAlertOfAnUnfinishedRestore(t *testing.T) {
 func TestAlertOfAnExpiringSecret(t *testing.T) {
 	runsNodes(t)
 	needPromtool(t)
-	c := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Capacity = capacity })
+	c := nodetest.Start(t, 1, func(cfg *settings.Config) { cfg.Capacity = capacity })
 	p, home := watch(t, c), c.Members[0].Config.Home()
-	_, err := node.CreateAccount(t.Context(), home, node.NewAccount{Name: "ci", Kind: "robot", TTL: 13 * day})
+	_, err := operator.CreateAccount(t.Context(), home, access.NewAccount{Name: "ci", Kind: "robot", TTL: 13 * day})
 	check(t, err)
 	p.expect("a robot's secret ends in 13 days", "AtollRobotSecretExpiring")
-	_, err = node.RemoveAccount(t.Context(), home, "robot", "ci")
+	_, err = operator.RemoveAccount(t.Context(), home, "robot", "ci")
 	check(t, err)
 	p.expect("the robot is removed")
 }
@@ -629,7 +634,7 @@ func TestAlertOfOldAdvisories(t *testing.T) {
 	source := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write(export.Bytes()) }))
 	defer source.Close()
 
-	c := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Capacity = capacity })
+	c := nodetest.Start(t, 1, func(cfg *settings.Config) { cfg.Capacity = capacity })
 	p, home := watch(t, c), c.Members[0].Config.Home()
 	check(t, remote.AskAPI(t.Context(), home, "PUT", "/settings/advisories.source?value="+url.QueryEscape(source.URL+"/Debian/all.zip"), &struct{}{}))
 	p.expect("the newest advisory is years old", "AtollAdvisoriesOld")
@@ -640,7 +645,7 @@ func TestAlertOfOldAdvisories(t *testing.T) {
 func TestAlertsOfEdges(t *testing.T) {
 	runsNodes(t)
 	needPromtool(t)
-	c := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Capacity = 4 * capacity })
+	c := nodetest.Start(t, 1, func(cfg *settings.Config) { cfg.Capacity = 4 * capacity })
 	p, cfg := watch(t, c), c.Members[0].Config
 	post := func(path string, body map[string]any) (answer struct{ Token string }) {
 		check(t, remote.SendAPI(t.Context(), cfg.Home(), "POST", "/edge-groups/gpu"+path, body, &answer))

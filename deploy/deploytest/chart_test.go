@@ -12,7 +12,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/metadata/seal"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
 )
 
 // awaitWhole waits until each pod is a voter and nothing is amiss, and returns the cluster's id.
@@ -21,14 +21,14 @@ func (k *kubernetes) awaitWhole() (cluster string) {
 	for ordinal, p := range k.pods {
 		k.awaitReady(ordinal)
 		proctest.Eventually(k.t, patience, p.Metadata.Name+" finds the cluster whole", func() bool {
-			status, err := node.FetchStatus(k.t.Context(), p.volumes["data"])
+			status, err := operator.FetchStatus(k.t.Context(), p.volumes["data"])
 			check(k.t, err)
 			if cluster != "" && cluster != status.Cluster {
 				k.t.Fatalf("there are two clusters, %s and %s", cluster, status.Cluster)
 			}
 			cluster = status.Cluster
 			return len(status.Problems) == 0 && len(status.Nodes) == len(k.pods) &&
-				!slices.ContainsFunc(status.Nodes, func(n node.NodeStatus) bool { return !n.Voter || n.Zone != "zone-of-"+n.ID })
+				!slices.ContainsFunc(status.Nodes, func(n operator.NodeStatus) bool { return !n.Voter || n.Zone != "zone-of-"+n.ID })
 		})
 	}
 	return cluster
@@ -49,9 +49,9 @@ func (k *kubernetes) upgrade() {
 func (p *pod) wantRelease(release string) {
 	t := p.k.t
 	t.Helper()
-	status, err := node.FetchStatus(t.Context(), p.volumes["data"])
+	status, err := operator.FetchStatus(t.Context(), p.volumes["data"])
 	check(t, err)
-	if !slices.ContainsFunc(status.Nodes, func(n node.NodeStatus) bool { return n.ID == status.Node && n.Release == release }) {
+	if !slices.ContainsFunc(status.Nodes, func(n operator.NodeStatus) bool { return n.ID == status.Node && n.Release == release }) {
 		t.Errorf("%s does not run %s: %+v", status.Node, release, status.Nodes)
 	}
 }

@@ -23,7 +23,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/jepsen/netlab"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/nodetest"
 )
 
@@ -125,7 +125,7 @@ func (k *kubernetes) supplyProductionSecrets() tls.Certificate {
 	t := k.t
 	file := func(path string) string { return base64.StdEncoding.EncodeToString([]byte(read(t, path))) }
 	nodes := authority(t, "atoll", 900*day)
-	registry, err := node.MakeRegistryCertificate(authority(t, "registry", 900*day), k.get("Certificate/atoll-tls").Spec.DNSNames)
+	registry, err := identity.MakeRegistryCertificate(authority(t, "registry", 900*day), k.get("Certificate/atoll-tls").Spec.DNSNames)
 	check(t, err)
 	backupKey := filepath.Join(t.TempDir(), "backup.key")
 	run(t, filepath.Join(k.image, "atoll:dev"), "backup", "keygen", backupKey)

@@ -95,7 +95,7 @@ func TestFolder(t *testing.T) {
 	}
 }
 
-func TestCheckSuccessor(t *testing.T) {
+func TestWhichFeedsCanSucceed(t *testing.T) {
 	feed := func(tables ...Table) *Feed {
 		f := &Feed{Tables: tables}
 		for _, table := range tables {
@@ -114,7 +114,7 @@ func TestCheckSuccessor(t *testing.T) {
 		"4999 records for npm":    feed(table("Debian:12", 100, 2), table("npm", 4999, 2)),
 		"for Debian are older th": feed(table("Debian:12", 100, 0), table("npm", 10_000, 2)),
 	} {
-		if err := active.CheckSuccessor(next); !strings.Contains(fmt.Sprint(err), want) {
+		if _, err := active.Successor(next, false); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}

@@ -60,11 +60,3 @@ func (f *Feed) keeping(earlier *Feed, ecosystem, fault string) *Feed {
 	others := slices.DeleteFunc(slices.Clone(f.Tables), func(t Table) bool { return ecosystemName(t.Name) == ecosystem })
 	return newFeed(append(others, earlier.TablesOf(ecosystem)...), archives)
 }
-
-// CheckSuccessor says why next should not replace a feed: an ecosystem is older there, or has lost more than half of its records.
-//
-// Deprecated: Successor judges each ecosystem by itself.
-func (f *Feed) CheckSuccessor(next *Feed) error {
-	_, refused := f.Successor(next, false)
-	return refused
-}

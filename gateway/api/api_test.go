@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/danielgtaylor/huma/v2"
+
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -30,7 +32,7 @@ func testAPI(t *testing.T, cfg Config) *API {
 	cfg.Policy = func() *policy.Compiled { return compiled }
 	a := New(cfg)
 	for _, need := range []Need{NeedsNothing, NeedsLogin, NeedsRights, NeedsAdmin, NeedsOperate} {
-		Add(a, Route{ID: string(need), Method: http.MethodGet, Path: "/" + string(need), Needs: need}, func(context.Context, *struct{}) (*Answer[string], error) {
+		a.add(Route{ID: string(need), Method: http.MethodGet, Path: "/" + string(need), Needs: need}, noPrecheck, func(context.Context, *struct{}) (*Answer[string], error) {
 			return &Answer[string]{"done"}, nil
 		})
 	}
@@ -99,7 +101,7 @@ func TestErrors(t *testing.T) {
 	}
 	type limited struct{ Page }
 	for path, err := range failing {
-		Add(a, Route{ID: path[1:], Method: http.MethodGet, Path: path, Needs: NeedsNothing}, func(context.Context, *limited) (*Answer[string], error) { return nil, err })
+		a.add(Route{ID: path[1:], Method: http.MethodGet, Path: path, Needs: NeedsNothing}, noPrecheck, func(context.Context, *limited) (*Answer[string], error) { return nil, err })
 	}
 	for _, test := range []struct {
 		method, path string
@@ -128,7 +130,7 @@ func TestErrors(t *testing.T) {
 // TestWrongBodies: what is refused is not repeated, since it may have a password.
 func TestWrongBodies(t *testing.T) {
 	a := testAPI(t, Config{})
-	Add(a, Route{ID: "set", Method: http.MethodPut, Path: "/password", Needs: NeedsNothing}, func(context.Context, *struct {
+	a.add(Route{ID: "set", Method: http.MethodPut, Path: "/password", Needs: NeedsNothing}, noPrecheck, func(context.Context, *struct {
 		Body struct {
 			Password string `json:"password" minLength:"20"`
 		}
@@ -190,3 +192,5 @@ func TestOpenToThisMachine(t *testing.T) {
 		}
 	}
 }
+
+func noPrecheck(huma.Context) error { return nil }

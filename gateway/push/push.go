@@ -21,7 +21,7 @@ import (
 // Records are the methods of gateway.Metadata that pushes need.
 type Records interface {
 	NewUpload(ctx context.Context, repository, owner string, ownerLimit int) (id string, err error)
-	Upload(ctx context.Context, repository, id, owner string) (*proto.Upload, error)
+	UploadFrom(ctx context.Context, repository, id, owner string, offset uint64) (*proto.Upload, error)
 	ExtendUpload(ctx context.Context, extend *proto.ExtendUpload) error
 	CancelUpload(ctx context.Context, repository, id, owner string) error
 	CommitBlob(ctx context.Context, commit *proto.CommitBlob) error
@@ -54,8 +54,7 @@ func NewReceiver(records Records, blobs Store, turns *limit.Limiter, buffers *sy
 
 // Upload returns an upload with only its extents at an offset or later.
 func (r *Receiver) Upload(ctx context.Context, repository, id, owner string, offset uint64) (*proto.Upload, error) {
-	//nolint:staticcheck // Records is released, so the offset has no other way through a program's wrapper of the Store.
-	return r.records.Upload(metadata.WithExtentsFrom(ctx, offset), repository, id, owner)
+	return r.records.UploadFrom(ctx, repository, id, owner, offset)
 }
 
 // Push is an upload during one request: what is recorded, and what is durable but not recorded yet.
@@ -233,7 +232,7 @@ func (r *Receiver) hashStored(ctx context.Context, p *Push, algorithm string, fr
 	if err := r.takeTurn(ctx, p); err != nil {
 		return "", err
 	}
-	upload, err := r.records.Upload(ctx, p.Repository, p.UploadID, p.Owner)
+	upload, err := r.Upload(ctx, p.Repository, p.UploadID, p.Owner, 0)
 	if err == nil && upload.GetFinishedDigest() != "" {
 		err = metadata.ErrUploadFinished // by another request, meanwhile
 	}

@@ -26,8 +26,8 @@ type village struct {
 func (v village) Home(string, []*proto.Extent) Home {
 	return Home{Self: v.home == "", URL: v.home, Keeps: v.keeps}
 }
-func (v village) Neighbours() []string        { return append([]string(nil), v.neighbours...) }
-func (village) CatchUp(context.Context) error { return nil }
+func (v village) Neighbours() []string                  { return append([]string(nil), v.neighbours...) }
+func (village) CatchUpForContent(context.Context) error { return nil }
 
 func (village) SigningKeys() ([]*proto.SigningKey, error) {
 	return []*proto.SigningKey{{Id: 1, Secret: []byte("secret")}}, nil

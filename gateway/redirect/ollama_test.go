@@ -20,7 +20,7 @@ type fixedKeys struct {
 }
 
 func (f fixedKeys) SigningKeys() ([]*proto.SigningKey, error) { return f.keys, nil }
-func (fixedKeys) CatchUp(context.Context) error               { return nil }
+func (fixedKeys) CatchUpForContent(context.Context) error     { return nil }
 
 func TestLocationLastsAsLongAsTheSizeNeeds(t *testing.T) {
 	r, now := &Redirects{Life: 10 * time.Minute, Keys: fixedKeys{[]*proto.SigningKey{{Id: 1}}}}, time.Unix(1e9, 0)

@@ -15,7 +15,7 @@ type onlyKey struct{ *proto.SigningKey }
 func (k onlyKey) SigningKeys() ([]*proto.SigningKey, error) {
 	return []*proto.SigningKey{k.SigningKey}, nil
 }
-func (onlyKey) CatchUp(context.Context) error { return nil }
+func (onlyKey) CatchUpForContent(context.Context) error { return nil }
 
 func TestRedirectedPullKeepsItsParty(t *testing.T) {
 	key := &proto.SigningKey{Id: 7, Secret: []byte("secret")}

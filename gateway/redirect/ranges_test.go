@@ -1,6 +1,7 @@
 package redirect
 
 import (
+	"context"
 	"net/http/httptest"
 	"testing"
 	"time"
@@ -51,3 +52,7 @@ func TestRangesCountAsPartsOfPulls(t *testing.T) {
 		}
 	}
 }
+
+func (elsewhere) Neighbours() []string { return nil }
+
+func (elsewhere) Offer(context.Context, string, Offer) bool { return true }

@@ -28,14 +28,10 @@ const (
 	RedirectAlways RedirectMode = "always"
 )
 
-// Homes knows the best node to read a blob from.
+// Homes knows the best node to read a blob from, and asks other nodes to take a pull.
 type Homes interface {
 	// Home returns the blob's home among the healthy nodes, for clients of this node.
 	Home(digest string, extents []*proto.Extent) Home
-}
-
-// LoadSharer is implemented by Homes that can ask other nodes to take a pull.
-type LoadSharer interface {
 	// Neighbours returns the URLs of the nodes that serve clients beside this one. The caller may change the slice.
 	Neighbours() []string
 	// Offer reports whether the node with that URL has accepted a pull before ctx has ended.
@@ -151,8 +147,8 @@ func (r *Redirects) choose(p Pull, blob *proto.Blob, part float64, now time.Time
 	if r.Mode == RedirectAlways {
 		return to, why
 	}
-	if sharer, shares := r.Homes.(LoadSharer); shares && p.Transfer != nil {
-		return findTaker(sharer, p, to, home.Keeps), why
+	if p.Transfer != nil {
+		return findTaker(r.Homes, p, to, home.Keeps), why
 	}
 	return to, why
 }
@@ -179,11 +175,11 @@ func (r *Redirects) whyNotHome(p Pull, home Home, part float64, size uint64, now
 
 // findTaker returns the URL of a node that accepts a pull; empty for none. It asks the home first, unless that is empty, and then
 // neighbours if they can cache the blob.
-func findTaker(sharer LoadSharer, p Pull, home string, cacheable bool) string {
+func findTaker(homes Homes, p Pull, home string, cacheable bool) string {
 	offer := p.Transfer.offer(false)
 	var urls []string
 	if cacheable && offer.Neighbours() > 0 {
-		urls = slices.DeleteFunc(sharer.Neighbours(), func(to string) bool { return whyNotFollowed(to, p.Origin) != "" })
+		urls = slices.DeleteFunc(homes.Neighbours(), func(to string) bool { return whyNotFollowed(to, p.Origin) != "" })
 		rand.Shuffle(len(urls), func(i, j int) { urls[i], urls[j] = urls[j], urls[i] })
 		urls = slices.Repeat(urls, 2) // In a burst, a node may refuse because of pulls that it is about to give away.
 		urls = urls[:min(len(urls), offer.Neighbours())]
@@ -197,7 +193,7 @@ func findTaker(sharer LoadSharer, p Pull, home string, cacheable bool) string {
 	ctx, cancel := context.WithTimeout(p.Request.Context(), offerTimeout)
 	defer cancel()
 	for i, to := range urls {
-		if sharer.Offer(ctx, to, p.Transfer.offer(i == 0 && to == home)) {
+		if homes.Offer(ctx, to, p.Transfer.offer(i == 0 && to == home)) {
 			return to
 		}
 	}

@@ -32,13 +32,8 @@ const (
 type SigningKeys interface {
 	// SigningKeys returns the keys known to this node, newest first.
 	SigningKeys() ([]*proto.SigningKey, error)
-	// CatchUp returns once this node knows every key added or ended before the call.
-	CatchUp(ctx context.Context) error
-}
-
-// contentCatcher is implemented by states that can serve content by digest without a quorum. CatchUpForContent is
-// CatchUp, but does not fail then: it calls metadata.NoteStale.
-type contentCatcher interface {
+	// CatchUpForContent returns once this node knows every key added or ended before the call. Without a quorum it
+	// does not fail, but calls metadata.NoteStale.
 	CatchUpForContent(ctx context.Context) error
 }
 
@@ -81,11 +76,7 @@ func CheckSignature(ctx context.Context, source SigningKeys, p Pull, now time.Ti
 		return refusal.New(refusal.ErrSignature, "the URL has expired: request the blob from the registry again", nil)
 	}
 	watched, stale := metadata.WatchStale(ctx)
-	catchUp := source.CatchUp
-	if lenient, ok := source.(contentCatcher); ok {
-		catchUp = lenient.CatchUpForContent
-	}
-	if err := catchUp(watched); err != nil {
+	if err := source.CatchUpForContent(watched); err != nil {
 		return fmt.Errorf("look for signing key %d: %w", id, err)
 	}
 	key, err := signingKey(source, uint32(id))

@@ -15,7 +15,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/acmetest"
 	"github.com/atollregistry/atoll/metadata/seal"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // startRelay passes TCP connections on to addresses in turn.
@@ -79,9 +79,9 @@ func TestClusterGetsItsCertificate(t *testing.T) {
 	if err := os.WriteFile(roots, authority.ServerRootPEM, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c := Start(t, 3, func(cfg *node.Config) {
+	c := Start(t, 3, func(cfg *settings.Config) {
 		cfg.Registry.PlainHTTP = false
-		cfg.Registry.TLS.ACME = node.ACMEConfig{Domains: []string{"registry.example"}, Directory: authority.Directory, CA: roots}
+		cfg.Registry.TLS.ACME = settings.ACMEConfig{Domains: []string{"registry.example"}, Directory: authority.Directory, CA: roots}
 		cfg.Registry.TLS.ACME.EABKeyID, cfg.Registry.TLS.ACME.EABKeyFile = "registry", binding
 		cfg.SealKeyFile = sealKeys
 		mu.Lock()

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // auditedPages replaces the forms that TestRoles sends to no effect, and has the pages that are dry runs of a change.
@@ -24,7 +24,7 @@ var auditedPages = map[string]roleRequest{
 // TestAuditor asks for everything that TestRoles knows, which is every route and page.
 func TestAuditor(t *testing.T) {
 	t.Parallel()
-	x := startRoles(t, func(cfg *node.Config) { cfg.Auth.Enabled = true })
+	x := startRoles(t, func(cfg *settings.Config) { cfg.Auth.Enabled = true })
 	x.node.cluster.addUser("auditor", "password of auditor")
 	x.node.cluster.setPolicy(rolesPolicy + `- {repositories: ["**"], subjects: ["user:auditor", "robot:spy"], rights: [audit]}`)
 	x.node.plantSecrets(t)

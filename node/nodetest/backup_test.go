@@ -21,8 +21,12 @@ import (
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/backup"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/socket"
+	"github.com/atollregistry/atoll/node/settings"
+	"github.com/atollregistry/atoll/node/verify"
 )
 
 // pushAllKinds pushes what a backup must bring back: images that share layers, over
@@ -61,29 +65,29 @@ func testBackupAndRestore(t *testing.T) {
 	c, to := Start(t, 3), filepath.Join(t.TempDir(), "backup")
 	pushAllKinds(t, c, 1)
 	// Tags that must not move are no obstacle to bringing them back.
-	keep := node.NewPolicy{Text: "rules: []\nimmutable: [{repositories: ['**'], tags: ['*']}]"}
-	if _, err := node.SetPolicy(t.Context(), c.Members[0].Config.Home(), keep); err != nil {
+	keep := access.NewPolicy{Text: "rules: []\nimmutable: [{repositories: ['**'], tags: ['*']}]"}
+	if _, err := operator.SetPolicy(t.Context(), c.Members[0].Config.Home(), keep); err != nil {
 		t.Fatal(err)
 	}
-	robot, err := node.CreateAccount(t.Context(), c.Members[1].Config.Home(), node.NewAccount{Name: "ci", Kind: node.KindRobot})
+	robot, err := operator.CreateAccount(t.Context(), c.Members[1].Config.Home(), access.NewAccount{Name: "ci", Kind: access.KindRobot})
 	if err != nil {
 		t.Fatal(err)
 	}
-	first, err := node.Backup(t.Context(), c.Members[1].Config.Home(), to, true, false)
+	first, err := backup.Backup(t.Context(), c.Members[1].Config.Home(), to, true, false)
 	if err != nil || first.FaultCount+first.Deleted > 0 || first.Copied == 0 {
 		t.Fatalf("backup: %+v %v", first, err)
 	}
 	pushAllKinds(t, c, 2)
-	second, err := node.Backup(t.Context(), c.Members[2].Config.Home(), to, true, true)
+	second, err := backup.Backup(t.Context(), c.Members[2].Config.Home(), to, true, true)
 	if err != nil || second.FaultCount+second.Deleted > 0 || second.Copied == 0 || second.Blobs-second.Copied != first.Blobs {
 		t.Fatalf("backup again: %+v, the first was %+v (%v)", second, first, err)
 	}
-	if _, err := node.Restore(t.Context(), c.Members[0].Config.Home(), to, false); !errors.Is(err, node.ErrNotEmpty) {
+	if _, err := backup.Restore(t.Context(), c.Members[0].Config.Home(), to, false); !errors.Is(err, backup.ErrNotEmpty) {
 		t.Errorf("restore over what is there: %v", err)
 	}
 	for _, nodes := range []int{1, 4} {
 		restored := Start(t, nodes)
-		summary, err := node.Restore(t.Context(), restored.Members[0].Config.Home(), to, false)
+		summary, err := backup.Restore(t.Context(), restored.Members[0].Config.Home(), to, false)
 		if err != nil || summary.FaultCount > 0 || summary.Blobs == 0 || summary.Accounts != 1 || !summary.Policy {
 			t.Fatalf("restore: %+v %v", summary, err)
 		}
@@ -97,7 +101,7 @@ func testBackupAndRestore(t *testing.T) {
 		for _, acked := range c.Acked() {
 			restored.remember(acked)
 		}
-		again, err := node.Restore(t.Context(), restored.Members[0].Config.Home(), to, true)
+		again, err := backup.Restore(t.Context(), restored.Members[0].Config.Home(), to, true)
 		if err != nil || again.FaultCount > 0 || again.Blobs > 0 || again.Accounts > 0 {
 			t.Errorf("restore again: %+v %v", again, err)
 		}
@@ -119,7 +123,7 @@ func testRestoreOfARottenBackup(t *testing.T) {
 	c, to := Start(t, 1), t.TempDir()
 	push(t, c, "a", "v1", 1, c.Members...)
 	push(t, c, "b", "v1", 2, c.Members...)
-	if _, err := node.Backup(t.Context(), c.Members[0].Config.Home(), to, true, false); err != nil {
+	if _, err := backup.Backup(t.Context(), c.Members[0].Config.Home(), to, true, false); err != nil {
 		t.Fatal(err)
 	}
 	content := Bytes(1*100+3, sizes[3]) // a layer of a
@@ -130,7 +134,7 @@ func testRestoreOfARottenBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	restored := Start(t, 1)
-	summary, err := node.Restore(t.Context(), restored.Members[0].Config.Home(), to, false)
+	summary, err := backup.Restore(t.Context(), restored.Members[0].Config.Home(), to, false)
 	// The layer, the manifest that names it, and its tag.
 	if err != nil || summary.FaultCount != 3 || !strings.Contains(summary.Faults[0], digest) || summary.Tags != 1 {
 		t.Errorf("restore: %+v %v", summary, err)
@@ -141,10 +145,10 @@ func testRestoreOfARottenBackup(t *testing.T) {
 		}
 	}
 	// Made again with a look at what is there, the backup is right.
-	if summary, err := node.Backup(t.Context(), c.Members[0].Config.Home(), to, true, true); err != nil || summary.Copied != 1 {
+	if summary, err := backup.Backup(t.Context(), c.Members[0].Config.Home(), to, true, true); err != nil || summary.Copied != 1 {
 		t.Errorf("backup again: %+v %v", summary, err)
 	}
-	if summary, err := node.Restore(t.Context(), restored.Members[0].Config.Home(), to, true); err != nil || summary.FaultCount > 0 {
+	if summary, err := backup.Restore(t.Context(), restored.Members[0].Config.Home(), to, true); err != nil || summary.FaultCount > 0 {
 		t.Errorf("restore again: %+v %v", summary, err)
 	}
 }
@@ -156,10 +160,10 @@ func testBackupThatWasCutOff(t *testing.T) {
 	c, to := Start(t, 1), t.TempDir()
 	push(t, c, "a", "v1", 1, c.Members...)
 	file := filepath.Join(to, "metadata.atoll")
-	if _, err := node.BackupMetadata(t.Context(), c.Members[0].Config.Home(), file); err != nil {
+	if _, err := backup.BackupMetadata(t.Context(), c.Members[0].Config.Home(), file); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := node.Restore(t.Context(), c.Members[0].Config.Home(), to, true); err == nil || !strings.Contains(err.Error(), "no complete backup found") {
+	if _, err := backup.Restore(t.Context(), c.Members[0].Config.Home(), to, true); err == nil || !strings.Contains(err.Error(), "no complete backup found") {
 		t.Errorf("restore without a complete backup: %v", err)
 	}
 	content, err := os.ReadFile(file)
@@ -170,7 +174,7 @@ func testBackupThatWasCutOff(t *testing.T) {
 		if err := os.WriteFile(file, harmed, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := node.Restore(t.Context(), c.Members[0].Config.Home(), file, true); err == nil {
+		if _, err := backup.Restore(t.Context(), c.Members[0].Config.Home(), file, true); err == nil {
 			t.Errorf("restore of metadata that is %s: no error", name)
 		}
 	}
@@ -248,7 +252,7 @@ func TestBackupWhileARepositoryDropsABlob(t *testing.T) {
 		}
 	})
 	to := filepath.Join(t.TempDir(), "backup")
-	summary, err := node.Backup(t.Context(), folder, to, true, false)
+	summary, err := backup.Backup(t.Context(), folder, to, true, false)
 	if err != nil || summary.FaultCount+summary.Deleted > 0 {
 		t.Errorf("backup: %+v %v", summary, err)
 	}
@@ -300,10 +304,10 @@ func testBackupLeavesItsNeighboursAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	home := c.Members[0].Config.Home()
-	if _, err := node.BackupMetadata(t.Context(), home, filepath.Join(to, "state.atoll")); err != nil {
+	if _, err := backup.BackupMetadata(t.Context(), home, filepath.Join(to, "state.atoll")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := node.Backup(t.Context(), home, to, true, false); err != nil {
+	if _, err := backup.Backup(t.Context(), home, to, true, false); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(neighbour); err != nil {
@@ -317,8 +321,8 @@ func testBackupLeavesItsNeighboursAlone(t *testing.T) {
 // verify returns what verify finds.
 func (c *Cluster) verify(t *testing.T) (bad []string) {
 	t.Helper()
-	var last node.Verified
-	err := node.Verify(t.Context(), c.Members[0].Config.Home(), 0, func(one node.Verified) error {
+	var last verify.Verified
+	err := verify.Verify(t.Context(), c.Members[0].Config.Home(), 0, func(one verify.Verified) error {
 		if last = one; one.Found != nil {
 			bad = append(bad, one.Found.Digest)
 		}
@@ -334,7 +338,7 @@ func (c *Cluster) verify(t *testing.T) (bad []string) {
 func TestVerify(t *testing.T) { nettest.Run(t, testVerify) }
 
 func testVerify(t *testing.T) {
-	c := Start(t, 3, func(cfg *node.Config) { cfg.Auth.EverybodyOperates = true })
+	c := Start(t, 3, func(cfg *settings.Config) { cfg.Auth.EverybodyOperates = true })
 	push(t, c, "a", "v1", 1, c.Members...)
 	if bad := c.verify(t); len(bad) > 0 {
 		t.Fatalf("verify found %v", bad)

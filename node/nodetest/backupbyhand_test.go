@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 func TestBackupByHandBesideDeletions(t *testing.T) {
@@ -62,7 +62,7 @@ func TestBackupByHandHasTheGuardsOfTheSchedule(t *testing.T) {
 	t.Parallel()
 	mount := filepath.Join(t.TempDir(), "atoll")
 	mustSucceed(t, os.Mkdir(mount, 0o700))
-	c := Start(t, 1, func(cfg *node.Config) { cfg.Backup.To = mount })
+	c := Start(t, 1, func(cfg *settings.Config) { cfg.Backup.To = mount })
 	m := c.Members[0]
 	c.Eventually(FormTimeout, "the status shows an unencrypted backup", func() error {
 		status, err := m.Status()
@@ -73,7 +73,7 @@ func TestBackupByHandHasTheGuardsOfTheSchedule(t *testing.T) {
 	})
 	refused := func(folder, why string) {
 		t.Helper()
-		if _, err := node.Backup(t.Context(), m.Config.Home(), folder, true, false); !strings.Contains(fmt.Sprint(err), why) {
+		if _, err := backup.Backup(t.Context(), m.Config.Home(), folder, true, false); !strings.Contains(fmt.Sprint(err), why) {
 			t.Errorf("a backup to %s: %v, want %q", folder, err, why)
 		}
 	}

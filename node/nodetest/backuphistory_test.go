@@ -7,7 +7,9 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/backup"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 // A restored cluster has the times, history and trail of the old one, sends no events for them, and runs no rules.
@@ -31,8 +33,8 @@ func testBackupBringsHistory(t *testing.T) {
 		must(nil, old.DeleteRepository(ctx, repository))
 	}
 	must(nil, old.FlushPulls(ctx))
-	must(node.SetPolicy(ctx, c.Members[0].Config.Home(), node.NewPolicy{Text: "rules: []\nquotas: [{repositories: [kept], bytes: 1}]"}))
-	must(node.Backup(ctx, c.Members[0].Config.Home(), to, true, false))
+	must(operator.SetPolicy(ctx, c.Members[0].Config.Home(), access.NewPolicy{Text: "rules: []\nquotas: [{repositories: [kept], bytes: 1}]"}))
+	must(backup.Backup(ctx, c.Members[0].Config.Home(), to, true, false))
 
 	restored := Start(t, 1)
 	store := restored.Members[0].running().Metadata()
@@ -46,7 +48,7 @@ func testBackupBringsHistory(t *testing.T) {
 		return fmt.Sprintln(usage, repositories, len(trail), images, inventory.Tags, inventory.Images)
 	}
 	for _, resume := range []bool{false, true} {
-		summary, err := node.Restore(ctx, restored.Members[0].Config.Home(), to, resume)
+		summary, err := backup.Restore(ctx, restored.Members[0].Config.Home(), to, resume)
 		if err != nil || summary.FaultCount > 0 || !resume && summary.DeletedManifests != 5 {
 			t.Fatalf("restore: %+v %v", summary, err)
 		}

@@ -22,15 +22,15 @@ import (
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/internal/place"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
-func issuing(name string) func(*node.Config) {
-	return func(cfg *node.Config) {
+func issuing(name string) func(*settings.Config) {
+	return func(cfg *settings.Config) {
 		cfg.Registry.PlainHTTP = false
 		cfg.Registry.TLS.Issue = []string{name}
 	}

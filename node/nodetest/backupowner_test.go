@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/backup"
 )
 
@@ -39,14 +38,14 @@ func testBackupsOfTwoClusters(t *testing.T) {
 	home, other := first.Members[0].Config.Home(), second.Members[0].Config.Home()
 	to := t.TempDir()
 	file := filepath.Join(to, "metadata-1.atoll") // as a backup that was cut off leaves it
-	if _, err := node.BackupMetadata(t.Context(), home, file); err != nil {
+	if _, err := backup.BackupMetadata(t.Context(), home, file); err != nil {
 		t.Fatal(err)
 	}
 	refused := func(what string) {
 		t.Helper()
 		before := folderContent(t, to)
-		_, folderErr := node.Backup(t.Context(), other, to, false, false)
-		_, fileErr := node.BackupMetadata(t.Context(), other, file)
+		_, folderErr := backup.Backup(t.Context(), other, to, false, false)
+		_, fileErr := backup.BackupMetadata(t.Context(), other, file)
 		if !errors.Is(folderErr, backup.ErrOtherCluster) || !errors.Is(fileErr, backup.ErrOtherCluster) {
 			t.Errorf("%s: another cluster's backup: %v; %v", what, folderErr, fileErr)
 		}
@@ -55,7 +54,7 @@ func testBackupsOfTwoClusters(t *testing.T) {
 		}
 	}
 	refused("no complete backup found")
-	if _, err := node.Backup(t.Context(), home, to, false, false); err != nil {
+	if _, err := backup.Backup(t.Context(), home, to, false, false); err != nil {
 		t.Fatal(err)
 	}
 	refused("with a backup")
@@ -71,11 +70,11 @@ func testBackupsOfTwoClusters(t *testing.T) {
 	m.closeRecovery(recovery)
 	m.Start()
 	m.WaitReady()
-	summary, err := node.Backup(t.Context(), home, to, false, false)
+	summary, err := backup.Backup(t.Context(), home, to, false, false)
 	if err != nil || summary.Cluster != id || !strings.Contains(summary.Metadata, id) {
 		t.Fatalf("backup of the recovered cluster: %+v %v", summary, err)
 	}
-	if _, err := node.BackupMetadata(t.Context(), home, file); !errors.Is(err, backup.ErrOtherCluster) {
+	if _, err := backup.BackupMetadata(t.Context(), home, file); !errors.Is(err, backup.ErrOtherCluster) {
 		t.Errorf("the state before the recovery is replaced: %v", err)
 	}
 	after := folderContent(t, to)

@@ -22,7 +22,9 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/seal"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/backup"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/access"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -146,7 +148,7 @@ func fillTheRest(t *testing.T, c *Cluster) {
 	m, store, ctx := c.Members[0], c.Members[0].running().Metadata(), t.Context()
 	c.setPolicy(`{rules: [], immutable: [{repositories: [b], tags: ["semver:any"]}], quotas: [{repositories: [b], tags: 9}], retention: [{repositories: [none], keep: {labels: [keep]}}]}`)
 	c.Token(1)
-	_, accountErr := node.CreateAccount(ctx, m.Config.Home(), node.NewAccount{Name: "ci", Kind: node.KindRobot})
+	_, accountErr := operator.CreateAccount(ctx, m.Config.Home(), access.NewAccount{Name: "ci", Kind: access.KindRobot})
 	const nowhere, all = "https://registry.invalid", "**"
 	upload, uploadErr := store.NewUpload(ctx, "b", "user:ann", 9)
 	err := errors.Join(accountErr, uploadErr,
@@ -203,10 +205,10 @@ func restoreEveryBucket(t *testing.T, old, next *Cluster, emptyBuckets ...string
 	fillImages(t, old)
 	fillTheRest(t, old)
 	before := recordsOf(t, old)
-	if summary, err := node.Backup(t.Context(), old.Members[0].Config.Home(), dir, true, false); err != nil || summary.FaultCount > 0 {
+	if summary, err := backup.Backup(t.Context(), old.Members[0].Config.Home(), dir, true, false); err != nil || summary.FaultCount > 0 {
 		t.Fatal(summary, err)
 	}
-	if summary, err := node.Restore(t.Context(), next.Members[0].Config.Home(), dir, false); err != nil || summary.FaultCount > 0 {
+	if summary, err := backup.Restore(t.Context(), next.Members[0].Config.Home(), dir, false); err != nil || summary.FaultCount > 0 {
 		t.Fatal(summary, err)
 	}
 	after := recordsOf(t, next)

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
 )
 
 // unreadyPods returns the names of the members that fail the readiness probe of the Helm chart.
@@ -41,8 +41,8 @@ func testNewVolumeHoldsTheBudget(t *testing.T) {
 		push(t, c, "a/image", fmt.Sprint("v", seed), seed, c.Members...)
 	}
 	c.awaitUnreadyPods()
-	slow := node.RepairChange{BytesPerSecond: new(uint64(1 << 20)), Concurrency: new(uint32(1))}
-	if _, err := node.ChangeRepair(t.Context(), n2.Config.Home(), slow); err != nil {
+	slow := operator.RepairChange{BytesPerSecond: new(uint64(1 << 20)), Concurrency: new(uint32(1))}
+	if _, err := operator.ChangeRepair(t.Context(), n2.Config.Home(), slow); err != nil {
 		t.Fatal(err)
 	}
 

@@ -11,10 +11,10 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
-func withCache(cfg *node.Config) { cfg.CacheBytes = 1 << 30 }
+func withCache(cfg *settings.Config) { cfg.CacheBytes = 1 << 30 }
 
 // mustPull pulls a blob whole, and a part of it.
 func (m *Member) mustPull(digest string, content []byte) {

@@ -8,7 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // BenchmarkProbesOfAnIdleCluster measures the processor time of 30 nodes with TLS and redirects, without probes and with them.
@@ -22,14 +23,14 @@ func BenchmarkProbesOfAnIdleCluster(b *testing.B) {
 func idleLoad(b *testing.B, unchecked bool) float64 {
 	const nodes, round = 30, 8 * time.Second
 	dir := b.TempDir()
-	c := Start(b, nodes, func(cfg *node.Config) {
+	c := Start(b, nodes, func(cfg *settings.Config) {
 		host, _, _ := net.SplitHostPort(cfg.Registry.Listen)
-		files, err := node.MakeRegistryCertificate(dir, []string{host})
+		files, err := identity.MakeRegistryCertificate(dir, []string{host})
 		if err != nil {
 			b.Fatal(err)
 		}
 		cfg.Registry.PlainHTTP = false
-		cfg.Registry.TLS = node.RegistryTLSConfig{Cert: files.Cert, Key: files.Key}
+		cfg.Registry.TLS = settings.RegistryTLSConfig{Cert: files.Cert, Key: files.Key}
 		cfg.Registry.URL = "https://" + cfg.Registry.Listen
 		cfg.Registry.Unchecked = unchecked
 	})

@@ -22,6 +22,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // noticedWithin is how soon the status must know that clients fail.
@@ -236,7 +237,7 @@ func TestProbesLeaveNoTrace(t *testing.T) { nettest.Run(t, testProbesLeaveNoTrac
 func testProbesLeaveNoTrace(t *testing.T) {
 	s := startClientSide(t, 2, func(_ *clientSide, m *Member) {
 		m.Config.Auth.Enabled = true
-		m.Config.Audit = node.AuditConfig{File: filepath.Join(t.TempDir(), "audit"), Pulls: true}
+		m.Config.Audit = settings.AuditConfig{File: filepath.Join(t.TempDir(), "audit"), Pulls: true}
 		// A proxy ends TLS, so the nodes have never had the registry's name.
 		m.Config.Registry.TrustedProxies = []string{"10.0.0.7"}
 		m.certify(m.Config.Name+".example.net", time.Hour)

@@ -28,6 +28,9 @@ import (
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 const (
@@ -52,7 +55,7 @@ type Cluster struct {
 type Member struct {
 	cluster *Cluster
 	// Config is what the node is started with; it may be changed while stopped.
-	Config node.Config
+	Config settings.Config
 	// Tune changes the blob store's configuration; it may be changed while stopped.
 	Tune func(*blobstore.Config)
 	// User, if not nil, is whom requests to the node log in as.
@@ -71,14 +74,14 @@ type Member struct {
 
 // Start forms a cluster of n nodes and waits until all of them can serve
 // everything. It is stopped when the test ends.
-func Start(t testing.TB, n int, configure ...func(*node.Config)) *Cluster {
+func Start(t testing.TB, n int, configure ...func(*settings.Config)) *Cluster {
 	t.Helper()
 	c, _ := StartWithSpares(t, n, 0, configure...)
 	return c
 }
 
 // StartWithSpares is Start with nodes that are not started yet, for Cluster.Add.
-func StartWithSpares(t testing.TB, n, spares int, configure ...func(*node.Config)) (*Cluster, []*Member) {
+func StartWithSpares(t testing.TB, n, spares int, configure ...func(*settings.Config)) (*Cluster, []*Member) {
 	t.Helper()
 	c := &Cluster{t: t}
 	members := c.configure(n, n+spares, configure)
@@ -136,7 +139,7 @@ func (c *Cluster) token(uses int, member string) string {
 	c.t.Helper()
 	var faults []error
 	for _, m := range c.Members {
-		token, err := node.CreateJoinToken(context.Background(), m.Config.Home(), node.JoinTokenRequest{TTL: time.Hour, Uses: uses, Member: member})
+		token, err := operator.CreateJoinToken(context.Background(), m.Config.Home(), operator.JoinTokenRequest{TTL: time.Hour, Uses: uses, Member: member})
 		if err == nil {
 			return token.Token
 		}
@@ -173,7 +176,7 @@ func (c *Cluster) serving() []*Member {
 }
 
 // configure makes members that know the first of them.
-func (c *Cluster) configure(first, n int, configure []func(*node.Config)) (members []*Member) {
+func (c *Cluster) configure(first, n int, configure []func(*settings.Config)) (members []*Member) {
 	t := c.t
 	t.Helper()
 	needtest.Nodes(t)
@@ -185,13 +188,13 @@ func (c *Cluster) configure(first, n int, configure []func(*node.Config)) (membe
 	for i := range names {
 		names[i] = fmt.Sprintf("n%d", i+1)
 	}
-	certificates, err := node.MakeCertificates(node.CertificatesConfig{Dir: filepath.Join(dir, "certs"), Nodes: names})
+	certificates, err := identity.MakeCertificates(identity.CertificatesConfig{Dir: filepath.Join(dir, "certs"), Nodes: names})
 	if err != nil {
 		t.Fatal(err)
 	}
 	addresses := freeAddresses(t, clusterHost(), 3*n)
 	for i, name := range names {
-		cfg := node.DefaultConfig()
+		cfg := settings.DefaultConfig()
 		cfg.Name, cfg.Data = name, []string{filepath.Join(dir, name)}
 		cfg.Registry.Listen, cfg.Cluster.Listen, cfg.Operations.Listen = addresses[i], addresses[n+i], addresses[2*n+i]
 		cfg.Cluster.Address = cfg.Cluster.Listen
@@ -378,8 +381,8 @@ func (m *Member) ended() <-chan struct{} {
 }
 
 // Status asks the node for its view of the cluster.
-func (m *Member) Status() (*node.Status, error) {
-	return node.FetchStatus(context.Background(), m.Config.Home())
+func (m *Member) Status() (*operator.Status, error) {
+	return operator.FetchStatus(context.Background(), m.Config.Home())
 }
 
 // Eventually waits until check returns nil and fails the test if that takes

@@ -15,6 +15,8 @@ import (
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // sizes has one blob for each way that bytes are stored: none, tiny, mirrored,
@@ -80,9 +82,9 @@ func testChunksAgainOnOtherNodes(t *testing.T) {
 // One node, whose clients come by TLS.
 func TestOneNode(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 1, func(cfg *node.Config) {
+	c := Start(t, 1, func(cfg *settings.Config) {
 		cfg.Registry.PlainHTTP = false
-		cfg.Registry.TLS = node.RegistryTLSConfig{Cert: cfg.Cluster.Cert, Key: cfg.Cluster.Key}
+		cfg.Registry.TLS = settings.RegistryTLSConfig{Cert: cfg.Cluster.Cert, Key: cfg.Cluster.Key}
 	})
 	m := c.Members[0]
 	push(t, c, "a", "v1", 1, m)
@@ -307,7 +309,7 @@ func testCutOffLeaderServesNothingStale(t *testing.T) {
 func TestAvailableReads(t *testing.T) { nettest.Run(t, testAvailableReads) }
 
 func testAvailableReads(t *testing.T) {
-	c := Start(t, 3, func(cfg *node.Config) { cfg.Reads = node.ReadsAvailable })
+	c := Start(t, 3, func(cfg *settings.Config) { cfg.Reads = settings.ReadsAvailable })
 	digest := push(t, c, "a", "v1", 1, c.Members...)
 	alone := c.Members[2]
 	if _, _, err := alone.expect(http.StatusOK, "HEAD", "/v2/a/manifests/v1", nil); err != nil { // It knows all by now.
@@ -352,7 +354,7 @@ func testFlippedBitsAreNeverServed(t *testing.T) {
 	}
 	c.checkContent()
 	c.Eventually(settleTimeout, "a read has met a flipped bit", func() error {
-		repair, err := node.FetchRepair(t.Context(), c.Leader().Config.Home())
+		repair, err := operator.FetchRepair(t.Context(), c.Leader().Config.Home())
 		if err == nil && repair.DegradedExtents == 0 && repair.Done == 0 {
 			err = errors.New("no shard is reported or repaired")
 		}

@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // What nothing refers to goes from all disks, at an operator's word through any
@@ -16,7 +17,7 @@ func TestCollection(t *testing.T) { nettest.Run(t, testCollection) }
 
 func testCollection(t *testing.T) {
 	const grace = 5 * time.Second // time enough to push an image here
-	c := Start(t, 3, func(cfg *node.Config) { cfg.Collect = node.CollectConfig{Grace: grace, Interval: time.Hour} }, withoutHistory)
+	c := Start(t, 3, func(cfg *settings.Config) { cfg.Collect = settings.CollectConfig{Grace: grace, Interval: time.Hour} }, withoutHistory)
 	n1, n2, n3 := c.Members[0], c.Members[1], c.Members[2]
 	kept, shared := Bytes(1, 300<<10), Bytes(2, 300<<10)
 	if _, err := c.PushImage("app", "v1", [][]byte{kept, shared}, n1, n2, n3); err != nil {
@@ -38,7 +39,7 @@ func testCollection(t *testing.T) {
 		}
 	}
 	c.Eventually(grace+FormTimeout, "the blobs that only v2 had, and the stray one, to be due", func() error {
-		collection, err := node.Collect(t.Context(), n2.Config.Home(), true)
+		collection, err := operator.Collect(t.Context(), n2.Config.Home(), true)
 		if err != nil {
 			return err
 		}
@@ -47,7 +48,7 @@ func testCollection(t *testing.T) {
 		}
 		return nil
 	})
-	collection, err := node.Collect(t.Context(), n2.Config.Home(), false)
+	collection, err := operator.Collect(t.Context(), n2.Config.Home(), false)
 	if err != nil || collection.Dropped != 6 {
 		t.Fatalf("collection is %+v, not 3 links and 3 blobs (%v)", collection, err)
 	}
@@ -61,4 +62,4 @@ func testCollection(t *testing.T) {
 }
 
 // withoutHistory lets deleted images leave the disks after their grace.
-func withoutHistory(cfg *node.Config) { cfg.Retention.History = 0 }
+func withoutHistory(cfg *settings.Config) { cfg.Retention.History = 0 }

@@ -21,7 +21,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // certify returns a certificate from a CA, or a root if that is nil. Names that end with CA are those of authorities.
@@ -63,7 +63,7 @@ func testRevocationListsAndOldestTLS(t *testing.T) {
 	authorities, lists := filepath.Join(t.TempDir(), "ca"), filepath.Join(t.TempDir(), "crl")
 	mustSucceed(t, os.WriteFile(authorities, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Leaf.Raw}), 0o600))
 	mustSucceed(t, os.WriteFile(lists, []byte(list(staff, 9)+list(root, 9)), 0o600))
-	m := loggedIn(t, 1, issuing("registry.example"), func(cfg *node.Config) {
+	m := loggedIn(t, 1, issuing("registry.example"), func(cfg *settings.Config) {
 		cfg.Registry.TLS.ClientCA, cfg.Registry.TLS.ClientCRL, cfg.Registry.TLS.MinVersion = authorities, lists, "1.3"
 	}).Members[0]
 	transport := m.transport()

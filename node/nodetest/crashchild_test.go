@@ -24,6 +24,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/ramdisk"
+	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -63,7 +64,7 @@ func runCrashChild(file string) error {
 	if err != nil {
 		return err
 	}
-	var cfg node.Config
+	var cfg settings.Config
 	if err := json.Unmarshal(content, &cfg); err != nil {
 		return err
 	}
@@ -183,7 +184,7 @@ func (c *CrashChild) Inspect(question Inspect, found *Inspection) error {
 	}
 	found.Degraded, found.Extents = len(degraded), len(all)
 	for _, disk := range question.Disks {
-		member := &Member{Config: node.Config{Data: []string{disk.Data}}}
+		member := &Member{Config: settings.Config{Data: []string{disk.Data}}}
 		for _, e := range all {
 			number := slices.Index(e.GetHolders(), disk.ID)
 			if number < 0 {

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 const (
@@ -54,8 +54,8 @@ type crashNode struct {
 func startCrashCluster(t *testing.T) *crashCluster {
 	t.Helper()
 	c := &crashCluster{Cluster: &Cluster{t: t}}
-	c.Members = c.configure(crashNodes, crashNodes, []func(*node.Config){func(cfg *node.Config) {
-		cfg.Collect = node.CollectConfig{Grace: crashGrace, Interval: time.Hour}
+	c.Members = c.configure(crashNodes, crashNodes, []func(*settings.Config){func(cfg *settings.Config) {
+		cfg.Collect = settings.CollectConfig{Grace: crashGrace, Interval: time.Hour}
 	}, withoutHistory}) // History would keep deleted images, and a collection would remove no shard.
 	dir := t.TempDir()
 	for _, m := range c.Members {

@@ -8,7 +8,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
 )
 
 const (
@@ -100,7 +100,7 @@ func (x *crashTrial) mend() error {
 func (x *crashTrial) scrub() (found uint64, err error) {
 	via := x.another(x.victim).Config.Home()
 	err = x.until(x.victim, "all nodes scrub", func() error {
-		scrubs, err := node.StartScrub(context.Background(), via)
+		scrubs, err := operator.StartScrub(context.Background(), via)
 		for _, s := range scrubs {
 			if s.Error != "" { // it has not begun
 				err = fmt.Errorf("%+v", s)
@@ -112,7 +112,7 @@ func (x *crashTrial) scrub() (found uint64, err error) {
 		return 0, err
 	}
 	err = x.until(x.victim, "all nodes have scrubbed", func() error {
-		scrubs, err := node.FetchScrub(context.Background(), via)
+		scrubs, err := operator.FetchScrub(context.Background(), via)
 		if err != nil {
 			return err
 		}
@@ -131,11 +131,11 @@ func (x *crashTrial) scrub() (found uint64, err error) {
 // drain empties the subject and has it take shards again.
 func (x *crashTrial) drain() error {
 	via, name := x.roles[roleHelper].Config.Home(), x.subject.Config.Name
-	if _, err := node.StartDrain(context.Background(), via, name); err != nil {
+	if _, err := operator.StartDrain(context.Background(), via, name); err != nil {
 		return err
 	}
 	err := x.until(x.victim, "the node is empty", func() error {
-		drain, err := node.FetchDrain(context.Background(), via, name)
+		drain, err := operator.FetchDrain(context.Background(), via, name)
 		if err == nil && (!drain.Draining || drain.Shards > 0) {
 			err = fmt.Errorf("drain is %+v", drain)
 		}
@@ -144,7 +144,7 @@ func (x *crashTrial) drain() error {
 	if err != nil {
 		return err
 	}
-	_, err = node.CancelDrain(context.Background(), via, name)
+	_, err = operator.CancelDrain(context.Background(), via, name)
 	return err
 }
 
@@ -154,7 +154,7 @@ func (x *crashTrial) collect() error {
 		return err
 	}
 	return x.until(x.victim, "nothing is left to collect", func() error {
-		found, err := node.Collect(context.Background(), x.subject.Config.Home(), true)
+		found, err := operator.Collect(context.Background(), x.subject.Config.Home(), true)
 		if err != nil {
 			return err
 		}
@@ -168,7 +168,7 @@ func (x *crashTrial) collect() error {
 			return nil
 		}
 		if due > 0 {
-			_, err = node.Collect(context.Background(), x.subject.Config.Home(), false)
+			_, err = operator.Collect(context.Background(), x.subject.Config.Home(), false)
 		}
 		return errors.Join(err, fmt.Errorf("%d are due, and %d later", due, later))
 	})

@@ -19,7 +19,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/disk"
+	"github.com/atollregistry/atoll/blobstore/upkeep"
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
@@ -125,7 +126,7 @@ func (w *stepWatch) reached(step string) {
 
 // disk sees the steps of the blob store. What a step leaves behind is the same as
 // what the next one finds, so that only the last of a row counts when it is done.
-func (w *stepWatch) disk(step blobstore.Step) {
+func (w *stepWatch) disk(step disk.Step) {
 	if file := filepath.Base(step.Path); file == "probe" || file == "speed" {
 		return // of the disk's health, now and then
 	}
@@ -133,7 +134,7 @@ func (w *stepWatch) disk(step blobstore.Step) {
 	defer w.mu.Unlock()
 	w.unsynced.note(step)
 	name := string(step.Op)
-	if step.Op == blobstore.OpRemove {
+	if step.Op == disk.OpRemove {
 		name += " shard"
 		if filepath.Base(filepath.Dir(step.Path)) == "tmp" {
 			name = "remove unfinished"
@@ -142,7 +143,7 @@ func (w *stepWatch) disk(step blobstore.Step) {
 	switch {
 	case !step.Done:
 		w.reached(name)
-	case step.Op == blobstore.OpSyncFolder, step.Op == blobstore.OpRemove:
+	case step.Op == disk.OpSyncFolder, step.Op == disk.OpRemove:
 		w.reached(name + " done")
 	}
 }
@@ -155,25 +156,25 @@ type unsynced struct {
 	Names map[string]string
 }
 
-func (u *unsynced) note(step blobstore.Step) {
+func (u *unsynced) note(step disk.Step) {
 	switch {
-	case step.Op == blobstore.OpWrite && !step.Done:
+	case step.Op == disk.OpWrite && !step.Done:
 		u.Files[step.Path] = true
-	case step.Op == blobstore.OpSync && step.Done:
+	case step.Op == disk.OpSync && step.Done:
 		delete(u.Files, step.Path)
-	case step.Op == blobstore.OpRename && step.Done:
+	case step.Op == disk.OpRename && step.Done:
 		u.Names[step.To] = step.Path
 		if u.Files[step.Path] {
 			delete(u.Files, step.Path)
 			u.Files[step.To] = true
 		}
-	case step.Op == blobstore.OpSyncFolder && step.Done:
+	case step.Op == disk.OpSyncFolder && step.Done:
 		for name := range u.Names {
 			if filepath.Dir(name) == step.Path {
 				delete(u.Names, name)
 			}
 		}
-	case step.Op == blobstore.OpRemove:
+	case step.Op == disk.OpRemove:
 		delete(u.Files, step.Path)
 		delete(u.Names, step.Path)
 	}
@@ -208,7 +209,7 @@ func (w *stepWatch) seams(sweeping *atomic.Bool) node.Seams {
 	return node.Seams{
 		Log:     func(log metadata.Log) metadata.Log { return watchedLog{log, w} },
 		Machine: func(m consensus.StateMachine) consensus.StateMachine { return watchedMachine{m, w} },
-		Catalog: func(c blobstore.Catalog) blobstore.Catalog { return watchedCatalog{c, w, sweeping} },
+		Catalog: func(c upkeep.Catalog) upkeep.Catalog { return watchedCatalog{c, w, sweeping} },
 		Handler: func(h http.Handler) http.Handler { return watchedHandler{h, w} },
 	}
 }
@@ -278,7 +279,7 @@ func (m watchedMachine) Apply(entries []consensus.Entry) ([][]byte, error) {
 }
 
 type watchedCatalog struct {
-	blobstore.Catalog
+	upkeep.Catalog
 	watch    *stepWatch
 	sweeping *atomic.Bool
 }

@@ -14,13 +14,14 @@ import (
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/socket"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // A node that is cut off can't know a secret that was made since, so it must not call it wrong without a warning.
 func TestStaleRefusalHasAWarning(t *testing.T) { nettest.Run(t, testStaleRefusalHasAWarning) }
 
 func testStaleRefusalHasAWarning(t *testing.T) {
-	c := Start(t, 3, func(cfg *node.Config) { cfg.Auth.Enabled = true })
+	c := Start(t, 3, func(cfg *settings.Config) { cfg.Auth.Enabled = true })
 	leader, stale := leaderAndFollower(c)
 	admin, err := operator.CreateAccount(t.Context(), leader.Config.Home(), access.NewAccount{Name: "admin", Kind: access.KindRobot, Groups: []string{"admins"}})
 	mustSucceed(t, err)

@@ -16,7 +16,8 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // killDisk has a mounted ext4 file system answer everything with EIO from now on.
@@ -58,7 +59,7 @@ func TestDiskDies(t *testing.T) { nettest.Run(t, testDiskDies) }
 func testDiskDies(t *testing.T) {
 	needtest.Slow(t, "mounts disks")
 	folder := filepath.Join(t.TempDir(), "disk2")
-	c := Start(t, 3, quickExpiry, func(cfg *node.Config) {
+	c := Start(t, 3, quickExpiry, func(cfg *settings.Config) {
 		cfg.Data = append(cfg.Data, filepath.Join(t.TempDir(), "disk2"))
 		cfg.Capacity = 1 << 30 // as much on each disk
 		if cfg.Name == "n1" {
@@ -84,7 +85,7 @@ func testDiskDies(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		repair, err := node.FetchRepair(t.Context(), n2.Config.Home())
+		repair, err := operator.FetchRepair(t.Context(), n2.Config.Home())
 		if err != nil {
 			return err
 		}

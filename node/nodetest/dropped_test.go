@@ -8,14 +8,17 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // What is pushed again, or in vain, leaves nothing on the disks; what was dropped and waits for the sweep is told of.
 func TestPushedAgain(t *testing.T) { nettest.Run(t, testPushedAgain) }
 
 func testPushedAgain(t *testing.T) {
-	c := Start(t, 3, func(cfg *node.Config) { cfg.Collect = node.CollectConfig{Grace: time.Second, Interval: time.Hour} })
+	c := Start(t, 3, func(cfg *settings.Config) {
+		cfg.Collect = settings.CollectConfig{Grace: time.Second, Interval: time.Hour}
+	})
 	m, layer := c.Members[0], Bytes(1, 3<<20)
 	files := func() (all []string) {
 		for _, m := range c.Members {
@@ -53,7 +56,7 @@ func testPushedAgain(t *testing.T) {
 	}
 	c.Forget(digest)
 	c.Eventually(FormTimeout, "the blob to be collected and to wait for the sweep", func() error {
-		collection, err := node.Collect(t.Context(), m.Config.Home(), false)
+		collection, err := operator.Collect(t.Context(), m.Config.Home(), false)
 		if err != nil || collection.Unrecorded.Shards != uint64(len(first)) || collection.Unrecorded.Bytes < 3<<20 {
 			return fmt.Errorf("collection is %+v, %w", collection, err)
 		}

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/transport"
 )
 
 // links are the connections between the members. A link is cut in both
@@ -51,7 +51,7 @@ func (c *linkConn) Close() error {
 
 // dialer opens the connections of the node that has an address now. One that was stopped may still be dialing when
 // its member gets another address.
-func (l *links) dialer(host nettest.Sockets, from string) node.Dialer {
+func (l *links) dialer(host nettest.Sockets, from string) transport.Dialer {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		ends := [2]string{from, address}
 		if l.isCut(ends) {

@@ -18,7 +18,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 const (
@@ -28,8 +28,8 @@ const (
 
 // onSmallDisks puts every node's data folder on a file system of its own, which is
 // an image of smallDiskBytes.
-func onSmallDisks(t *testing.T) func(*node.Config) {
-	return func(cfg *node.Config) {
+func onSmallDisks(t *testing.T) func(*settings.Config) {
+	return func(cfg *settings.Config) {
 		cfg.Data, cfg.ReserveBytes = []string{filepath.Join(mountDisk(t, filepath.Join(t.TempDir(), "disk")), "data")}, smallReserve
 	}
 }
@@ -102,7 +102,7 @@ func testDisksFillUp(t *testing.T) {
 	needtest.Slow(t, "fills disks")
 	const layer = 4 << 20
 	small := onSmallDisks(t)
-	c := Start(t, 3, small, quickExpiry, withoutHistory, func(cfg *node.Config) { cfg.Collect.Grace = 20 * time.Second }) // A push must not take longer.
+	c := Start(t, 3, small, quickExpiry, withoutHistory, func(cfg *settings.Config) { cfg.Collect.Grace = 20 * time.Second }) // A push must not take longer.
 	for _, m := range c.Members {
 		m.Stop()
 		m.Tune = func(cfg *blobstore.Config) { cfg.SweepInterval, cfg.SweepGrace = checkSweepInterval, 10*time.Second }

@@ -24,7 +24,9 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 var withGlewlwyd = flag.Bool("glewlwyd", false, "run the test with Debian's package glewlwyd, a real OpenID provider")
@@ -195,7 +197,7 @@ func TestLogInAtGlewlwyd(t *testing.T) {
 		g.post("user", fields{"username": name, "password": "password of " + name, "scope": append(scopes, "g_profile"), "groups": groups})
 	}
 	var base string
-	c := Start(t, 1, func(cfg *node.Config) {
+	c := Start(t, 1, func(cfg *settings.Config) {
 		nodes := []string{cfg.Registry.Listen}
 		base = fmt.Sprintf("http://127.0.0.1:%d", startRelay(t, func() []string { return slices.Clone(nodes) }))
 		g.post("client", fields{
@@ -203,7 +205,7 @@ func TestLogInAtGlewlwyd(t *testing.T) {
 			"redirect_uri": []string{base + "/ui/callback"}, "authorization_type": []string{"code"},
 			"token_endpoint_auth_method": []string{"client_secret_basic"},
 		})
-		cfg.Auth.Enabled, cfg.Auth.Issuers = true, []node.IssuerConfig{{
+		cfg.Auth.Enabled, cfg.Auth.Issuers = true, []settings.IssuerConfig{{
 			Issuer: g.issuer(), Name: "Glewlwyd", ClientID: "atoll", ClientSecretFile: secret, Scopes: strings.Join(scopes, " "),
 			UsernameClaim: "preferred_username", GroupsClaim: "groups", Prefix: "sso:",
 		}}
@@ -219,7 +221,7 @@ func TestLogInAtGlewlwyd(t *testing.T) {
 	c.addUser("root", "password of root", "admins")
 	m.User = url.UserPassword("root", "password of root")
 	rules := `rules: [{repositories: ["**"], subjects: ["group:admins"], rights: [admin]}, {repositories: ["**"], subjects: ["group:sso:staff"], rights: [pull]}]`
-	if _, err := node.SetPolicy(t.Context(), m.Config.Home(), node.NewPolicy{Text: rules}); err != nil {
+	if _, err := operator.SetPolicy(t.Context(), m.Config.Home(), access.NewPolicy{Text: rules}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := c.PushImage("team/app", "v1", nil, m); err != nil {

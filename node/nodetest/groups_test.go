@@ -18,6 +18,7 @@ import (
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -78,7 +79,7 @@ func (m *Member) wantPush(status int, says string, logins map[string]string) {
 	}
 }
 
-func (m *Member) checkUser(name string) (check node.UserCheck) {
+func (m *Member) checkUser(name string) (check access.UserCheck) {
 	m.cluster.t.Helper()
 	_, content, err := m.expect(http.StatusOK, http.MethodGet, "/api/v1/users/check?user="+url.QueryEscape(name), nil)
 	if err != nil || json.Unmarshal(content, &check) != nil {
@@ -99,8 +100,8 @@ func (m *Member) wantTold(text string) {
 	}
 }
 
-func withDirectory(slapd *slapdtest.Directory) func(*node.Config) {
-	return func(cfg *node.Config) {
+func withDirectory(slapd *slapdtest.Directory) func(*settings.Config) {
+	return func(cfg *settings.Config) {
 		cfg.Auth.Enabled = true
 		cfg.Auth.LDAP = settings.LDAPConfig{
 			URL: []string{"ldaps://" + slapd.TLS}, CA: slapd.CA, BindDN: slapdtest.BindDN, BindPasswordFile: slapd.PasswordFile,
@@ -158,7 +159,7 @@ func TestManyGroupsBelowLevel3(t *testing.T) {
 	t.Parallel()
 	const count = 150
 	c := &Cluster{t: t}
-	c.Members = c.configure(1, 1, []func(*node.Config){withDirectory(slapdtest.StartWith(t, slapdtest.GroupsOfAnn(count), ""))})
+	c.Members = c.configure(1, 1, []func(*settings.Config){withDirectory(slapdtest.StartWith(t, slapdtest.GroupsOfAnn(count), ""))})
 	t.Cleanup(c.stopAll)
 	m := c.Members[0]
 	m.Config.Bootstrap = true
@@ -179,7 +180,7 @@ func TestManyGroupsBelowLevel3(t *testing.T) {
 
 func TestMistakeInTheDirectorysSettings(t *testing.T) {
 	t.Parallel()
-	m := loggedIn(t, 1, withDirectory(slapdtest.Start(t)), func(cfg *node.Config) { cfg.Auth.LDAP.UserAttribute = "mail" }).Members[0]
+	m := loggedIn(t, 1, withDirectory(slapdtest.Start(t)), func(cfg *settings.Config) { cfg.Auth.LDAP.UserAttribute = "mail" }).Members[0]
 	m.wantPush(http.StatusInternalServerError, "settings for its LDAP directory have a mistake", map[string]string{"ann": basicAuth("ann", "password of ann")})
 	m.wantTold("because of a mistake in the settings: look for people below " + slapdtest.UserBase + ": nobody matches (mail=*)")
 }
@@ -219,8 +220,8 @@ func TestManyGroupsOfAnIssuer(t *testing.T) {
 	if err := os.WriteFile(secret, []byte(issuertest.ClientSecret), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c := loggedIn(t, 1, func(cfg *node.Config) {
-		cfg.Auth.Issuers = []node.IssuerConfig{{
+	c := loggedIn(t, 1, func(cfg *settings.Config) {
+		cfg.Auth.Issuers = []settings.IssuerConfig{{
 			Issuer: issuer.URL, ClientID: issuertest.ClientID, ClientSecretFile: secret, UsernameClaim: "name", GroupsClaim: "realm_access.roles", Prefix: "sso:",
 		}}
 	})

@@ -15,7 +15,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -108,7 +108,7 @@ func (l *load) end() (requests int) {
 }
 
 // quickExpiry makes the records of a replaced node's shards go at once.
-func quickExpiry(cfg *node.Config) { cfg.Collect.Interval = time.Second }
+func quickExpiry(cfg *settings.Config) { cfg.Collect.Interval = time.Second }
 
 // Round the ring, each node loses its disk and is started again with the same command
 // line, while clients push and pull. No request fails, and each time the

@@ -27,6 +27,8 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/recovery"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -236,7 +238,7 @@ func testClusterWithJoinTokens(t *testing.T) {
 	}
 	n2.Crash()
 	c.Eventually(FormTimeout, "the node is removed", func() error {
-		removal, err := node.Remove(t.Context(), n1.Config.Home(), "n2", true)
+		removal, err := operator.Remove(t.Context(), n1.Config.Home(), "n2", true)
 		if err == nil && !removal.Removed {
 			err = errors.New(removal.Refusal)
 		}
@@ -308,11 +310,11 @@ func testRenewalUnderLoad(t *testing.T) {
 }
 
 // rotated waits for a state of the authority, and returns it.
-func (m *Member) rotated(state string) *node.AuthorityStatus {
+func (m *Member) rotated(state string) *operator.AuthorityStatus {
 	m.cluster.t.Helper()
-	var last *node.AuthorityStatus
+	var last *operator.AuthorityStatus
 	m.cluster.Eventually(FormTimeout, "the authority is "+state, func() (err error) {
-		last, err = node.FetchAuthority(m.cluster.t.Context(), m.Config.Home())
+		last, err = operator.FetchAuthority(m.cluster.t.Context(), m.Config.Home())
 		if err == nil && last.State != state {
 			err = fmt.Errorf("it is %s, waiting for %v", last.State, last.Waiting)
 		}
@@ -331,17 +333,17 @@ func testAuthorityRotation(t *testing.T) {
 	unused := c.Token(1)
 	l := c.startLoad()
 	asked := c.Members[1]
-	if _, err := node.RotateAuthority(t.Context(), asked.Config.Home()); err != nil {
+	if _, err := operator.RotateAuthority(t.Context(), asked.Config.Home()); err != nil {
 		t.Fatal(err)
 	}
-	_, err := node.RotateAuthority(t.Context(), asked.Config.Home())
+	_, err := operator.RotateAuthority(t.Context(), asked.Config.Home())
 	if err != nil { // it may be over by now
 		wantError(t, err, "is already being rotated")
 	}
 	for crash := range 2 {
 		leader := c.Leader()
 		l.without(leader)
-		if status, err := node.FetchAuthority(t.Context(), leader.Config.Home()); crash == 0 && (err != nil || status.State == "settled") {
+		if status, err := operator.FetchAuthority(t.Context(), leader.Config.Home()); crash == 0 && (err != nil || status.State == "settled") {
 			t.Fatalf("the rotation must be under way when the leader dies: %+v, %v", status, err)
 		}
 		leader.Crash()
@@ -395,14 +397,14 @@ func testAwayDuringRotation(t *testing.T) {
 	away := c.Members[2]
 	id := away.running().ID()
 	away.Stop()
-	if _, err := node.RotateAuthority(t.Context(), c.Members[0].Config.Home()); err != nil {
+	if _, err := operator.RotateAuthority(t.Context(), c.Members[0].Config.Home()); err != nil {
 		t.Fatal(err)
 	}
 	waiting := c.Members[0].rotated("spreading")
 	if len(waiting.Waiting) == 0 || !strings.Contains(strings.Join(waiting.Waiting, " "), "node n3") {
 		t.Errorf("it waits for %v", waiting.Waiting)
 	}
-	_, err := node.CreateJoinToken(t.Context(), c.Members[0].Config.Home(), node.JoinTokenRequest{TTL: time.Hour, Uses: 1})
+	_, err := operator.CreateJoinToken(t.Context(), c.Members[0].Config.Home(), operator.JoinTokenRequest{TTL: time.Hour, Uses: 1})
 	wantError(t, err, "wait until 'atoll cluster ca status' shows that the new CA signs")
 	c.Members[0].rotated("settled") // once n3 is down
 
@@ -482,7 +484,7 @@ func testRejoinAfterRotation(t *testing.T) {
 	chosen.recoverCluster(anyStep)
 	chosen.Start()
 	chosen.WaitReady()
-	if _, err := node.RotateAuthority(t.Context(), chosen.Config.Home()); err != nil {
+	if _, err := operator.RotateAuthority(t.Context(), chosen.Config.Home()); err != nil {
 		t.Fatal(err)
 	}
 	chosen.rotated("settled")
@@ -513,7 +515,7 @@ func testBootstrapBesideACluster(t *testing.T) {
 	n1.Wipe()
 	n1.Config.Join = []string{n1.Config.Cluster.Address, c.Members[1].Config.Cluster.Address}
 	n1.wantStartFault("a node of an existing one answers at " + c.Members[1].Config.Cluster.Address)
-	if _, err := node.OpenRecovery(n1.Config, false, zerolog.Nop()); err == nil {
+	if _, err := recovery.OpenRecovery(n1.Config, false, zerolog.Nop()); err == nil {
 		t.Error("a folder without a certificate was opened for a recovery")
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // An operator invites somebody in a browser, who sets a password, makes a robot, and leaves.
@@ -14,7 +14,7 @@ func TestInvitationAndDeparturePages(t *testing.T) {
 	needtest.Slow(t, "takes a browser")
 	t.Parallel()
 	browser := startBrowser(t)
-	c := Start(t, 1, func(cfg *node.Config) { cfg.Auth.Enabled = true })
+	c := Start(t, 1, func(cfg *settings.Config) { cfg.Auth.Enabled = true })
 	c.addUser("root", "password of root", "admins")
 	base := fmt.Sprintf("http://127.0.0.1:%d", startRelay(t, func() []string { return []string{c.Members[0].Config.Registry.Listen} }))
 

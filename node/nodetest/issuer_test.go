@@ -18,7 +18,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/issuertest"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // newTab opens another tab in the visitor's window, with the same cookies.
@@ -65,7 +65,7 @@ func TestLogInAtIssuer(t *testing.T) {
 		nodes = append(nodes, m.Config.Registry.Listen)
 		m.Config.Auth.Enabled, m.User = true, url.UserPassword("root", "password of root")
 		m.Config.Registry.PublicURL = base
-		m.Config.Auth.Issuers = []node.IssuerConfig{{
+		m.Config.Auth.Issuers = []settings.IssuerConfig{{
 			Issuer: issuer.URL, ClientID: issuertest.ClientID, ClientSecretFile: secret, Name: "Example", UsernameClaim: "preferred_username", GroupsClaim: "groups", Prefix: "sso:",
 		}}
 	})
@@ -141,8 +141,8 @@ func TestFailingIssuerIsAProblem(t *testing.T) {
 	t.Parallel()
 	issuer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }))
 	defer issuer.Close()
-	m := Start(t, 1, func(cfg *node.Config) {
-		cfg.Auth.Enabled, cfg.Auth.Issuers = true, []node.IssuerConfig{{Issuer: issuer.URL, Audience: "atoll", Prefix: "ci:"}}
+	m := Start(t, 1, func(cfg *settings.Config) {
+		cfg.Auth.Enabled, cfg.Auth.Issuers = true, []settings.IssuerConfig{{Issuer: issuer.URL, Audience: "atoll", Prefix: "ci:"}}
 	}).Members[0]
 	encode := base64.RawURLEncoding.EncodeToString
 	m.User = url.UserPassword("_oidc", encode([]byte(`{"alg":"ES256"}`))+"."+encode(fmt.Appendf(nil, `{"iss":%q}`, issuer.URL))+".AAAA")

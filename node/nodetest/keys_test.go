@@ -6,8 +6,9 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/gateway"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/gateway/redirect"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // signedURL has a member redirect the pull of a blob, and returns where to, without the host.
@@ -40,8 +41,8 @@ func (c *Cluster) signedURL(repository, digest string) (target string) {
 func TestKeysAreRotated(t *testing.T) { nettest.Run(t, testKeysAreRotated) }
 
 func testKeysAreRotated(t *testing.T) {
-	c := loggedIn(t, 3, func(cfg *node.Config) {
-		cfg.Registry.URL, cfg.Registry.Redirect = "http://"+cfg.Registry.Listen, string(gateway.RedirectAlways)
+	c := loggedIn(t, 3, func(cfg *settings.Config) {
+		cfg.Registry.URL, cfg.Registry.Redirect = "http://"+cfg.Registry.Listen, string(redirect.RedirectAlways)
 	})
 	digest, err := c.PushBlob("app", Bytes(1, 1<<20), c.Members...)
 	if err != nil {
@@ -64,7 +65,7 @@ func testKeysAreRotated(t *testing.T) {
 		}
 		m.wantStatus(http.StatusOK, http.MethodHead, signed, nil, nil)
 	}
-	rotated, err := node.RotateKeys(t.Context(), c.Members[1].Config.Home())
+	rotated, err := operator.RotateKeys(t.Context(), c.Members[1].Config.Home())
 	if err != nil || rotated.TokenKey < 2 {
 		t.Fatalf("%+v, %v", rotated, err)
 	}

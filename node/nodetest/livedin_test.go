@@ -11,17 +11,17 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 const quickDown = 15 * time.Second
 
-func quicklyDown(cfg *node.Config) { cfg.DownAfter = quickDown }
+func quicklyDown(cfg *settings.Config) { cfg.DownAfter = quickDown }
 
 // awaitStatus waits until a member's health, problems and notes have all of these words.
-func (m *Member) awaitStatus(words ...string) (status *node.Status) {
+func (m *Member) awaitStatus(words ...string) (status *operator.Status) {
 	m.cluster.t.Helper()
 	m.cluster.Eventually(settleTimeout, fmt.Sprintf("the status says %q", words), func() (err error) {
 		if status, err = m.Status(); err != nil {
@@ -66,7 +66,7 @@ func TestAbsentNodeCostsNoPushAndNoHistory(t *testing.T) {
 
 func testAbsentNodeCostsNoPushAndNoHistory(t *testing.T) {
 	const layerBytes = 200 << 10
-	c := Start(t, 3, quicklyDown, func(cfg *node.Config) { cfg.Capacity = 10 * layerBytes })
+	c := Start(t, 3, quicklyDown, func(cfg *settings.Config) { cfg.Capacity = 10 * layerBytes })
 	n1, n3 := c.Members[0], c.Members[2]
 	var deleted string
 	for seed := range uint64(11) {
@@ -97,11 +97,11 @@ func testAbsentNodeCostsNoPushAndNoHistory(t *testing.T) {
 func TestGrownClusterConvertsItsBlobs(t *testing.T) { nettest.Run(t, testGrownClusterConvertsItsBlobs) }
 
 func testGrownClusterConvertsItsBlobs(t *testing.T) {
-	c, spares := StartWithSpares(t, 1, 2, func(cfg *node.Config) { cfg.Bootstrap = cfg.Name == "n1" })
+	c, spares := StartWithSpares(t, 1, 2, func(cfg *settings.Config) { cfg.Bootstrap = cfg.Name == "n1" })
 	n1 := c.Members[0]
 	digest := n1.pushSeeded("app", "v1", 1, 300<<10)
 	pause := func(paused bool) {
-		_, err := node.ChangeRepair(t.Context(), n1.Config.Home(), node.RepairChange{RebalancePaused: &paused})
+		_, err := operator.ChangeRepair(t.Context(), n1.Config.Home(), operator.RepairChange{RebalancePaused: &paused})
 		c.must(err)
 	}
 	pause(true)
@@ -189,7 +189,7 @@ func testMaintenance(t *testing.T) {
 		return nil
 	})
 	asked.awaitStatus("health ok", planned.Config.Name+" is in maintenance until")
-	if repair, err := node.FetchRepair(t.Context(), asked.Config.Home()); err != nil || repair.Done+repair.DownShards > 0 {
+	if repair, err := operator.FetchRepair(t.Context(), asked.Config.Home()); err != nil || repair.Done+repair.DownShards > 0 {
 		t.Errorf("repair has begun: %+v, %v", repair, err)
 	}
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -34,7 +34,7 @@ func TestDeadNodeIsDown(t *testing.T) { nettest.Run(t, testDeadNodeIsDown) }
 
 func testDeadNodeIsDown(t *testing.T) {
 	const downAfter = 20 * time.Second
-	c := Start(t, 3, func(cfg *node.Config) { cfg.DownAfter = downAfter })
+	c := Start(t, 3, func(cfg *settings.Config) { cfg.DownAfter = downAfter })
 	push(t, c, "app", "v1", 1, c.Members...)
 	leader := c.Leader()
 	var dead, other *Member

@@ -12,7 +12,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // atOnce runs n pieces of work at the same time and returns their errors.
@@ -32,7 +32,7 @@ func TestManyClientsAtOnce(t *testing.T) {
 	needtest.Slow(t, "has two hundred clients")
 	const uploads, pulls, size = 48, 150, 300 << 10
 	// Less memory than all of them want, and no more of them than two cores can serve under the race detector before nodes seem to be stuck.
-	c := Start(t, 3, func(cfg *node.Config) { cfg.Limits.BufferBytes = 16 << 20 })
+	c := Start(t, 3, func(cfg *settings.Config) { cfg.Limits.BufferBytes = 16 << 20 })
 	for _, err := range atOnce(uploads, func(i int) error {
 		_, err := c.PushBlob(fmt.Sprintf("r%d", i%7), Bytes(uint64(i/8), size), c.Members[i%3], c.Members[(i+1)%3])
 		return err
@@ -53,7 +53,7 @@ func TestManyClientsAtOnce(t *testing.T) {
 func TestPastTheLimits(t *testing.T) { nettest.Run(t, testPastTheLimits) }
 
 func testPastTheLimits(t *testing.T) {
-	c := Start(t, 1, func(cfg *node.Config) { cfg.Limits.Uploads, cfg.Limits.Pulls = 1, 1 })
+	c := Start(t, 1, func(cfg *settings.Config) { cfg.Limits.Uploads, cfg.Limits.Pulls = 1, 1 })
 	m := c.Members[0]
 	content := Bytes(1, 20<<20) // more than socket buffers hold, so that a pull stays open
 	digest, err := c.PushBlob("a", content, m)

@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/login"
 )
 
 // BenchmarkHeadManifest asks for a manifest by tag again and again, at a node that is
@@ -25,12 +26,12 @@ func BenchmarkHeadManifest(b *testing.B) {
 		b.Fatal(err)
 	}
 	store := c.follower().running().Metadata()
-	serve := func(auth *gateway.AuthConfig) string {
+	serve := func(auth *login.AuthConfig) string {
 		server := httptest.NewServer(gateway.New(gateway.Config{Logger: zerolog.Nop(), Auth: auth}, store, nil))
 		b.Cleanup(server.Close)
 		return server.URL
 	}
-	open, closed := serve(nil), serve(&gateway.AuthConfig{Accounts: store})
+	open, closed := serve(nil), serve(&login.AuthConfig{Accounts: store})
 	modes := []headMode{
 		{"open", open, nil},
 		{"token", closed, c.Members[0].token("root", "repository:team/app:pull")},

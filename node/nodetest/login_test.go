@@ -13,7 +13,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -32,9 +32,9 @@ func (c *Cluster) addUser(name, password string, groups ...string) {
 
 // loggedIn starts a cluster where clients log in, with an administrator as whom the
 // tests' own requests are made.
-func loggedIn(t testing.TB, n int, configure ...func(*node.Config)) *Cluster {
+func loggedIn(t testing.TB, n int, configure ...func(*settings.Config)) *Cluster {
 	t.Helper()
-	c := Start(t, n, append(configure, func(cfg *node.Config) { cfg.Auth.Enabled = true })...)
+	c := Start(t, n, append(configure, func(cfg *settings.Config) { cfg.Auth.Enabled = true })...)
 	c.addUser("root", "password of root", "admins")
 	for _, m := range c.Members {
 		m.User = url.UserPassword("root", "password of root")

@@ -6,15 +6,15 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/registrytest"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator/remote"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 func TestPagesOfMirrorsAndCopies(t *testing.T) {
 	needtest.Slow(t, "takes a browser")
 	t.Parallel()
 	browser := startBrowser(t)
-	c := Start(t, 1, func(cfg *node.Config) { cfg.Auth.EverybodyOperates = true })
+	c := Start(t, 1, func(cfg *settings.Config) { cfg.Auth.EverybodyOperates = true })
 	m, source := c.Members[0], registrytest.New(t, registrytest.Options{})
 	source.Image("app", "v1", []byte("layer"))
 	awaitState := func(want string) {

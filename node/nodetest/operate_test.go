@@ -14,13 +14,15 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // wantRemovedEnd fails unless the node ends by itself since it was removed.
 func (m *Member) wantRemovedEnd() {
 	m.cluster.t.Helper()
-	if err := m.WaitEnd(); !errors.Is(err, node.ErrRemoved) {
+	if err := m.WaitEnd(); !errors.Is(err, identity.ErrRemoved) {
 		m.cluster.t.Errorf("node %s ended with %v", m.Config.Name, err)
 	}
 }
@@ -52,32 +54,32 @@ func testDrainAndRemoveTheLeader(t *testing.T) {
 	if victim == c.Members[0] {
 		data = c.Members[1].Config.Home()
 	}
-	_, err := node.StartDrain(t.Context(), data, "n9")
+	_, err := operator.StartDrain(t.Context(), data, "n9")
 	wantError(t, err, `no node "n9": its nodes are`)
-	removal, err := node.Remove(t.Context(), data, name, false)
+	removal, err := operator.Remove(t.Context(), data, name, false)
 	if err != nil || removal.Removed || !strings.Contains(removal.Refusal, "drain") {
 		t.Fatalf("removal of a node that holds shards: %+v, %v", removal, err)
 	}
-	if drain, err := node.StartDrain(t.Context(), victimData, name); err != nil || !drain.Draining || drain.Shards == 0 {
+	if drain, err := operator.StartDrain(t.Context(), victimData, name); err != nil || !drain.Draining || drain.Shards == 0 {
 		t.Fatalf("drain is %+v, %v", drain, err)
 	}
-	if drain, err := node.CancelDrain(t.Context(), data, name); err != nil || drain.Draining {
+	if drain, err := operator.CancelDrain(t.Context(), data, name); err != nil || drain.Draining {
 		t.Fatalf("cancelled drain is %+v, %v", drain, err)
 	}
 
 	l := c.startLoad()
-	if _, err := node.StartDrain(t.Context(), data, name); err != nil {
+	if _, err := operator.StartDrain(t.Context(), data, name); err != nil {
 		t.Fatal(err)
 	}
 	c.Eventually(settleTimeout, "the node is empty", func() error {
-		drain, err := node.FetchDrain(t.Context(), data, name)
+		drain, err := operator.FetchDrain(t.Context(), data, name)
 		if err == nil && (!drain.Draining || drain.Shards > 0) {
 			err = fmt.Errorf("drain is %+v", drain)
 		}
 		return err
 	})
 	l.without(victim)
-	removal, err = node.Remove(t.Context(), data, name, false)
+	removal, err = operator.Remove(t.Context(), data, name, false)
 	if err != nil || !removal.Removed {
 		t.Fatalf("removal of an empty node: %+v, %v", removal, err)
 	}
@@ -89,7 +91,7 @@ func testDrainAndRemoveTheLeader(t *testing.T) {
 	victim.wantRemovedEnd()
 	c.drop(victim)
 	left := c.Leader()
-	_, err = node.StartDrain(t.Context(), left.Config.Home(), left.Config.Name)
+	_, err = operator.StartDrain(t.Context(), left.Config.Home(), left.Config.Name)
 	wantError(t, err, "can't hold its shards")
 	c.Check()
 }
@@ -105,7 +107,7 @@ func testTwoDrainsAtOnce(t *testing.T) {
 		var both sync.WaitGroup
 		for i := range errs {
 			both.Go(func() {
-				_, errs[i] = node.StartDrain(t.Context(), c.Members[i].Config.Home(), c.Members[i].Config.Name)
+				_, errs[i] = operator.StartDrain(t.Context(), c.Members[i].Config.Home(), c.Members[i].Config.Name)
 			})
 		}
 		both.Wait()
@@ -118,7 +120,7 @@ func testTwoDrainsAtOnce(t *testing.T) {
 			t.Errorf("round %d: neither is drained: %v", round, errs)
 		}
 		for _, m := range c.Members[:2] {
-			if _, err := node.CancelDrain(t.Context(), c.Members[2].Config.Home(), m.Config.Name); err != nil {
+			if _, err := operator.CancelDrain(t.Context(), c.Members[2].Config.Home(), m.Config.Name); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -130,12 +132,12 @@ func testTwoDrainsAtOnce(t *testing.T) {
 func TestRemoveDeadNode(t *testing.T) { nettest.Run(t, testRemoveDeadNode) }
 
 func testRemoveDeadNode(t *testing.T) {
-	c := Start(t, 3, withoutHistory, func(cfg *node.Config) { cfg.Parity, cfg.Collect.Interval = 0, time.Second })
+	c := Start(t, 3, withoutHistory, func(cfg *settings.Config) { cfg.Parity, cfg.Collect.Interval = 0, time.Second })
 	digest := push(t, c, "app", "v1", 1, c.Members...)
 	dead, other := c.Members[2], c.Members[1]
 	data, name := c.Members[0].Config.Home(), dead.Config.Name
-	remove := func(name string, force bool) (*node.Removal, error) {
-		return node.Remove(t.Context(), data, name, force)
+	remove := func(name string, force bool) (*operator.Removal, error) {
+		return operator.Remove(t.Context(), data, name, force)
 	}
 	dead.Crash()
 	c.Eventually(FormTimeout, "the removal is refused for what would be lost", func() error {
@@ -207,18 +209,18 @@ func testReplaceOnAnotherAddress(t *testing.T) {
 func TestRepairRateIsSetOrAuto(t *testing.T) {
 	nettest.Run(t, func(t *testing.T) {
 		home := Start(t, 1).Members[0].Config.Home()
-		auto := node.RepairSettings{BytesPerSecond: 64 << 20, AutoRate: true, Concurrency: 4}
+		auto := operator.RepairSettings{BytesPerSecond: 64 << 20, AutoRate: true, Concurrency: 4}
 		for _, step := range []struct {
-			change node.RepairChange
-			want   node.RepairSettings
+			change operator.RepairChange
+			want   operator.RepairSettings
 		}{
-			{node.RepairChange{Concurrency: new(uint32(4))}, auto}, // This stores the default, as earlier releases did.
-			{node.RepairChange{BytesPerSecond: new(uint64(64 << 20))}, node.RepairSettings{BytesPerSecond: 64 << 20, Concurrency: 4}},
-			{node.RepairChange{Concurrency: new(uint32(4))}, node.RepairSettings{BytesPerSecond: 64 << 20, Concurrency: 4}},
-			{node.RepairChange{BytesPerSecond: new(uint64(0))}, node.RepairSettings{Concurrency: 4}},
-			{node.RepairChange{AutoRate: true}, auto},
+			{operator.RepairChange{Concurrency: new(uint32(4))}, auto}, // This stores the default, as earlier releases did.
+			{operator.RepairChange{BytesPerSecond: new(uint64(64 << 20))}, operator.RepairSettings{BytesPerSecond: 64 << 20, Concurrency: 4}},
+			{operator.RepairChange{Concurrency: new(uint32(4))}, operator.RepairSettings{BytesPerSecond: 64 << 20, Concurrency: 4}},
+			{operator.RepairChange{BytesPerSecond: new(uint64(0))}, operator.RepairSettings{Concurrency: 4}},
+			{operator.RepairChange{AutoRate: true}, auto},
 		} {
-			got, err := node.ChangeRepair(t.Context(), home, step.change)
+			got, err := operator.ChangeRepair(t.Context(), home, step.change)
 			if err != nil || got.Settings != step.want {
 				t.Fatalf("repair is %+v, want the settings %+v (%v)", got, step.want, err)
 			}
@@ -236,17 +238,17 @@ func testRepairIsShownAndChangedAnywhere(t *testing.T) {
 	c := Start(t, 3)
 	for i, m := range c.Members {
 		rate, concurrency, paused := uint64(i+1)<<20, uint32(i+1), i%2 == 0
-		want := node.RepairSettings{BytesPerSecond: rate, Concurrency: concurrency, RebalancePaused: paused}
-		got, err := node.ChangeRepair(t.Context(), m.Config.Home(), node.RepairChange{BytesPerSecond: &rate, Concurrency: &concurrency, RebalancePaused: &paused})
+		want := operator.RepairSettings{BytesPerSecond: rate, Concurrency: concurrency, RebalancePaused: paused}
+		got, err := operator.ChangeRepair(t.Context(), m.Config.Home(), operator.RepairChange{BytesPerSecond: &rate, Concurrency: &concurrency, RebalancePaused: &paused})
 		if err != nil || got.Settings != want {
 			t.Fatalf("settings changed through %s are %+v, want %+v (%v)", m.Config.Name, got.Settings, want, err)
 		}
 		zero := uint32(0)
-		_, err = node.ChangeRepair(t.Context(), m.Config.Home(), node.RepairChange{Concurrency: &zero})
+		_, err = operator.ChangeRepair(t.Context(), m.Config.Home(), operator.RepairChange{Concurrency: &zero})
 		wantError(t, err, "concurrency is 0")
 		for _, other := range c.Members {
 			c.Eventually(FormTimeout, other.Config.Name+" knows it", func() error {
-				repair, err := node.FetchRepair(t.Context(), other.Config.Home())
+				repair, err := operator.FetchRepair(t.Context(), other.Config.Home())
 				if err == nil && (repair.Settings != want || repair.Leader != c.Leader().Config.Name) {
 					err = fmt.Errorf("repair is %+v", repair)
 				}
@@ -263,7 +265,7 @@ func TestEmptyFolderIsNoReplacement(t *testing.T) { nettest.Run(t, testEmptyFold
 
 func testEmptyFolderIsNoReplacement(t *testing.T) {
 	needtest.Slow(t, "runs a cluster until a node counts as unreachable")
-	c := Start(t, 5, func(cfg *node.Config) { cfg.Parity = 1 })
+	c := Start(t, 5, func(cfg *settings.Config) { cfg.Parity = 1 })
 	push(t, c, "app", "v1", 1, c.Members...)
 	away, empty := c.Members[3], c.Members[4]
 	away.Stop()

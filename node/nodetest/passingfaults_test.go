@@ -19,7 +19,6 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
@@ -55,7 +54,7 @@ func startOnArray(t *testing.T, nodes int) (*Cluster, *array) {
 		m.Tune = func(cfg *blobstore.Config) {
 			cfg.MaxShardReads = 2
 			cfg.WatchReads = func(folder string, _ bool) { a.wait(folder) }
-			cfg.WatchSteps = func(step blobstore.Step) {
+			cfg.WatchSteps = func(step disk.Step) {
 				if step.Op == disk.OpSync {
 					a.wait(step.Path)
 				}
@@ -133,7 +132,7 @@ func testStallOfAllNodesStartsNoRepair(t *testing.T) {
 	n1.awaitStatus("of node n1 is out of service", "of node n3 is out of service")
 	end()
 	n1.awaitStatus("health ok")
-	repair, err := node.FetchRepair(t.Context(), n1.Config.Home())
+	repair, err := operator.FetchRepair(t.Context(), n1.Config.Home())
 	c.must(err)
 	if now := n1.shardsOnDisk(0); now != before || repair.DegradedExtents > 0 {
 		t.Errorf("the disk with the metadata had %d shards and has %d; %d extents are degraded", before, now, repair.DegradedExtents)

@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api/permissions"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // TestAccessListsOutsidersAndOutlets asks the API and the pages about a project whose members have no accounts.
 func TestAccessListsOutsidersAndOutlets(t *testing.T) {
 	t.Parallel()
-	x := startRoles(t, func(cfg *node.Config) { cfg.Auth.Enabled = true })
+	x := startRoles(t, func(cfg *settings.Config) { cfg.Auth.Enabled = true })
 	store := x.node.running().Metadata()
 	must := func(err error) {
 		t.Helper()

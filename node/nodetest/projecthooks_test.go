@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // apiStep is a request of a user whose password is "password of NAME", and a part of its answer.
@@ -34,7 +34,7 @@ func (m *Member) takeSteps(t *testing.T, steps ...apiStep) {
 
 // startWithTwoProjects returns a cluster, and its first node. There lea owns pay, bob owns shop, and ops operates.
 func startWithTwoProjects(t *testing.T, nodes int) (*Cluster, *Member) {
-	c := Start(t, nodes, func(cfg *node.Config) { cfg.Auth.Enabled = true })
+	c := Start(t, nodes, func(cfg *settings.Config) { cfg.Auth.Enabled = true })
 	for _, name := range []string{"lea", "bob", "ops"} {
 		c.addUser(name, "password of "+name)
 	}

@@ -8,8 +8,9 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/operator/remote"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // What was private stays so through a recovery and a restore, whatever projects the new cluster has.
@@ -48,11 +49,11 @@ func TestProjectsAreRestored(t *testing.T) {
 	from.WaitReady()
 	checkRights(from)
 	dir := t.TempDir()
-	if _, err := node.Backup(t.Context(), from.Config.Home(), dir, true, false); err != nil {
+	if _, err := backup.Backup(t.Context(), from.Config.Home(), dir, true, false); err != nil {
 		t.Fatal(err)
 	}
 
-	next := Start(t, 1, func(cfg *node.Config) { cfg.Auth.Enabled = true })
+	next := Start(t, 1, func(cfg *settings.Config) { cfg.Auth.Enabled = true })
 	to := next.Members[0]
 	next.setPolicy(open)
 	operate := func(method, path string, body map[string]any) {
@@ -66,13 +67,13 @@ func TestProjectsAreRestored(t *testing.T) {
 		"it has user:eve as reader":                   {"name": "pay", "members": []map[string]string{{"subject": "user:eve", "role": "reader"}}},
 	} {
 		operate("POST", "", project)
-		if _, err := node.Restore(t.Context(), to.Config.Home(), dir, false); !strings.Contains(fmt.Sprint(err), objection) {
+		if _, err := backup.Restore(t.Context(), to.Config.Home(), dir, false); !strings.Contains(fmt.Sprint(err), objection) {
 			t.Fatalf("the cluster has %v: %v", project, err)
 		}
 		operate("DELETE", "/pay", nil)
 	}
 	operate("POST", "", map[string]any{"name": "shop"})
-	summary, err := node.Restore(t.Context(), to.Config.Home(), dir, false)
+	summary, err := backup.Restore(t.Context(), to.Config.Home(), dir, false)
 	if err != nil || summary.Projects != 2 || summary.Tags != 2 || len(summary.Warnings) > 0 ||
 		!slices.ContainsFunc(summary.ProjectWarnings, func(w string) bool { return strings.Contains(w, "own project shop stays") }) {
 		t.Fatalf("%+v: %v", summary, err)

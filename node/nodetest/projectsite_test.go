@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator/remote"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // projectSite is a node with logins, for tests of projects. Its own pushes are those of a robot that may do everything.
@@ -27,7 +27,7 @@ const adminRule = "rules:\n- {repositories: ['**'], subjects: ['group:admins'], 
 // startProjectSite gives each user a session, since passwords take long to check.
 func startProjectSite(t *testing.T, userNames ...string) *projectSite {
 	t.Helper()
-	c := Start(t, 1, func(cfg *node.Config) { cfg.Auth.Enabled = true })
+	c := Start(t, 1, func(cfg *settings.Config) { cfg.Auth.Enabled = true })
 	client := &http.Client{Timeout: requestTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	t.Cleanup(client.CloseIdleConnections)
 	s := &projectSite{

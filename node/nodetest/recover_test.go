@@ -17,12 +17,14 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/lineage"
+	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/recovery"
+	"github.com/atollregistry/atoll/node/verify"
 )
 
 // openRecovery opens the data folder of a stopped member.
-func (m *Member) openRecovery(rejoin bool) *node.Recovery {
+func (m *Member) openRecovery(rejoin bool) *recovery.Recovery {
 	m.cluster.t.Helper()
 	opened, err := recovery.OpenWithDialer(m.Config, rejoin, zerolog.Nop(), clientNetwork(m.cluster.t).Dial)
 	if err != nil {
@@ -31,7 +33,7 @@ func (m *Member) openRecovery(rejoin bool) *node.Recovery {
 	return opened
 }
 
-func (m *Member) closeRecovery(recovery *node.Recovery) {
+func (m *Member) closeRecovery(recovery *recovery.Recovery) {
 	m.cluster.t.Helper()
 	if err := recovery.Close(); err != nil {
 		m.cluster.t.Errorf("close recovery of %s: %v", m.Config.Name, err)
@@ -39,7 +41,7 @@ func (m *Member) closeRecovery(recovery *node.Recovery) {
 }
 
 // survey is what the operator is told before a recovery.
-func (m *Member) survey(rejoin bool) *node.Survey {
+func (m *Member) survey(rejoin bool) *recovery.Survey {
 	m.cluster.t.Helper()
 	recovery := m.openRecovery(rejoin)
 	defer m.closeRecovery(recovery)
@@ -85,7 +87,7 @@ func anyStep(string) {}
 func (m *Member) wantSuperseded() {
 	m.cluster.t.Helper()
 	err := m.WaitEnd()
-	if !errors.Is(err, node.ErrSuperseded) || !strings.Contains(err.Error(), "atoll cluster recover --rejoin") {
+	if !errors.Is(err, lineage.ErrSuperseded) || !strings.Contains(err.Error(), "atoll cluster recover --rejoin") {
 		m.cluster.t.Errorf("node %s of the cluster as it was ended with %v", m.Config.Name, err)
 	}
 }
@@ -94,7 +96,7 @@ func (m *Member) wantSuperseded() {
 func (m *Member) lost() []string {
 	m.cluster.t.Helper()
 	var digests []string
-	err := node.Verify(m.cluster.t.Context(), m.Config.Home(), 0, func(v node.Verified) error {
+	err := verify.Verify(m.cluster.t.Context(), m.Config.Home(), 0, func(v verify.Verified) error {
 		if v.Found != nil {
 			digests = append(digests, v.Found.Digest)
 		}
@@ -114,7 +116,7 @@ func testRecoverFromLossOfQuorum(t *testing.T) {
 	c := Start(t, 3, quickExpiry)
 	push(t, c, "a/image", "v1", 1, c.Members...) // what can't be read takes 3 s each to be given up
 	chosen, second, gone := c.Members[0], c.Members[1], c.Members[2]
-	_, err := node.OpenRecovery(chosen.Config, false, zerolog.Nop())
+	_, err := recovery.OpenRecovery(chosen.Config, false, zerolog.Nop())
 	wantError(t, err, "in use by another atoll process")
 	chosen.Crash()
 	wantError(t, chosen.survey(false).Refusal(), "node n2 at "+second.Config.Cluster.Address+" runs")
@@ -131,7 +133,7 @@ func testRecoverFromLossOfQuorum(t *testing.T) {
 	second.wantSuperseded()
 	chosen.WaitReady()
 	status, err := chosen.Status()
-	if err != nil || status.Cluster != id || status.Health != node.HealthLosing || len(status.Nodes) != 3 || len(status.Notes) != 1 {
+	if err != nil || status.Cluster != id || status.Health != operator.HealthLosing || len(status.Nodes) != 3 || len(status.Notes) != 1 {
 		t.Errorf("status of the recovered node is %+v, %v", status, err)
 	}
 	if lost := chosen.lost(); uint64(len(lost)) != status.Blobs.Lost {
@@ -214,7 +216,7 @@ func testRecoverTwoOfFive(t *testing.T) {
 	second.Start()
 	second.WaitReady()
 	status, err := chosen.Status()
-	if err != nil || status.Health != node.HealthLosing {
+	if err != nil || status.Health != operator.HealthLosing {
 		t.Fatalf("status is %+v, %v", status, err)
 	}
 	lost := second.lost()
@@ -230,7 +232,7 @@ func testRecoverTwoOfFive(t *testing.T) {
 		}
 	}
 	for _, m := range c.Members[2:] { // one after the other: none waits for the voters that are lost
-		removal, err := node.Remove(t.Context(), chosen.Config.Home(), m.Config.Name, true)
+		removal, err := operator.Remove(t.Context(), chosen.Config.Home(), m.Config.Name, true)
 		if err != nil || !removal.Removed {
 			t.Errorf("removal of a lost node is %+v, %v", removal, err)
 		}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // pull gets a blob as a client that follows redirects does. It returns which
@@ -162,7 +162,7 @@ func TestPullsAreRedirectedToTheHome(t *testing.T) { nettest.Run(t, testPullsAre
 
 func testPullsAreRedirectedToTheHome(t *testing.T) {
 	needtest.Slow(t, "moves much, and loses a node")
-	c := Start(t, 3, func(cfg *node.Config) { cfg.Registry.URL = "http://" + cfg.Registry.Listen })
+	c := Start(t, 3, func(cfg *settings.Config) { cfg.Registry.URL = "http://" + cfg.Registry.Listen })
 	homes := map[string]bool{}
 	var digest, home string
 	content := Bytes(0, 2<<20)

@@ -20,9 +20,9 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/standbys"
 	"github.com/atollregistry/atoll/gateway/api/timeline"
 	"github.com/atollregistry/atoll/gateway/registrytest"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // pushLayer pushes app:TAG with one layer that has two data shards on three nodes.
@@ -91,7 +91,7 @@ func wantWords(t *testing.T, text string, words ...string) {
 func TestRefillFromACache(t *testing.T) { nettest.Run(t, testRefillFromACache) }
 
 func testRefillFromACache(t *testing.T) {
-	c := Start(t, 3, func(cfg *node.Config) { cfg.CacheBytes = 16 << 20 })
+	c := Start(t, 3, func(cfg *settings.Config) { cfg.CacheBytes = 16 << 20 })
 	layer, holder := c.pushLayer("v1", 1), c.follower()
 	holder.mustPull(Digest(layer), layer)
 	holder.mustPull(Digest(layer), layer)
@@ -184,7 +184,7 @@ func testLossIsToldInImages(t *testing.T) {
 func TestRemovalWaitsForTheRepair(t *testing.T) { nettest.Run(t, testRemovalWaitsForTheRepair) }
 
 func testRemovalWaitsForTheRepair(t *testing.T) {
-	c := Start(t, 3, func(cfg *node.Config) { cfg.DownAfter = time.Hour })
+	c := Start(t, 3, func(cfg *settings.Config) { cfg.DownAfter = time.Hour })
 	n1, n3 := c.Members[0], c.Members[2]
 	layer := c.pushLayer("v1", 1)
 	c.pushLayer("v2", 2)
@@ -198,7 +198,7 @@ func testRemovalWaitsForTheRepair(t *testing.T) {
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	removal, err := node.Remove(ctx, n1.Config.Home(), "n3", false)
+	removal, err := operator.Remove(ctx, n1.Config.Home(), "n3", false)
 	if err != nil || removal.Removed || len(removal.Lost) != 1 || !slices.Equal(removal.Lost[0].Images, []string{"app:v1"}) {
 		t.Fatalf("the removal is %+v (%v)", removal, err)
 	}
@@ -207,7 +207,7 @@ func testRemovalWaitsForTheRepair(t *testing.T) {
 		t.Errorf("while n3 is not down yet, the refill is %+v, with %s", task, faults)
 	}
 
-	removal, err = node.Remove(ctx, n1.Config.Home(), "n3", true)
+	removal, err = operator.Remove(ctx, n1.Config.Home(), "n3", true)
 	if err != nil || !removal.Removed {
 		t.Fatalf("the removal by force is %+v (%v)", removal, err)
 	}
@@ -230,7 +230,7 @@ func TestRefillFromTheCacheOfAnOldFolder(t *testing.T) {
 
 func testRefillFromTheCacheOfAnOldFolder(t *testing.T) {
 	c, old := Start(t, 3), t.TempDir()
-	other := Start(t, 1, func(cfg *node.Config) { cfg.CacheBytes = 16 << 20 })
+	other := Start(t, 1, func(cfg *settings.Config) { cfg.CacheBytes = 16 << 20 })
 	layer, holder := c.pushLayer("v1", 1), other.Members[0]
 	other.pushLayer("v1", 1)
 	holder.mustPull(Digest(layer), layer)
@@ -265,7 +265,7 @@ func testRemovedNodeReturnsWithItsShards(t *testing.T) {
 	former := n3.running().ID()
 	loseShards(t, n1.extentsOf(t, Digest(layer)), n1)
 	n3.Stop()
-	_, err := node.Remove(t.Context(), n1.Config.Home(), "n3", true)
+	_, err := operator.Remove(t.Context(), n1.Config.Home(), "n3", true)
 	c.must(err)
 	n1.awaitStatus("lack a layer: app:v1")
 	n3.Start()

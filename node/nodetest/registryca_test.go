@@ -9,14 +9,14 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 func TestClusterIssuesItsCertificate(t *testing.T) {
 	needtest.Slow(t, "restarts three nodes")
-	c := Start(t, 3, func(cfg *node.Config) {
+	c := Start(t, 3, func(cfg *settings.Config) {
 		cfg.Registry.PlainHTTP = false
 		cfg.Registry.TLS.Issue = []string{"registry.example"}
 		cfg.Registry.URL = "https://" + cfg.Name + ".rack.example"

@@ -20,6 +20,8 @@ import (
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/internal/rescue"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/settings"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -255,7 +257,7 @@ func testRescueAfterALostRotation(t *testing.T) {
 	n1, n2 := c.Members[0], c.Members[1]
 	var fresh string
 	c.rollBack(n1, []*Member{n2}, func() {
-		_, err := node.RotateAuthority(t.Context(), n1.Config.Home())
+		_, err := operator.RotateAuthority(t.Context(), n1.Config.Home())
 		c.must(err)
 		n1.rotated("settled")
 		fresh = n1.pushSeeded("app", "fresh", 1, 100)
@@ -271,7 +273,7 @@ func testRescueAfterALostRotation(t *testing.T) {
 	n1.Start()
 	n1.WaitReady()
 	c.WaitWhole()
-	_, err = node.RotateAuthority(t.Context(), n2.Config.Home())
+	_, err = operator.RotateAuthority(t.Context(), n2.Config.Home())
 	c.must(err)
 	n1.rotated("settled")
 	c.Check()
@@ -281,7 +283,7 @@ func testRescueAfterALostRotation(t *testing.T) {
 func TestRescueWithTooFewShards(t *testing.T) { nettest.Run(t, testRescueWithTooFewShards) }
 
 func testRescueWithTooFewShards(t *testing.T) {
-	c := Start(t, 3, func(cfg *node.Config) { cfg.CacheBytes = 64 << 20 })
+	c := Start(t, 3, func(cfg *settings.Config) { cfg.CacheBytes = 64 << 20 })
 	n1, n2, n3 := c.Members[0], c.Members[1], c.Members[2]
 	var pulled string
 	c.loseWrites(n1, []*Member{n2, n3}, func() {
@@ -315,7 +317,7 @@ func testRescueWithTooFewShards(t *testing.T) {
 func TestRescueOnAWitness(t *testing.T) { nettest.Run(t, testRescueOnAWitness) }
 
 func testRescueOnAWitness(t *testing.T) {
-	c := Start(t, 3, func(cfg *node.Config) { cfg.Witness = cfg.Name == "n3" })
+	c := Start(t, 3, func(cfg *settings.Config) { cfg.Witness = cfg.Name == "n3" })
 	n1, n2, witness := c.Members[0], c.Members[1], c.Members[2]
 	var kept string
 	var shards [][2]string

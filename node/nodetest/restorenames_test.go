@@ -15,7 +15,9 @@ import (
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/backup"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -29,7 +31,7 @@ func (m *Member) wantAnswer(status int, method, path string) {
 // backUpAndHide makes a backup, and takes one layer out of it. It returns where that has been.
 func (m *Member) backUpAndHide(layer []byte) (dir, file string) {
 	dir = m.cluster.t.TempDir()
-	_, err := node.Backup(context.Background(), m.Config.Home(), dir, true, false)
+	_, err := backup.Backup(context.Background(), m.Config.Home(), dir, true, false)
 	hex := strings.TrimPrefix(Digest(layer), "sha256:")
 	file = filepath.Join(dir, "blobs", "sha256", hex[:2], hex)
 	m.cluster.must(err, os.Remove(file))
@@ -51,9 +53,9 @@ func testRestoreGivesNothingAway(t *testing.T) {
 	from.pushSeeded("former", "v2", 7, size)
 	leak := from.pushSeeded("leak", "v1", 1, size)
 	old := from.running().Metadata()
-	_, err = node.CreateAccount(ctx, from.Config.Home(), node.NewAccount{Name: "leaked", Kind: node.KindRobot})
+	_, err = operator.CreateAccount(ctx, from.Config.Home(), access.NewAccount{Name: "leaked", Kind: access.KindRobot})
 	from.cluster.must(err)
-	_, err = node.CreateAccount(ctx, from.Config.Home(), node.NewAccount{Name: "ci", Kind: node.KindRobot})
+	_, err = operator.CreateAccount(ctx, from.Config.Home(), access.NewAccount{Name: "ci", Kind: access.KindRobot})
 	past := from.pushSeeded("app", "past", 5, size)
 	from.cluster.must(err, old.DeleteManifest(ctx, "app", past, nil), old.PutRuling(ctx, &proto.Ruling{Id: "lifted", Repositories: "**", Digest: Digest(nil), Ban: true, Reason: "a mistake"}))
 	from.cluster.must(old.DeleteManifest(ctx, "leak", leak, nil), old.DeleteRepository(ctx, "former"),
@@ -63,7 +65,7 @@ func testRestoreGivesNothingAway(t *testing.T) {
 	c := Start(t, 1)
 	to := c.Members[0]
 	store := to.running().Metadata()
-	if summary, err := node.Restore(ctx, to.Config.Home(), dir, false); err != nil || summary.FaultCount == 0 {
+	if summary, err := backup.Restore(ctx, to.Config.Home(), dir, false); err != nil || summary.FaultCount == 0 {
 		t.Fatalf("the restore without a layer: %+v, %v", summary, err)
 	}
 	for _, method := range []string{http.MethodGet, http.MethodHead, http.MethodDelete} {
@@ -84,7 +86,7 @@ func testRestoreGivesNothingAway(t *testing.T) {
 	c.must(err, store.DeleteHistory(ctx, "leak"), store.ChangeSettings(ctx, func(s *proto.Settings) { s.StaleAsAnonymous = false }))
 
 	c.must(os.WriteFile(file, Bytes(1, size), 0o600))
-	summary, err := node.Restore(ctx, to.Config.Home(), dir, true)
+	summary, err := backup.Restore(ctx, to.Config.Home(), dir, true)
 	if err != nil || summary.FaultCount > 0 || store.UnfinishedRestore() != nil {
 		t.Fatalf("the resumed restore: %+v, %v", summary, err)
 	}
@@ -134,10 +136,10 @@ func testRestoreLeavesOutWhatWentWithItsProject(t *testing.T) {
 	c := Start(t, 1)
 	to := c.Members[0]
 	store := to.running().Metadata()
-	_, err := node.Restore(ctx, to.Config.Home(), dir, false)
+	_, err := backup.Restore(ctx, to.Config.Home(), dir, false)
 	c.must(err, edit(store, nil), os.WriteFile(file, Bytes(1, 100<<10), 0o600))
 	c.must(store.ChangeAwaited(ctx, []*proto.AwaitedName{{Kind: metadata.AwaitedAccount, Name: "pay+ci"}}, nil)) // as if the run had ended before the robot
-	summary, err := node.Restore(ctx, to.Config.Home(), dir, true)
+	summary, err := backup.Restore(ctx, to.Config.Home(), dir, true)
 	c.must(err)
 	if got := fmt.Sprint(summary.LeftOut); got != "[project pay, which was removed account pay+ci, whose project was removed]" {
 		t.Errorf("the restore has left out %s", got)
@@ -160,7 +162,7 @@ func TestWantedImageOvertakesTheRestore(t *testing.T) {
 	c.must(syscall.Mkfifo(file, 0o600))
 	ended := make(chan error, 1)
 	go func() {
-		_, err := node.Restore(t.Context(), to.Config.Home(), dir, false)
+		_, err := backup.Restore(t.Context(), to.Config.Home(), dir, false)
 		ended <- err
 	}()
 	c.Eventually(FormTimeout, "the last image is there before the first", func() error {
@@ -187,7 +189,7 @@ func TestRestoreKeepsAnImmutableNameThroughADeletion(t *testing.T) {
 		dir, _ := from.backUpAndHide(Bytes(1, 100<<10))
 
 		to := Start(t, 1).Members[0]
-		if summary, err := node.Restore(ctx, to.Config.Home(), dir, false); err != nil || summary.FaultCount == 0 {
+		if summary, err := backup.Restore(ctx, to.Config.Home(), dir, false); err != nil || summary.FaultCount == 0 {
 			t.Fatalf("the restore without a layer: %+v, %v", summary, err)
 		}
 		to.pushSeeded("app", "build-7", 2, 100)

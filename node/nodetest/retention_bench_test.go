@@ -10,8 +10,8 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/alloctest"
+	"github.com/atollregistry/atoll/node/settings"
 	"github.com/atollregistry/atoll/node/space"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -21,7 +21,7 @@ import (
 //
 //	go test -run '^$' -bench Retention -benchtime 5x ./node/nodetest
 func BenchmarkRetention(b *testing.B) {
-	c := Start(b, 1, func(cfg *node.Config) { cfg.Collect.Interval, cfg.Retention.Notice = time.Hour, 0 })
+	c := Start(b, 1, func(cfg *settings.Config) { cfg.Collect.Interval, cfg.Retention.Notice = time.Hour, 0 })
 	m, tags := c.Members[0], 100_000
 	store := m.running().Metadata()
 	var pushes errgroup.Group

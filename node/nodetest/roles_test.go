@@ -12,8 +12,9 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/web"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // Who there is, by what the policy gives them.
@@ -66,7 +67,7 @@ type roleTest struct {
 	covered map[string]bool // routes with a request
 }
 
-func startRoles(t *testing.T, configure ...func(*node.Config)) *roleTest {
+func startRoles(t *testing.T, configure ...func(*settings.Config)) *roleTest {
 	t.Helper()
 	c := Start(t, 1, configure...)
 	x := &roleTest{t: t, node: c.Members[0], covered: map[string]bool{}, client: &http.Client{
@@ -203,7 +204,7 @@ func (x *roleTest) apiRoutes() (routes []string) {
 // TestRoles asks for everything that a node has, as everybody, by all ways to log in: nobody gets more than their role gives them.
 func TestRoles(t *testing.T) {
 	t.Parallel()
-	x := startRoles(t, func(cfg *node.Config) { cfg.Auth.Enabled = true })
+	x := startRoles(t, func(cfg *settings.Config) { cfg.Auth.Enabled = true })
 	ways := map[string]map[string]http.Header{}
 	for role := range strings.FieldsSeq(everybody) {
 		ways[role] = x.ways(role)
@@ -221,7 +222,7 @@ func TestRoles(t *testing.T) {
 	}
 	each(registryRoles, "", "password", "secret", "session", "token")
 	store := x.node.running().Metadata()
-	registry := gateway.New(gateway.Config{Logger: zerolog.Nop(), Auth: &gateway.AuthConfig{Accounts: store}}, store, nil)
+	registry := gateway.New(gateway.Config{Logger: zerolog.Nop(), Auth: &login.AuthConfig{Accounts: store}}, store, nil)
 	x.checkCovered(registry.(interface{ Routes() []string }).Routes())
 
 	// Tokens are for images alone.

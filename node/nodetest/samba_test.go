@@ -16,7 +16,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/atollregistry/atoll/gateway/slapdtest"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -80,7 +79,7 @@ func TestSamba(t *testing.T) {
 	samba := slapdtest.StartSamba(t, sambaEntries())
 	manual := activeDirectoryOfTheManual(t, samba)
 	start := func(t *testing.T, change func(*settings.LDAPConfig)) *Cluster {
-		return loggedIn(t, 1, func(cfg *node.Config) { cfg.Auth.LDAP = manual; change(&cfg.Auth.LDAP) })
+		return loggedIn(t, 1, func(cfg *settings.Config) { cfg.Auth.LDAP = manual; change(&cfg.Auth.LDAP) })
 	}
 	ann, bob := basicAuth("ann", "Password of Ann!"), basicAuth("BOB", "Password of Bob!")
 

@@ -19,8 +19,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/backup"
+	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -124,7 +124,7 @@ func (n *nights) has(want bool, files ...string) {
 func TestSchedule(t *testing.T) {
 	needtest.Slow(t, "makes some thirty backups")
 	t.Parallel()
-	quick := func(cfg *node.Config) { cfg.ShutdownTimeout = 5 * time.Second }
+	quick := func(cfg *settings.Config) { cfg.ShutdownTimeout = 5 * time.Second }
 	c := Start(t, 1, quick)
 	m := c.Members[0]
 	run := func(name string, test func(n *nights)) { t.Run(name, func(t *testing.T) { test(newNights(t, c)) }) }
@@ -207,11 +207,11 @@ func TestSchedule(t *testing.T) {
 		n.blob(10)
 		refused := make(chan error, 1)
 		n.meanwhile.Store(new(func() {
-			_, err := node.Backup(n.Context(), m.Config.Home(), n.cfg.To, true, false)
+			_, err := backup.Backup(n.Context(), m.Config.Home(), n.cfg.To, true, false)
 			refused <- err
 			// As where locks don't reach other machines.
 			_ = os.Remove(filepath.Join(n.cfg.To, ".lock"))
-			_, _ = node.Backup(n.Context(), m.Config.Home(), n.cfg.To, false, false)
+			_, _ = backup.Backup(n.Context(), m.Config.Home(), n.cfg.To, false, false)
 		}))
 		n.pass("locks don't work", "manual")
 		if err := <-refused; !strings.Contains(fmt.Sprint(err), "another backup") {
@@ -234,7 +234,7 @@ func TestSchedule(t *testing.T) {
 		n.pass("", "manual good")
 		n.has(true, file)
 
-		_, err := node.Backup(n.Context(), m.Config.Home(), n.cfg.To, false, false)
+		_, err := backup.Backup(n.Context(), m.Config.Home(), n.cfg.To, false, false)
 		n.must(err)
 		if all, err := backup.List(n.cfg.To); err != nil || !all[2].Current {
 			n.Errorf("a backup without blobs has taken the good one's place: %+v, %v", all, err)
@@ -299,7 +299,7 @@ func TestSchedule(t *testing.T) {
 		other := newNights(n.T, fresh)
 		other.cfg.To = n.cfg.To
 		other.pass("another cluster's backup", "manual good good")
-		summary, err := node.Restore(n.Context(), fresh.Members[0].Config.Home(), n.cfg.To, false)
+		summary, err := backup.Restore(n.Context(), fresh.Members[0].Config.Home(), n.cfg.To, false)
 		if err != nil || summary.FaultCount > 0 {
 			n.Fatal(summary, err)
 		}

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
 )
 
 // scrubAll has all members read all their shards, and returns how many they found
@@ -16,11 +16,11 @@ import (
 func (c *Cluster) scrubAll() (found uint64) {
 	c.t.Helper()
 	via := c.Members[0].Config.Home()
-	if _, err := node.StartScrub(context.Background(), via); err != nil {
+	if _, err := operator.StartScrub(context.Background(), via); err != nil {
 		c.t.Fatal(err)
 	}
 	c.Eventually(settleTimeout, "all nodes have scrubbed", func() error {
-		scrubs, err := node.FetchScrub(context.Background(), via)
+		scrubs, err := operator.FetchScrub(context.Background(), via)
 		if err != nil {
 			return err
 		}

@@ -30,7 +30,9 @@ import (
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
+	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -201,7 +203,7 @@ func crashAtEachStep(t *testing.T, after bool) {
 	if len(first.inTheClear(t, first.Config.Home())) == 0 {
 		t.Error("the search finds none of the old copies")
 	}
-	_, err = node.RotateKeys(t.Context(), first.Config.Home())
+	_, err = operator.RotateKeys(t.Context(), first.Config.Home())
 	mustSucceed(t, err)
 
 	newID, newKey := seal.NewKeyLine()
@@ -236,7 +238,7 @@ func TestLostSealKey(t *testing.T) {
 
 func loseSealKey(t *testing.T, fromFiles bool) {
 	lostID, lostKey := seal.NewKeyLine()
-	configure := func(cfg *node.Config) {
+	configure := func(cfg *settings.Config) {
 		issuing("registry.example")(cfg)
 		cfg.Auth.Enabled = true
 		cfg.SealKeyFile = filepath.Join(t.TempDir(), "seal.key")
@@ -303,7 +305,7 @@ func loseSealKey(t *testing.T, fromFiles bool) {
 func TestNoNodeJoinsWithoutTheSealKey(t *testing.T) {
 	nettest.Run(t, func(t *testing.T) {
 		id, key := seal.NewKeyLine()
-		c, spares := StartWithSpares(t, 1, 1, func(cfg *node.Config) { cfg.Bootstrap = cfg.Name == "n1" })
+		c, spares := StartWithSpares(t, 1, 1, func(cfg *settings.Config) { cfg.Bootstrap = cfg.Name == "n1" })
 		c.restartWith(key)
 		c.Members[0].awaitSealing("Settled:true")
 		refusesToStart(t, spares[0], "node n2 lacks the key "+id)

@@ -17,11 +17,11 @@ import (
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/seal"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/operator/socket"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 func TestKeyInMemoryBringsAllNodesBack(t *testing.T) {
@@ -31,7 +31,7 @@ func TestKeyInMemoryBringsAllNodesBack(t *testing.T) {
 
 func saveKeyFromMemory(t *testing.T, fromFiles bool) {
 	id, key := seal.NewKeyLine()
-	configure := func(cfg *node.Config) {
+	configure := func(cfg *settings.Config) {
 		cfg.SealKeyFile = filepath.Join(t.TempDir(), "seal.key")
 		mustSucceed(t, os.WriteFile(cfg.SealKeyFile, []byte(key), 0o600))
 	}
@@ -129,7 +129,7 @@ func TestFirstJoinWithAWrongSealKeyCanBeRepeated(t *testing.T) {
 	nettest.Run(t, func(t *testing.T) {
 		id, key := seal.NewKeyLine()
 		_, wrongKey := seal.NewKeyLine()
-		c, spares := StartWithSpares(t, 1, 1, func(cfg *node.Config) {
+		c, spares := StartWithSpares(t, 1, 1, func(cfg *settings.Config) {
 			cfg.Cluster.CA, cfg.Cluster.Cert, cfg.Cluster.Key = "", "", ""
 			cfg.Bootstrap = cfg.Name == "n1"
 		})

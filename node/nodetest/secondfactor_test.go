@@ -11,7 +11,8 @@ import (
 	"github.com/atollregistry/atoll/gateway/slapdtest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 func TestPasswordsDoNotOperate(t *testing.T) {
@@ -29,9 +30,9 @@ func TestPasswordsDoNotOperate(t *testing.T) {
 	must(err)
 	htpasswd := filepath.Join(t.TempDir(), "htpasswd")
 	must(os.WriteFile(htpasswd, append([]byte("fay:"), hash...), 0o600))
-	c := loggedIn(t, 1, withDirectory(slapdtest.Start(t)), func(cfg *node.Config) {
+	c := loggedIn(t, 1, withDirectory(slapdtest.Start(t)), func(cfg *settings.Config) {
 		cfg.Auth.Htpasswd = htpasswd
-		cfg.Auth.Issuers = []node.IssuerConfig{{Issuer: issuer.URL, ClientID: issuertest.ClientID, ClientSecretFile: clientSecret, Prefix: "sso:"}}
+		cfg.Auth.Issuers = []settings.IssuerConfig{{Issuer: issuer.URL, ClientID: issuertest.ClientID, ClientSecretFile: clientSecret, Prefix: "sso:"}}
 	})
 	m := c.Members[0]
 	rules, err := policy.Parse([]byte(`rules: [{repositories: ["**"], subjects: [authenticated, "robot:ops*"], rights: [admin]}]`))
@@ -99,6 +100,6 @@ func TestPasswordsDoNotOperate(t *testing.T) {
 	for _, login := range []string{sso, m.session(sso), ops} {
 		want(http.StatusOK, "", login, "GET /api/v1/keys", "")
 	}
-	_, err = node.RotateKeys(t.Context(), m.Config.Home())
+	_, err = operator.RotateKeys(t.Context(), m.Config.Home())
 	must(err)
 }

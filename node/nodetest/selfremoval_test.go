@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
 )
 
 // One voter of four is dead, so the others have a quorum without the removed one only once that has lost its vote.
@@ -16,7 +16,7 @@ func TestMachineThatRemovedItselfMayBeSwitchedOff(t *testing.T) {
 			c := Start(t, 4)
 			c.Eventually(settleTimeout, "all nodes vote", func() error {
 				status, err := c.Members[0].Status()
-				if err == nil && slices.ContainsFunc(status.Nodes, func(n node.NodeStatus) bool { return !n.Voter }) {
+				if err == nil && slices.ContainsFunc(status.Nodes, func(n operator.NodeStatus) bool { return !n.Voter }) {
 					err = errors.New("one does not")
 				}
 				return err
@@ -28,7 +28,7 @@ func TestMachineThatRemovedItselfMayBeSwitchedOff(t *testing.T) {
 				removed = leader
 			}
 			others[1].Crash()
-			removal, err := node.Remove(t.Context(), removed.Config.Home(), removed.Config.Name, false)
+			removal, err := operator.Remove(t.Context(), removed.Config.Home(), removed.Config.Name, false)
 			if err != nil || !removal.Removed {
 				t.Fatalf("the removal is %+v: %v", removal, err)
 			}

@@ -15,13 +15,15 @@ import (
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/gateway/issuertest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 func TestSessionsEndByIdleTimeAndLife(t *testing.T) {
 	nettest.Run(t, func(t *testing.T) {
 		const idle, life = 20 * time.Second, time.Minute
-		c := loggedIn(t, 3, func(cfg *node.Config) { cfg.Auth.SessionIdle, cfg.Auth.SessionLife = idle, life })
+		c := loggedIn(t, 3, func(cfg *settings.Config) { cfg.Auth.SessionIdle, cfg.Auth.SessionLife = idle, life })
 		begin := func() []string { return []string{c.Members[0].session(basicAuth("root", "password of root"))} }
 		began := time.Now()
 		lasts := map[time.Duration]http.Header{life: {"Authorization": begin()}, idle: {"Authorization": begin(), "X-Atoll-Unattended": {"1"}}}
@@ -52,15 +54,15 @@ func TestSessionsEndByIdleTimeAndLife(t *testing.T) {
 
 func TestPasswordRules(t *testing.T) {
 	nettest.Run(t, func(t *testing.T) {
-		m := loggedIn(t, 1, func(cfg *node.Config) { cfg.Auth.MinPasswordLength = 30 }).Members[0]
+		m := loggedIn(t, 1, func(cfg *settings.Config) { cfg.Auth.MinPasswordLength = 30 }).Members[0]
 		ctx, home, root := t.Context(), m.Config.Home(), basicAuth("root", "password of root")
-		_, err := node.CreateAccount(ctx, home, node.NewAccount{Name: "ann", Kind: node.KindUser, Password: "zwölf Boxkämpfer jagen Vögel"})
+		_, err := operator.CreateAccount(ctx, home, access.NewAccount{Name: "ann", Kind: access.KindUser, Password: "zwölf Boxkämpfer jagen Vögel"})
 		wantError(t, err, "28 characters, and this registry requires 30")
-		made, err := node.CreateAccount(ctx, home, node.NewAccount{Name: "ann", Kind: node.KindUser})
+		made, err := operator.CreateAccount(ctx, home, access.NewAccount{Name: "ann", Kind: access.KindUser})
 		if err != nil || len(made.Secret) != 30 {
 			t.Fatalf("a password is generated as %v: %v", made, err)
 		}
-		robot, err := node.CreateAccount(ctx, home, node.NewAccount{Name: "ci", Kind: node.KindRobot})
+		robot, err := operator.CreateAccount(ctx, home, access.NewAccount{Name: "ci", Kind: access.KindRobot})
 		mustSucceed(t, err)
 		secret := m.fetch(http.MethodPost, "/api/v1/me/secrets", `{"description": "mine", "days": 1}`, root, "secret")
 		logins := []string{root, m.session(root), m.pushToken(root), basicAuth("root", secret)}
@@ -91,9 +93,9 @@ func TestBannerLogoutAndIdleTimeInABrowser(t *testing.T) {
 	secret := filepath.Join(t.TempDir(), "secret")
 	mustSucceed(t, os.WriteFile(secret, []byte(issuertest.ClientSecret), 0o600))
 	const banner = "For <b>authorised</b> use only.\nAll use is recorded."
-	c := loggedIn(t, 1, func(cfg *node.Config) {
+	c := loggedIn(t, 1, func(cfg *settings.Config) {
 		cfg.Auth.Banner, cfg.Auth.SessionIdle, cfg.Auth.LogoutAtIssuer = banner, 20*time.Second, true
-		cfg.Auth.Issuers = []node.IssuerConfig{{Issuer: issuer.URL, ClientID: issuertest.ClientID, ClientSecretFile: secret, Prefix: "sso:"}}
+		cfg.Auth.Issuers = []settings.IssuerConfig{{Issuer: issuer.URL, ClientID: issuertest.ClientID, ClientSecretFile: secret, Prefix: "sso:"}}
 	})
 	base := fmt.Sprintf("http://127.0.0.1:%d", startRelay(t, func() []string { return []string{c.Members[0].Config.Registry.Listen} }))
 	issuer.Lock()

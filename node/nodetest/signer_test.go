@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/signtest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 func TestWhoSeesSigners(t *testing.T) {
 	t.Parallel()
 	audit := filepath.Join(t.TempDir(), "audit")
-	c := Start(t, 1, func(cfg *node.Config) { cfg.Auth.Enabled, cfg.Audit.File = true, audit })
+	c := Start(t, 1, func(cfg *settings.Config) { cfg.Auth.Enabled, cfg.Audit.File = true, audit })
 	m := c.Members[0]
 	for _, name := range []string{"lea", "root"} {
 		c.addUser(name, "password of "+name)
@@ -56,7 +56,7 @@ func TestWhoSeesSigners(t *testing.T) {
 
 // BenchmarkSignedTags lists a page of 100 tags, each with a signature and an attestation. The first request verifies them all.
 func BenchmarkSignedTags(b *testing.B) {
-	c := Start(b, 1, func(cfg *node.Config) { cfg.Auth.EverybodyOperates = true })
+	c := Start(b, 1, func(cfg *settings.Config) { cfg.Auth.EverybodyOperates = true })
 	m, key := c.Members[0], signtest.NewKey()
 	signer := strings.NewReader(fmt.Sprintf(`{"name": "release", "key": %q}`, key.PEM))
 	if response, body, err := m.Do("POST", "/api/v1/signers", signer, http.Header{"Content-Type": {"application/json"}}); err != nil || response.StatusCode != 200 {

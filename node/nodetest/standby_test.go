@@ -14,8 +14,10 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/standbys"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/remote"
+	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -33,7 +35,7 @@ func requireLogins(c *Cluster) {
 func addRestrictedImages(t *testing.T, c *Cluster) (logins []*url.Userinfo) {
 	m, store, ctx := c.Members[0], c.Members[0].running().Metadata(), t.Context()
 	for _, name := range []string{"member", "outsider", "removed"} {
-		created, err := node.CreateAccount(ctx, m.Config.Home(), node.NewAccount{Name: name, Kind: node.KindRobot})
+		created, err := operator.CreateAccount(ctx, m.Config.Home(), access.NewAccount{Name: name, Kind: access.KindRobot})
 		mustSucceed(t, err)
 		logins = append(logins, url.UserPassword(name, string(created.Secret)))
 	}
@@ -67,7 +69,7 @@ func TestEveryBucketIsFollowed(t *testing.T) {
 	needtest.Slow(t, "copies a thousand tags")
 	t.Parallel()
 	ctx, main := t.Context(), StartWithTokens(t, 1, func(*Member) {})
-	second := Start(t, 3, func(cfg *node.Config) { cfg.Auth.Enabled = true })
+	second := Start(t, 3, func(cfg *settings.Config) { cfg.Auth.Enabled = true })
 	fillImages(t, main)
 	logins := addRestrictedImages(t, main)
 	fillTheRest(t, main)

@@ -9,12 +9,11 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
 // waitStatus returns the member's first status that is as wanted.
-func (m *Member) waitStatus(what string, wanted func(*node.Status) bool) (status *node.Status) {
+func (m *Member) waitStatus(what string, wanted func(*operator.Status) bool) (status *operator.Status) {
 	m.cluster.t.Helper()
 	m.cluster.Eventually(FormTimeout, what, func() (err error) {
 		if status, err = m.Status(); err == nil && !wanted(status) {
@@ -26,9 +25,9 @@ func (m *Member) waitStatus(what string, wanted func(*node.Status) bool) (status
 }
 
 // waitSurvives is waitStatus for what the cluster survives.
-func (m *Member) waitSurvives(text string) *node.Status {
+func (m *Member) waitSurvives(text string) *operator.Status {
 	m.cluster.t.Helper()
-	return m.waitStatus("the cluster survives "+text, func(s *node.Status) bool { return s.SurvivesText == text })
+	return m.waitStatus("the cluster survives "+text, func(s *operator.Status) bool { return s.SurvivesText == text })
 }
 
 // wantSamples fails unless the member's metrics have these lines.
@@ -67,17 +66,17 @@ func testStatusOfAnOutage(t *testing.T) {
 	for _, m := range others {
 		m.Crash()
 	}
-	s := n1.waitStatus("the outage shows", func(s *node.Status) bool {
+	s := n1.waitStatus("the outage shows", func(s *operator.Status) bool {
 		return s.Condition == "unavailable" && s.Space.Nodes == 1 && s.Blobs.Lost > 0
 	})
-	if s.Health != node.HealthLosing || s.Blobs.OutOfReach != s.Blobs.Lost || *s.Works != (operator.Works{}) || s.SurvivesText != "nothing more" ||
+	if s.Health != operator.HealthLosing || s.Blobs.OutOfReach != s.Blobs.Lost || *s.Works != (operator.Works{}) || s.SurvivesText != "nothing more" ||
 		s.Space.FreeBytes != s.Nodes[0].FreeBytes || !strings.HasPrefix(s.Remedy, "start n2 and n3 again") {
 		t.Errorf("during the outage: %+v", s)
 	}
 	if response, _, err := n1.Do("GET", "/v2/app/manifests/v1", nil, nil); err != nil || response.StatusCode != http.StatusServiceUnavailable {
 		t.Errorf("a tag during the outage: %v, %v", response, err)
 	}
-	if repair, err := node.FetchRepair(t.Context(), n1.Config.Home()); err != nil || !strings.Contains(repair.Blocked, "without a quorum") {
+	if repair, err := operator.FetchRepair(t.Context(), n1.Config.Home()); err != nil || !strings.Contains(repair.Blocked, "without a quorum") {
 		t.Errorf("repair during the outage: %+v, %v", repair, err)
 	}
 
@@ -103,23 +102,23 @@ func testStatusAndCommandsKnowZones(t *testing.T) {
 		t.Errorf("with redundancy auto: %+v", s)
 	}
 	n3.wantSamples("atoll_survives_zone 0", "atoll_survives_zone_expected 1", `atoll_node_info{name="n5",role="witness",zone=""} 1`)
-	_, err := node.Collect(ctx, witness.Config.Home(), false)
+	_, err := operator.Collect(ctx, witness.Config.Home(), false)
 	wantError(t, err, "a witness collects no garbage")
 
 	n3.protectZones()
 	n3.waitSurvives("any one zone")
-	_, err = node.StartDrain(ctx, home, "n9")
+	_, err = operator.StartDrain(ctx, home, "n9")
 	wantError(t, err, "its nodes are n1, n2, n3, n4, n5")
-	if drain, err := node.CancelDrain(ctx, home, "n1"); err != nil || !strings.Contains(drain.Warning, "is not draining") {
+	if drain, err := operator.CancelDrain(ctx, home, "n1"); err != nil || !strings.Contains(drain.Warning, "is not draining") {
 		t.Errorf("without a drain to cancel: %+v, %v", drain, err)
 	}
-	drain, err := node.StartDrain(ctx, home, "n1")
+	drain, err := operator.StartDrain(ctx, home, "n1")
 	if err != nil || !strings.Contains(drain.Warning, "the loss of zone b would stop pushes") {
 		t.Errorf("the drain of one node of a room: %+v, %v", drain, err)
 	}
-	_, err = node.StartDrain(ctx, home, "n2")
+	_, err = operator.StartDrain(ctx, home, "n2")
 	wantError(t, err, "the setting redundancy is zone")
-	if drain, err := node.CancelDrain(ctx, home, "n1"); err != nil || drain.Warning != "" {
+	if drain, err := operator.CancelDrain(ctx, home, "n1"); err != nil || drain.Warning != "" {
 		t.Fatalf("the cancelled drain: %+v, %v", drain, err)
 	}
 
@@ -139,14 +138,14 @@ func testStatusAndCommandsKnowZones(t *testing.T) {
 
 	n2.Crash()
 	c.Eventually(settleTimeout, "a drain warns that a zone is away", func() error {
-		_, cancelErr := node.CancelDrain(ctx, home, witness.Config.Name)
-		drain, err := node.StartDrain(ctx, home, witness.Config.Name)
+		_, cancelErr := operator.CancelDrain(ctx, home, witness.Config.Name)
+		drain, err := operator.StartDrain(ctx, home, witness.Config.Name)
 		if cancelErr != nil || err != nil || !strings.Contains(drain.Warning, "no node answers in zone a") {
 			return fmt.Errorf("drain is %+v, %v, %v", drain, cancelErr, err)
 		}
 		return nil
 	})
-	_, err = node.StartDrain(ctx, home, "n4")
+	_, err = operator.StartDrain(ctx, home, "n4")
 	wantError(t, err, "first bring back what does not answer: n1 and n2")
 }
 
@@ -161,17 +160,17 @@ func testStatusNamesBrokenLinks(t *testing.T) {
 	// The room that leads is near, so that no cut causes an election.
 	near, far := c.Members[:2], c.Members[2:4]
 	leads := func(n operator.NodeStatus) bool { return n.Leader }
-	s := witness.waitStatus("a room leads", func(s *node.Status) bool { return slices.ContainsFunc(s.Nodes[:4], leads) })
+	s := witness.waitStatus("a room leads", func(s *operator.Status) bool { return slices.ContainsFunc(s.Nodes[:4], leads) })
 	if slices.ContainsFunc(s.Nodes[2:4], leads) {
 		near, far = far, near
 	}
 	names := func(room []*Member) string { return room[0].Config.Name + " and " + room[1].Config.Name }
-	says := func(s *node.Status, text string) bool { return strings.Contains(fmt.Sprint(s.Problems), text) }
+	says := func(s *operator.Status, text string) bool { return strings.Contains(fmt.Sprint(s.Problems), text) }
 
 	for _, m := range far {
 		c.Cut(witness, m)
 	}
-	near[0].waitStatus("the link to the witness shows", func(s *node.Status) bool {
+	near[0].waitStatus("the link to the witness shows", func(s *operator.Status) bool {
 		return says(s, "separates "+names(far)+" from n5") && s.SurvivesText == "any one node, but not zone "+near[0].Config.Zone
 	})
 
@@ -180,16 +179,18 @@ func testStatusNamesBrokenLinks(t *testing.T) {
 		c.Cut(near[0], m)
 		c.Cut(near[1], m)
 	}
-	witness.waitStatus("the split shows at the witness", func(s *node.Status) bool {
-		return s.Health == node.HealthDegraded && says(s, "stays unready") && s.SurvivesText == "nothing more" &&
+	witness.waitStatus("the split shows at the witness", func(s *operator.Status) bool {
+		return s.Health == operator.HealthDegraded && says(s, "stays unready") && s.SurvivesText == "nothing more" &&
 			s.Remedy == "mend the link that separates n1 and n2 from n3 and n4"
 	})
-	far[0].waitStatus("the split shows in the room", func(s *node.Status) bool {
+	far[0].waitStatus("the split shows in the room", func(s *operator.Status) bool {
 		return strings.HasPrefix(s.Remedy, "mend the link from this node to "+names(near)) && !says(s, "start ")
 	})
 
 	for _, m := range far {
 		c.Rejoin(m)
 	}
-	witness.waitStatus("all is well again", func(s *node.Status) bool { return s.Health == node.HealthOK && s.SurvivesText == "any one zone" })
+	witness.waitStatus("all is well again", func(s *operator.Status) bool {
+		return s.Health == operator.HealthOK && s.SurvivesText == "any one zone"
+	})
 }

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // A node that stops hands leadership over, finishes what is under way, and serves who still comes, whom it tells to go:
@@ -21,7 +21,7 @@ func TestStopServesWhoStillComes(t *testing.T) { nettest.Run(t, testStopServesWh
 
 func testStopServesWhoStillComes(t *testing.T) {
 	const timeout = 40 * time.Second
-	c := Start(t, 3, func(cfg *node.Config) { cfg.ShutdownTimeout = timeout })
+	c := Start(t, 3, func(cfg *settings.Config) { cfg.ShutdownTimeout = timeout })
 	m := c.Leader()
 	client := &http.Transport{DialContext: clientNetwork(t).Dial}
 	defer client.CloseIdleConnections()

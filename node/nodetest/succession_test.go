@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/backup"
+	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
 )
 
@@ -22,11 +22,11 @@ func TestSuccessor(t *testing.T) {
 	home := successor.c.Members[0].Config.Home()
 	for _, n := range []*nights{old, successor} {
 		for name, description := range map[string]string{"admin": access.MadeByInit, "changed": access.MadeByInit, "alice": ""} {
-			_, err := node.CreateAccount(t.Context(), n.c.Members[0].Config.Home(), node.NewAccount{Name: name, Kind: node.KindUser, Description: description})
+			_, err := operator.CreateAccount(t.Context(), n.c.Members[0].Config.Home(), access.NewAccount{Name: name, Kind: access.KindUser, Description: description})
 			n.must(err)
 		}
 	}
-	_, err := node.ChangeAccount(t.Context(), home, "changed", node.AccountChange{Kind: node.KindUser, Password: new(access.Secret)})
+	_, err := operator.ChangeAccount(t.Context(), home, "changed", access.AccountChange{Kind: access.KindUser, Password: new(access.Secret)})
 	old.must(err)
 	blob, _ := old.blob(1000)
 	old.pass("", "good")

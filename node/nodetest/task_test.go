@@ -8,8 +8,9 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/settings"
+	"github.com/atollregistry/atoll/node/verify"
 )
 
 // ask puts a question to the API of a member, and returns the status and the error's code, if any.
@@ -33,7 +34,7 @@ func (m *Member) ask(method, path string, into any) (status int, code string) {
 func TestTasks(t *testing.T) { nettest.Run(t, testTasks) }
 
 func testTasks(t *testing.T) {
-	c := Start(t, 3, func(cfg *node.Config) { cfg.Auth.EverybodyOperates = true })
+	c := Start(t, 3, func(cfg *settings.Config) { cfg.Auth.EverybodyOperates = true })
 	if _, err := c.PushBlob("app", Bytes(1, 4<<20), c.Members...); err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +141,7 @@ func testStopCheckOfAnotherNode(t *testing.T) {
 func TestEverybodyOperates(t *testing.T) { nettest.Run(t, testEverybodyOperates) }
 
 func testEverybodyOperates(t *testing.T) {
-	c := Start(t, 1, func(cfg *node.Config) { cfg.Auth.EverybodyOperates = true })
+	c := Start(t, 1, func(cfg *settings.Config) { cfg.Auth.EverybodyOperates = true })
 	m := c.Members[0]
 	for _, test := range []struct {
 		method, path string
@@ -180,7 +181,7 @@ func (c *Cluster) verifyByTask() (bad []string) {
 		}
 		return nil
 	})
-	var faults struct{ Items []node.VerifyFault }
+	var faults struct{ Items []verify.VerifyFault }
 	c.Members[1].ask(http.MethodGet, "/tasks/"+task.ID+"/faults", &faults)
 	for _, fault := range faults.Items {
 		bad = append(bad, fault.Digest)

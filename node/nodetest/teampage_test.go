@@ -7,7 +7,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // setPolicy puts another policy in force.
@@ -28,7 +28,7 @@ func TestPageOfRobots(t *testing.T) {
 	needtest.Slow(t, "takes a browser")
 	t.Parallel()
 	browser := startBrowser(t)
-	c := Start(t, 1, func(cfg *node.Config) { cfg.Auth.Enabled = true })
+	c := Start(t, 1, func(cfg *settings.Config) { cfg.Auth.Enabled = true })
 	c.addUser("lea", "password of lea")
 	c.setPolicy(`rules: [{repositories: ["team/**"], subjects: ["user:lea"], rights: [admin]}]`)
 

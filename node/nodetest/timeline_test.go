@@ -15,8 +15,8 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/timeline"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator/remote"
+	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -70,7 +70,7 @@ func hasReason(text string) func(timeline.TimelineEntry) bool {
 }
 
 // startWithTimeline starts a cluster, and returns its members, the leader first, once the timeline knows them all.
-func startWithTimeline(t *testing.T, n int, configure ...func(*node.Config)) (*Cluster, []*Member) {
+func startWithTimeline(t *testing.T, n int, configure ...func(*settings.Config)) (*Cluster, []*Member) {
 	c := Start(t, n, configure...)
 	c.WaitWhole()
 	leader := c.Leader()
@@ -187,7 +187,7 @@ func TestTimelineOfAFailingNode(t *testing.T) {
 }
 
 func testTimelineOfAFailingNode(t *testing.T) {
-	c, members := startWithTimeline(t, 4, func(cfg *node.Config) { cfg.DownAfter = time.Minute })
+	c, members := startWithTimeline(t, 4, func(cfg *settings.Config) { cfg.DownAfter = time.Minute })
 	failing, asked := members[0], members[1]
 	away := failing.Config.Name + " was away"
 	push(t, c, "app", "v1", 1, asked)

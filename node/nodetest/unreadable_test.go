@@ -16,16 +16,16 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/backups"
 	"github.com/atollregistry/atoll/gateway/api/events"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // startWithBackup starts three nodes that are never down on record. The backup of n1 has app:v1, whose layer it returns.
 func startWithBackup(t *testing.T) (c *Cluster, layer []byte) {
 	t.Helper()
 	place := t.TempDir()
-	c = Start(t, 3, func(cfg *node.Config) {
+	c = Start(t, 3, func(cfg *settings.Config) {
 		cfg.DownAfter = 24 * time.Hour
 		if cfg.Name == "n1" {
 			cfg.Backup.To = place
@@ -199,7 +199,7 @@ func testStandstillIsAProblem(t *testing.T) {
 	defer silent.Close()
 	credentials := filepath.Join(t.TempDir(), "credentials")
 	mustSucceed(t, os.WriteFile(credentials, []byte("access_key = key\nsecret_key = a-secret-for-tests\n"), 0o600))
-	c := Start(t, 3, func(cfg *node.Config) {
+	c := Start(t, 3, func(cfg *settings.Config) {
 		if cfg.Name == "n1" {
 			cfg.Backup.To = "s3://backups/atoll"
 			cfg.Backup.S3.Endpoint = "http://" + silent.Addr().String()

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
@@ -89,7 +88,7 @@ func testStopCheckWaitsForLinksOfOthers(t *testing.T) {
 	c.Cut(others[0], others[1])
 	c.Eventually(FormTimeout, "the broken link is known", func() error {
 		status, err := leader.Status()
-		if err == nil && status.Health == node.HealthOK {
+		if err == nil && status.Health == operator.HealthOK {
 			err = errors.New("the status is ok")
 		}
 		return err

@@ -18,8 +18,9 @@ import (
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/registrytest"
 	"github.com/atollregistry/atoll/gateway/upstream"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/operator/remote"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // cachedRegistry is an upstream, and a node that caches it.
@@ -120,7 +121,7 @@ func (r cachedRegistry) begin(repository string, blob v1.Descriptor) (finish fun
 
 func TestUpstreams(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 1, func(cfg *node.Config) { cfg.Capacity = 8 << 20 })
+	c := Start(t, 1, func(cfg *settings.Config) { cfg.Capacity = 8 << 20 })
 	c.setPolicy(`{rules: [], immutable: [{repositories: ["**"], tags: ["v*"]}], quotas: [{repositories: ["quota/**"], bytes: 100}],
 		retention: [{repositories: ["retention/**"], keep: {newest: 1}}]}`)
 	for _, part := range []struct {
@@ -377,7 +378,7 @@ func TestUpstreamWithLogins(t *testing.T) {
 	needtest.Slow(t, "takes several nodes")
 	t.Parallel()
 	audit := filepath.Join(t.TempDir(), "audit")
-	c := Start(t, 1, func(cfg *node.Config) { cfg.Auth.Enabled, cfg.Audit.File = true, audit })
+	c := Start(t, 1, func(cfg *settings.Config) { cfg.Auth.Enabled, cfg.Audit.File = true, audit })
 	m := c.Members[0]
 	c.addUser("lea", "password of lea")
 	c.setPolicy(`rules: [{repositories: ["docker.io/library/**"], subjects: [anonymous], rights: [pull]}, {repositories: ["**"], subjects: ["user:lea"], rights: [admin]}]`)
@@ -420,8 +421,8 @@ func TestUpstreamWithLogins(t *testing.T) {
 	t.Run("backup", func(t *testing.T) {
 		dir, restored := t.TempDir(), cachedRegistry{r.Registry, t, Start(t, 1).Members[0], r.name}
 		before := r.Count("")
-		restored.must(node.Backup(t.Context(), m.Config.Home(), dir, true, false))
-		if summary, err := node.Restore(t.Context(), restored.m.Config.Home(), dir, false); err != nil || summary.FaultCount > 0 || summary.Tags != 3 || len(restored.m.lost()) > 0 {
+		restored.must(backup.Backup(t.Context(), m.Config.Home(), dir, true, false))
+		if summary, err := backup.Restore(t.Context(), restored.m.Config.Home(), dir, false); err != nil || summary.FaultCount > 0 || summary.Tags != 3 || len(restored.m.lost()) > 0 {
 			t.Fatalf("restore: %+v, %v", summary, err)
 		}
 		restored.pull("app", public.Digest.String(), public)

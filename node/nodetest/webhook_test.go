@@ -15,8 +15,9 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/operator/remote"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 const twoTeams = `rules: [{repositories: ["team/**"], subjects: ["user:lea"], rights: [admin]}, {repositories: ["other/**"], subjects: ["user:bob"], rights: [admin]}]`
@@ -24,7 +25,7 @@ const twoTeams = `rules: [{repositories: ["team/**"], subjects: ["user:lea"], ri
 func TestWebhooksOfTeams(t *testing.T) {
 	t.Parallel()
 	audit := filepath.Join(t.TempDir(), "audit")
-	c := Start(t, 1, func(cfg *node.Config) { cfg.Auth.Enabled, cfg.Audit.File = true, audit })
+	c := Start(t, 1, func(cfg *settings.Config) { cfg.Auth.Enabled, cfg.Audit.File = true, audit })
 	m := c.Members[0]
 	c.addUser("lea", "password of lea")
 	c.addUser("bob", "password of bob")
@@ -90,8 +91,8 @@ func TestWebhookAfterRestore(t *testing.T) {
 	must(old.PushImage("app", "old", [][]byte{Bytes(1, 100)}, from))
 	hook := map[string]any{"name": "ci", "url": endpoint.URL, "headers": map[string]string{"Token": "s3cret"}}
 	must(nil, remote.SendAPI(t.Context(), from.Config.Home(), "POST", "/webhooks", hook, &struct{}{}))
-	must(node.Backup(t.Context(), from.Config.Home(), dir, true, false))
-	must(node.Restore(t.Context(), to.Config.Home(), dir, false))
+	must(backup.Backup(t.Context(), from.Config.Home(), dir, true, false))
+	must(backup.Restore(t.Context(), to.Config.Home(), dir, false))
 	must(restored.PushImage("app", "new", [][]byte{Bytes(2, 100)}, to))
 	if status, err := to.Status(); err != nil || !strings.Contains(fmt.Sprint(status.Notes), "webhook ci is paused") {
 		t.Fatalf("status %+v, %v", status, err)
@@ -113,7 +114,7 @@ func TestPageOfWebhooks(t *testing.T) {
 	needtest.Slow(t, "takes a browser")
 	t.Parallel()
 	browser := startBrowser(t)
-	c := Start(t, 1, func(cfg *node.Config) { cfg.Auth.Enabled = true })
+	c := Start(t, 1, func(cfg *settings.Config) { cfg.Auth.Enabled = true })
 	m := c.Members[0]
 	c.addUser("lea", "password of lea")
 	c.setPolicy(twoTeams)

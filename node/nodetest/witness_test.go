@@ -16,12 +16,14 @@ import (
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // placed puts n1, n2, ... into the zones that the letters name. A w makes a witness without a zone.
-func placed(letters string) func(*node.Config) {
-	return func(cfg *node.Config) {
+func placed(letters string) func(*settings.Config) {
+	return func(cfg *settings.Config) {
 		if letter := string(letters[cfg.Name[1]-'1']); letter == "w" {
 			cfg.Witness, cfg.Registry.PlainHTTP = true, false
 		} else {
@@ -155,7 +157,7 @@ func testFewerVotersOnlyForProtectedZones(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if voters := slices.DeleteFunc(status.Nodes, func(n node.NodeStatus) bool { return !n.Voter }); len(voters) != want {
+		if voters := slices.DeleteFunc(status.Nodes, func(n operator.NodeStatus) bool { return !n.Voter }); len(voters) != want {
 			return fmt.Errorf("%d nodes vote, not %d: %+v", len(voters), want, voters)
 		}
 		return nil
@@ -209,7 +211,7 @@ func TestWitnessFormsNoCluster(t *testing.T) { nettest.Run(t, testWitnessFormsNo
 
 func testWitnessFormsNoCluster(t *testing.T) {
 	c := &Cluster{t: t}
-	c.Members = c.configure(2, 2, []func(*node.Config){placed("wa")})
+	c.Members = c.configure(2, 2, []func(*settings.Config){placed("wa")})
 	t.Cleanup(c.stopAll)
 	c.Members[1].Start()
 	refusesToStart(t, c.Members[0], "put a node that holds shards first in join")
@@ -239,7 +241,7 @@ func TestWitnessNeedsLevel3(t *testing.T) { nettest.Run(t, testWitnessNeedsLevel
 
 func testWitnessNeedsLevel3(t *testing.T) {
 	c := &Cluster{t: t}
-	c.Members = c.configure(1, 2, []func(*node.Config){placed("aw")})
+	c.Members = c.configure(1, 2, []func(*settings.Config){placed("aw")})
 	t.Cleanup(c.stopAll)
 	first, witness := c.Members[0], c.Members[1]
 	first.Config.Bootstrap = true

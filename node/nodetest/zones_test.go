@@ -12,7 +12,9 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/backup"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/settings"
 	"github.com/atollregistry/atoll/node/space"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -21,7 +23,7 @@ import (
 func startInZones(t *testing.T, zones string) *Cluster {
 	t.Helper()
 	next := 0
-	c, witnesses := StartWithSpares(t, len(strings.TrimRight(zones, "w")), strings.Count(zones, "w"), func(cfg *node.Config) {
+	c, witnesses := StartWithSpares(t, len(strings.TrimRight(zones, "w")), strings.Count(zones, "w"), func(cfg *settings.Config) {
 		cfg.Zone, cfg.Witness = zones[next:next+1], zones[next] == 'w'
 		cfg.Auth.EverybodyOperates, cfg.Registry.PlainHTTP = !cfg.Witness, !cfg.Witness
 		next++
@@ -112,7 +114,7 @@ func testThreeZones(t *testing.T) {
 
 	drained := c.inZones("a")[0]
 	c.Eventually(settleTimeout, "a node is drained", func() error {
-		drain, err := node.StartDrain(t.Context(), via.Config.Home(), drained.Config.Name)
+		drain, err := operator.StartDrain(t.Context(), via.Config.Home(), drained.Config.Name)
 		if err == nil && drain.Shards > 0 {
 			err = fmt.Errorf("drain is %+v", drain)
 		}
@@ -157,11 +159,11 @@ func testRedundancyIsSetAndRestored(t *testing.T) {
 		t.Errorf("an unknown value: %d %s", status, code)
 	}
 	m.setRedundancy("zone")
-	if _, err := node.Backup(t.Context(), m.Config.Home(), to, true, false); err != nil {
+	if _, err := backup.Backup(t.Context(), m.Config.Home(), to, true, false); err != nil {
 		t.Fatal(err)
 	}
 	restored := startInZones(t, "a").Members[0]
-	if _, err := node.Restore(t.Context(), restored.Config.Home(), to, false); err != nil {
+	if _, err := backup.Restore(t.Context(), restored.Config.Home(), to, false); err != nil {
 		t.Fatal(err)
 	}
 	if got := restored.running().Metadata().LocalSettings().GetRedundancy(); got != atoll.Redundancy_REDUNDANCY_ZONE {

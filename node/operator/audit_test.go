@@ -13,7 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/audit"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/membertest"
@@ -31,7 +31,7 @@ func TestOperatorIsAudited(t *testing.T) {
 		t.Fatal(err)
 	}
 	file := filepath.Join(folder, "audit.log")
-	audit, err := gateway.OpenAuditLog(file, "n1", zerolog.Nop())
+	audit, err := audit.Open(file, "n1", zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +86,7 @@ func TestAuditSaysWhatWasRefused(t *testing.T) {
 		"no answer":         {nil, fmt.Errorf("remove: %w", metadata.ErrOutcomeUnknown), `"result":"unknown"`},
 	} {
 		file := filepath.Join(t.TempDir(), "audit.log")
-		audit, err := gateway.OpenAuditLog(file, "n1", zerolog.Nop())
+		audit, err := audit.Open(file, "n1", zerolog.Nop())
 		if err != nil {
 			t.Fatal(err)
 		}

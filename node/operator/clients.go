@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/certificate"
 	"github.com/atollregistry/atoll/node/internal/scrape"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -23,7 +23,7 @@ const (
 )
 
 // lifetimeOf returns that of the current certificate; 0 if there is none.
-func lifetimeOf(certificates gateway.Certificates) time.Duration {
+func lifetimeOf(certificates certificate.Certificates) time.Duration {
 	if certificates.NotAfter().IsZero() {
 		return 0
 	}

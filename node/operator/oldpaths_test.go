@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/audit"
 	"github.com/atollregistry/atoll/node/nodetest"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
@@ -92,7 +92,7 @@ func followAudit(t *testing.T, file string) func() string {
 			t.Fatal(err)
 		}
 		for line := range bytes.Lines(content[seen:]) {
-			var r gateway.AuditRecord
+			var r audit.AuditRecord
 			if err := json.Unmarshal(line, &r); err != nil {
 				t.Fatal(err)
 			}

@@ -15,9 +15,9 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus"
-	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/addresses"
+	"github.com/atollregistry/atoll/gateway/certificate"
 	"github.com/atollregistry/atoll/gateway/proxies"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/identity"
@@ -54,7 +54,7 @@ type Operations struct {
 	// Registry serves the registry's routes, with all rights.
 	Registry http.Handler
 	// Certificates provides the certificate that clients see; nil for plain HTTP.
-	Certificates gateway.Certificates
+	Certificates certificate.Certificates
 	// ProxyNotes reports what is wrong with the proxies in front of this node.
 	ProxyNotes *proxies.Notes
 	// TracingNotes reports what is wrong with its collector.

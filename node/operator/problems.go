@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/atollregistry/atoll/consensus/brief"
-	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/certificate"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/cite"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -25,7 +25,7 @@ const (
 
 // judgeOwn adds faults in the answering node's configuration and files, and in the certificate that clients see
 // there.
-func (s *Status) judgeOwn(warnings []error, followed map[string]Follower, certificates gateway.Certificates, record *atoll.RegistryCertificate) {
+func (s *Status) judgeOwn(warnings []error, followed map[string]Follower, certificates certificate.Certificates, record *atoll.RegistryCertificate) {
 	for _, warning := range warnings {
 		s.worsen(HealthDegraded, seeSettings, "fault in this node's configuration: %v", warning)
 	}
@@ -49,7 +49,7 @@ func (s *Status) noteAlone(records []*atoll.Node, join []string) {
 }
 
 // OwnProblems returns this node's own problems, shortened for its heartbeats.
-func OwnProblems(configFault *ConfigFault, doubts []error, followed map[string]Follower, certificates gateway.Certificates, logins []LoginSource) []string {
+func OwnProblems(configFault *ConfigFault, doubts []error, followed map[string]Follower, certificates certificate.Certificates, logins []LoginSource) []string {
 	own := &Status{Health: HealthOK}
 	own.judgeConfig(configFault)
 	own.judgeOwn(doubts, followed, certificates, nil)

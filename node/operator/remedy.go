@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/upkeep"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
@@ -80,7 +81,7 @@ func (s *Status) reachRemedy() string {
 
 // placementRemedy says how new blobs find nodes again.
 func (s *Status) placementRemedy(in situation) string {
-	if _, isOfDisk := errors.AsType[blobstore.DiskState](in.placement); isOfDisk && s.diskRemedy() != "" {
+	if _, isOfDisk := errors.AsType[layout.DiskState](in.placement); isOfDisk && s.diskRemedy() != "" {
 		return s.diskRemedy()
 	}
 	if errors.Is(in.placement, blobstore.ErrNoSpace) {

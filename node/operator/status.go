@@ -3,7 +3,7 @@ package operator
 import (
 	"time"
 
-	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/gateway/api/addresses"
 	"github.com/atollregistry/atoll/gateway/api/trends"
 )
@@ -210,8 +210,8 @@ type NodeStatus struct {
 
 // DiskStatus is one of a node's folders for shards.
 type DiskStatus struct {
-	Folder string              `json:"folder"`
-	State  blobstore.DiskState `json:"state" doc:"sound, out of bytes, out of inodes, exhausted, without a size, read-only, not permitted, closed (also for reads), failed or hanging."`
+	Folder string           `json:"folder"`
+	State  layout.DiskState `json:"state" doc:"sound, out of bytes, out of inodes, exhausted, without a size, read-only, not permitted, closed (also for reads), failed or hanging."`
 	// FreeBytes is the space for new shards, without the reserve.
 	FreeBytes     uint64 `json:"free_bytes"`
 	CapacityBytes uint64 `json:"capacity_bytes"`

@@ -5,25 +5,24 @@ import (
 	"slices"
 	"time"
 
-	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // Nodes implements blobstore.Cluster: the members that hold shards, with their latest state. Witnesses are left out.
-func (p *Watcher) Nodes() []blobstore.NodeInfo {
+func (p *Watcher) Nodes() []layout.NodeInfo {
 	members := p.Members()
 	own := p.ownInfo()
 	awaitsRescue := slices.ContainsFunc(members, func(member *atoll.Node) bool { return member.LostWritesUnixMs != 0 })
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	infos := make([]blobstore.NodeInfo, 0, len(members))
+	infos := make([]layout.NodeInfo, 0, len(members))
 	for _, member := range members {
 		if member.Witness {
 			continue
 		}
-		info := blobstore.NodeInfo{
+		info := layout.NodeInfo{
 			ID:            member.Id,
 			Zone:          member.Zone,
 			Draining:      member.State == atoll.NodeState_NODE_STATE_DRAINING,
@@ -36,7 +35,7 @@ func (p *Watcher) Nodes() []blobstore.NodeInfo {
 			setSpace(&info, own)
 		} else if known := p.known[member.Id]; known != nil && known.stats != nil {
 			info.Healthy = known.isHealthy(now)
-			setSpace(&info, blobstore.NodeInfo{
+			setSpace(&info, layout.NodeInfo{
 				FreeBytes: known.stats.FreeBytes, CapacityBytes: known.stats.CapacityBytes,
 				ReturningBytes: known.stats.ReturningBytes, OverdrawnBytes: known.stats.OverdrawnBytes, WritingBytes: known.stats.WritingBytes,
 				DiskInDoubt: known.stats.DiskInDoubt, OnlyFirstDisk: known.stats.OnlyFirstDisk, Obstacle: ObstacleOf(known.stats),
@@ -51,16 +50,16 @@ func (p *Watcher) Nodes() []blobstore.NodeInfo {
 }
 
 // ownInfo returns this node's health and space.
-func (p *Watcher) ownInfo() blobstore.NodeInfo {
+func (p *Watcher) ownInfo() layout.NodeInfo {
 	if p.OwnInfo != nil {
 		return p.OwnInfo()
 	}
 	free, closing := p.OwnRoom()
-	return blobstore.NodeInfo{Healthy: !closing, FreeBytes: free}
+	return layout.NodeInfo{Healthy: !closing, FreeBytes: free}
 }
 
 // setSpace sets what a node has measured. The capacity on record stays only if it has no working disk.
-func setSpace(info *blobstore.NodeInfo, measured blobstore.NodeInfo) {
+func setSpace(info *layout.NodeInfo, measured layout.NodeInfo) {
 	info.FreeBytes = measured.FreeBytes
 	info.Obstacle = measured.Obstacle
 	info.WritingBytes = measured.WritingBytes
@@ -72,10 +71,10 @@ func setSpace(info *blobstore.NodeInfo, measured blobstore.NodeInfo) {
 }
 
 // StateOf returns the state of a disk. A node of 0.7.0 reports none.
-func StateOf(disk *atoll.DiskReport) blobstore.DiskState {
+func StateOf(disk *atoll.DiskReport) layout.DiskState {
 	switch {
 	case disk.GetState() != "":
-		return blobstore.DiskState(disk.GetState())
+		return layout.DiskState(disk.GetState())
 	case disk.GetFault() != "":
 		return layout.DiskFailed
 	case disk.GetFreeBytes() == 0:
@@ -85,11 +84,11 @@ func StateOf(disk *atoll.DiskReport) blobstore.DiskState {
 }
 
 // ObstacleOf returns what keeps a node from taking shards, unless that is a lack of bytes.
-func ObstacleOf(stats *atoll.HeartbeatResponse) blobstore.DiskState {
+func ObstacleOf(stats *atoll.HeartbeatResponse) layout.DiskState {
 	if stats.GetFreeBytes() > 0 {
 		return ""
 	}
-	var states []blobstore.DiskState
+	var states []layout.DiskState
 	for _, disk := range stats.GetDisks() {
 		states = append(states, StateOf(disk))
 	}

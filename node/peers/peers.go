@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/node/lineage"
 	"github.com/atollregistry/atoll/node/transport"
@@ -50,7 +51,7 @@ type Watcher struct {
 	// OwnHeartbeat returns this node's own heartbeat.
 	OwnHeartbeat func() *atoll.HeartbeatResponse
 	// OwnInfo returns what Nodes needs of that, which is asked for each blob: whether the node is healthy, and its space.
-	OwnInfo func() blobstore.NodeInfo
+	OwnInfo func() layout.NodeInfo
 	// OwnRoom returns part of that, if OwnInfo is nil.
 	OwnRoom func() (freeBytes uint64, closing bool)
 	// Lineage returns that of this node's cluster.

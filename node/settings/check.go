@@ -17,8 +17,9 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/consensus/linux"
-	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/audit"
 	"github.com/atollregistry/atoll/gateway/certificate"
+	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/identity"
@@ -48,7 +49,7 @@ func (c *Config) checkFiles() error {
 		}
 	}
 	if files := c.Registry.TLS; files.Cert != "" && files.Key != "" {
-		certificate, err := gateway.OpenCertificate(files.Cert, files.Key, zerolog.Nop())
+		certificate, err := certificate.OpenCertificate(files.Cert, files.Key, zerolog.Nop())
 		fault("registry.tls", err)
 		if err == nil && time.Now().After(certificate.NotAfter()) {
 			fault("registry.tls.cert", fmt.Errorf("%s expired on %s", files.Cert, certificate.NotAfter().Format(time.DateTime)))
@@ -58,7 +59,7 @@ func (c *Config) checkFiles() error {
 		}
 	}
 	if files := c.Registry.TLS; files.ClientCA != "" {
-		authority, err := gateway.OpenClientAuthority(files.ClientCA, zerolog.Nop())
+		authority, err := certificate.OpenClientAuthority(files.ClientCA, zerolog.Nop())
 		fault("registry.tls.client-ca", err)
 		if files.ClientCRL != "" {
 			lists, err := certificate.OpenRevocations(files.ClientCRL, zerolog.Nop())
@@ -86,7 +87,7 @@ func (c *Config) checkFiles() error {
 		faults = append(faults, err)
 	}
 	if c.Auth.Htpasswd != "" {
-		_, err := gateway.OpenHtpasswd(c.Auth.Htpasswd, zerolog.Nop())
+		_, err := login.OpenHtpasswd(c.Auth.Htpasswd, zerolog.Nop())
 		fault("auth.htpasswd", err)
 	}
 	if c.PasswordFolder != "" {
@@ -96,7 +97,7 @@ func (c *Config) checkFiles() error {
 	if c.Log.File != "" {
 		fault("log.file", checkWritable(c.Log.File, false))
 	}
-	if file := c.Audit.File; file != "" && file != gateway.AuditStdout {
+	if file := c.Audit.File; file != "" && file != audit.Stdout {
 		fault("audit.file", checkWritable(file, false))
 	}
 	return errors.Join(faults...)
@@ -193,7 +194,7 @@ func (c *Config) CheckKeyFiles(neededSealKeys []string) error {
 		err = errors.New("its certificate for the cluster is missing from its data folder: put the file certificate.json back, or set a token from 'atoll node token create --member'")
 	}
 	if files := c.Registry.TLS; err == nil && files.Cert != "" && !c.Witness && !c.Registry.PlainHTTP {
-		_, err = gateway.OpenCertificate(files.Cert, files.Key, zerolog.Nop())
+		_, err = certificate.OpenCertificate(files.Cert, files.Key, zerolog.Nop())
 	}
 	return err
 }

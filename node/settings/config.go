@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/redirect"
 )
 
 // Config is everything an operator can set on a node. The koanf tags are the keys of the
@@ -264,7 +264,7 @@ func DefaultConfig() Config {
 		Reads:           ReadsConsistent,
 		ShutdownTimeout: 30 * time.Second,
 		Registry: RegistryConfig{
-			Listen: fmt.Sprintf(":%d", DefaultRegistryPort), Redirect: string(gateway.RedirectAuto),
+			Listen: fmt.Sprintf(":%d", DefaultRegistryPort), Redirect: string(redirect.RedirectAuto),
 			RedirectMinBytes: 1 << 20, RedirectTTL: 10 * time.Minute,
 		},
 		Auth:       defaultAuth(),

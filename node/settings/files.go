@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/atollregistry/atoll/consensus/outside"
-	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/audit"
 	"github.com/atollregistry/atoll/gateway/certificate"
 	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/node/internal/await"
@@ -51,7 +51,7 @@ func (c *Config) Files() []File {
 		{"password-folder", c.PasswordFolder, "upstreams and mirrors can't log in with its passwords", isReadableFolder},
 		{"log.file", c.Log.File, "lines of the log may be lost", isWritableFile},
 	}
-	if c.Audit.File != gateway.AuditStdout {
+	if c.Audit.File != audit.Stdout {
 		files = append(files, File{"audit.file", c.Audit.File, "", answers})
 	}
 	if !place.IsS3(c.Backup.To) {

@@ -6,14 +6,13 @@ import (
 	"fmt"
 
 	"github.com/atollregistry/atoll/consensus/outside"
-	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/textfile"
 )
 
 // Open returns the issuer, which is not asked yet. It can be used despite an error: it reads its file again when it needs it.
-func (c *IssuerConfig) Open() (gateway.Issuer, error) {
-	issuer := gateway.Issuer{
+func (c *IssuerConfig) Open() (login.Issuer, error) {
+	issuer := login.Issuer{
 		URL: c.Issuer, Audience: c.Audience, UsernameClaim: c.UsernameClaim, GroupsClaim: c.GroupsClaim, RequiredClaim: c.RequiredClaim,
 		Prefix: c.Prefix, CA: textfile.AuthoritiesIn(c.CA), ClientID: c.ClientID, ClientSecretFile: c.ClientSecretFile, Scopes: c.Scopes, Name: c.Name,
 	}

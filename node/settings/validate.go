@@ -15,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/headers"
+	"github.com/atollregistry/atoll/gateway/redirect"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/peers"
 )
@@ -207,7 +208,7 @@ func (c *RegistryConfig) validate() (faults []error) {
 	if _, err := c.Public(); err != nil {
 		faults = append(faults, err)
 	}
-	if !slices.Contains([]gateway.RedirectMode{gateway.RedirectOff, gateway.RedirectAuto, gateway.RedirectAlways}, gateway.RedirectMode(c.Redirect)) {
+	if !slices.Contains([]redirect.RedirectMode{redirect.RedirectOff, redirect.RedirectAuto, redirect.RedirectAlways}, redirect.RedirectMode(c.Redirect)) {
 		fault("registry.redirect: %q is not off, auto or always", c.Redirect)
 	}
 	if c.RedirectMinBytes < 1 {

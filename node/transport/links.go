@@ -8,7 +8,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/link"
 	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/node/identity"
@@ -48,7 +48,7 @@ func (p *Pool) connect(ctx context.Context, address string) (net.Conn, error) {
 // secure does a client's handshake, which may stand still for as long as patience. It closes the connection if that fails.
 func secure(ctx context.Context, conn net.Conn, config *tls.Config, pacer *flow.Pacer, patience time.Duration) (net.Conn, error) {
 	paced := flow.NewConn(conn)
-	secured := tls.Client(blobstore.NewCorkedConn(paced), config)
+	secured := tls.Client(link.NewCorkedConn(paced), config)
 	if err := shakeHands(ctx, secured, patience); err != nil {
 		conn.Close()
 		return nil, fmt.Errorf("secure connection to %s: %w", conn.RemoteAddr(), err)

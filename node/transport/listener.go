@@ -16,7 +16,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/link"
 	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/node/identity"
 )
@@ -152,7 +152,7 @@ func (l *Listener) Run(ctx context.Context) error {
 		running.Go(func() {
 			defer l.end(begun)
 			paced := flow.NewConn(conn)
-			secured := tls.Server(blobstore.NewCorkedConn(paced), config)
+			secured := tls.Server(link.NewCorkedConn(paced), config)
 			if l.shake(ctx, secured) == nil {
 				joinLane(l.Pacer, paced, secured.ConnectionState(), "answers")
 				l.admit(secured, begun, enrollments)

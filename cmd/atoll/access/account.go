@@ -13,12 +13,13 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 // printAnswer reports a change of an account. A new password, secret or link is printed alone to standard output, so that it
 // can be piped, and everything else to standard error.
-func printAnswer(cmd *cobra.Command, done string, answer *node.AccountAnswer) error {
+func printAnswer(cmd *cobra.Command, done string, answer *access.AccountAnswer) error {
 	if cli.WantsJSON(cmd) {
 		return cli.PrintJSON(cmd.OutOrStdout(), answer)
 	}
@@ -37,7 +38,7 @@ func printAnswer(cmd *cobra.Command, done string, answer *node.AccountAnswer) er
 		return nil
 	}
 	word := "password"
-	if answer.Account.Kind == node.KindRobot {
+	if answer.Account.Kind == access.KindRobot {
 		word = "secret"
 	}
 	fmt.Fprintf(words, "its %s, shown only once:\n", word)
@@ -58,16 +59,16 @@ func inGroups(groups []string) string {
 }
 
 // printAccounts prints accounts as text.
-func printAccounts(w io.Writer, kind string, accounts []node.Account) error {
+func printAccounts(w io.Writer, kind string, accounts []access.Account) error {
 	table := cli.NewTable(w)
 	ofRobots := func(cells ...string) string {
-		if kind == node.KindRobot {
+		if kind == access.KindRobot {
 			return strings.Join(cells, "\t") + "\t"
 		}
 		return ""
 	}
 	// Below level 3 nothing is known of creators and uses, and the table has no columns for them.
-	recorded := slices.ContainsFunc(accounts, func(a node.Account) bool { return a.CreatedBy != "" || a.LastUsed != nil })
+	recorded := slices.ContainsFunc(accounts, func(a access.Account) bool { return a.CreatedBy != "" || a.LastUsed != nil })
 	last := func(description string, cells ...string) string {
 		if recorded {
 			return cli.Dash(description) + "\t" + strings.Join(cells, "\t")
@@ -84,7 +85,7 @@ func printAccounts(w io.Writer, kind string, accounts []node.Account) error {
 }
 
 // stateOf says in one word whether an account can log in.
-func stateOf(a node.Account) string {
+func stateOf(a access.Account) string {
 	switch {
 	case a.Disabled:
 		return "disabled"
@@ -97,7 +98,7 @@ func stateOf(a node.Account) string {
 }
 
 // lastUseOf says "never" only of an account whose whole life is on record.
-func lastUseOf(a node.Account) string {
+func lastUseOf(a access.Account) string {
 	switch {
 	case a.LastUsed != nil:
 		return a.LastUsed.Local().Format(time.DateOnly)
@@ -108,7 +109,7 @@ func lastUseOf(a node.Account) string {
 }
 
 // secretsOf lists a robot's secrets and when each expires.
-func secretsOf(a node.Account) string {
+func secretsOf(a access.Account) string {
 	var secrets []string
 	for _, s := range a.Secrets {
 		switch {
@@ -131,12 +132,12 @@ func newAccountListCommand(kind string) *cobra.Command {
 		Short: "List all " + kind + "s",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			accounts, err := cli.AskWith(cmd, node.FetchAccounts, kind)
+			accounts, err := cli.AskWith(cmd, operator.FetchAccounts, kind)
 			if err != nil {
 				return err
 			}
 			if cmd.Flags().Changed("unused") {
-				accounts = slices.DeleteFunc(accounts, func(a node.Account) bool { return time.Since(*cmp.Or(a.LastUsed, &a.Created)) < unused })
+				accounts = slices.DeleteFunc(accounts, func(a access.Account) bool { return time.Since(*cmp.Or(a.LastUsed, &a.Created)) < unused })
 			}
 			return cli.Print(cmd, accounts, func(w io.Writer) error { return printAccounts(w, kind, accounts) })
 		},
@@ -153,7 +154,7 @@ func newAccountEnableCommand(kind string) *cobra.Command {
 		Example: "  atoll " + kind + " enable NAME",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return changeAndTell(cmd, args[0], node.AccountChange{Kind: kind, Disabled: new(false)}, "can log in again")
+			return changeAndTell(cmd, args[0], access.AccountChange{Kind: kind, Disabled: new(false)}, "can log in again")
 		},
 	})
 }
@@ -170,13 +171,13 @@ take effect with the next request.`,
 		Example: "  atoll " + kind + " groups NAME --add developers --remove admins",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			change := node.AccountChange{Kind: kind, AddGroups: added, RemoveGroups: removed, Force: force}
-			answer, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.AccountAnswer, error) {
+			change := access.AccountChange{Kind: kind, AddGroups: added, RemoveGroups: removed, Force: force}
+			answer, err := cli.Ask(cli.Data(cmd), func(folder string) (*access.AccountAnswer, error) {
 				if len(added)+len(removed) > 0 {
-					return node.ChangeAccount(cmd.Context(), folder, args[0], change)
+					return operator.ChangeAccount(cmd.Context(), folder, args[0], change)
 				}
-				account, err := node.FetchAccount(cmd.Context(), folder, kind, args[0])
-				return &node.AccountAnswer{Account: account}, err
+				account, err := operator.FetchAccount(cmd.Context(), folder, kind, args[0])
+				return &access.AccountAnswer{Account: account}, err
 			})
 			if err != nil {
 				return err
@@ -190,14 +191,14 @@ take effect with the next request.`,
 	return cli.WithData(cmd)
 }
 
-func changeAccount(cmd *cobra.Command, name string, change node.AccountChange) (*node.AccountAnswer, error) {
-	return cli.Ask(cli.Data(cmd), func(folder string) (*node.AccountAnswer, error) {
-		return node.ChangeAccount(cmd.Context(), folder, name, change)
+func changeAccount(cmd *cobra.Command, name string, change access.AccountChange) (*access.AccountAnswer, error) {
+	return cli.Ask(cli.Data(cmd), func(folder string) (*access.AccountAnswer, error) {
+		return operator.ChangeAccount(cmd.Context(), folder, name, change)
 	})
 }
 
 // changeAndTell changes an account, and says what is done.
-func changeAndTell(cmd *cobra.Command, name string, change node.AccountChange, done string) error {
+func changeAndTell(cmd *cobra.Command, name string, change access.AccountChange, done string) error {
 	answer, err := changeAccount(cmd, name, change)
 	if err != nil {
 		return err

@@ -10,11 +10,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 func TestReadPassword(t *testing.T) {
-	for text, want := range map[string]node.Secret{
+	for text, want := range map[string]access.Secret{
 		"secret": "secret", "secret\n": "secret", "secret\r\n": "secret", " two words \n": "two words",
 	} {
 		if got, err := readPassword(strings.NewReader(text), true); err != nil || got != want {
@@ -36,11 +36,11 @@ func TestReadPassword(t *testing.T) {
 
 func TestNewestLifetime(t *testing.T) {
 	end := time.Date(2030, 1, 2, 3, 4, 5, 0, time.Local)
-	for want, secrets := range map[string][]node.AccountSecret{
+	for want, secrets := range map[string][]access.AccountSecret{
 		"valid until 2030-01-02 03:04:05":            {{}, {Expires: &end}},
 		"that never expires (--ttl sets a lifetime)": {{Expires: &end}, {}},
 	} {
-		if got := newestLifetime(node.Account{Secrets: secrets}); got != want {
+		if got := newestLifetime(access.Account{Secrets: secrets}); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -51,7 +51,7 @@ func TestPrintAnswer(t *testing.T) {
 	cmd := &cobra.Command{}
 	cmd.SetOut(&out)
 	cmd.SetErr(&words)
-	answer := &node.AccountAnswer{Account: node.Account{Name: "ci", Kind: node.KindRobot}, Secret: "atoll_x", Warnings: []string{"mind the gap"}}
+	answer := &access.AccountAnswer{Account: access.Account{Name: "ci", Kind: access.KindRobot}, Secret: "atoll_x", Warnings: []string{"mind the gap"}}
 	if err := printAnswer(cmd, "is made", answer); err != nil {
 		t.Fatal(err)
 	}
@@ -68,11 +68,11 @@ func TestPrintAnswer(t *testing.T) {
 func TestPrintAccounts(t *testing.T) {
 	day := time.Date(2026, 1, 2, 15, 4, 5, 0, time.Local)
 	var out bytes.Buffer
-	err := printAccounts(&out, node.KindRobot, []node.Account{
+	err := printAccounts(&out, access.KindRobot, []access.Account{
 		{Name: "alice", Groups: []string{"a", "b"}, Created: day, Description: "Alice \x1b[31m"},
-		{Name: "ci", Disabled: true, Created: day, Secrets: []node.AccountSecret{
+		{Name: "ci", Disabled: true, Created: day, Secrets: []access.AccountSecret{
 			{ID: "1111"}, {ID: "2222", Expires: &day}, {ID: "3333", Expires: &day, Expired: true},
-		}, Rules: []node.AccountRule{{Rights: []string{"pull", "delete"}, Repositories: []string{"a/*", "b"}}, {Rights: []string{"push"}, Repositories: []string{"c"}}}},
+		}, Rules: []access.AccountRule{{Rights: []string{"pull", "delete"}, Repositories: []string{"a/*", "b"}}, {Rights: []string{"push"}, Repositories: []string{"c"}}}},
 	})
 	if err != nil {
 		t.Fatal(err)

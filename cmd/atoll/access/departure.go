@@ -9,7 +9,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
 )
 
@@ -66,17 +66,17 @@ func depart(ctx context.Context, data string, d access.Departure) (*access.Depar
 		return cli.Do(ctx, data, access.Depart, api.WithBody(d))
 	}
 	if d.Action == access.DepartLogout {
-		ended, err := cli.Ask(data, func(folder string) (*node.LoginsEnded, error) { return node.EndLogins(ctx, folder, d.Name) })
+		ended, err := cli.Ask(data, func(folder string) (*access.LoginsEnded, error) { return operator.EndLogins(ctx, folder, d.Name) })
 		if err != nil {
 			return nil, err
 		}
 		return &access.Departed{Name: d.Name, Sessions: ended.Sessions, Leftovers: ended.Leftovers, Warnings: ended.Warnings()}, nil
 	}
-	answer, err := cli.Ask(data, func(folder string) (*node.AccountAnswer, error) {
+	answer, err := cli.Ask(data, func(folder string) (*access.AccountAnswer, error) {
 		if d.Action == access.DepartRemove {
-			return node.RemoveAccount(ctx, folder, d.Kind, d.Name)
+			return operator.RemoveAccount(ctx, folder, d.Kind, d.Name)
 		}
-		return node.ChangeAccount(ctx, folder, d.Name, node.AccountChange{Kind: d.Kind, Disabled: new(true)})
+		return operator.ChangeAccount(ctx, folder, d.Name, access.AccountChange{Kind: d.Kind, Disabled: new(true)})
 	})
 	if err != nil {
 		return nil, err

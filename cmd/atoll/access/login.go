@@ -15,7 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/tty"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
@@ -122,7 +122,7 @@ func ask(cmd *cobra.Command, question string) (string, error) {
 }
 
 // loginPassword reads a password or code, which a terminal does not show.
-func loginPassword(cmd *cobra.Command, question string, fromStdin bool) (node.Secret, error) {
+func loginPassword(cmd *cobra.Command, question string, fromStdin bool) (access.Secret, error) {
 	input := tty.File(cmd.InOrStdin())
 	if fromStdin || input == nil {
 		return pipedPassword(cmd, true)
@@ -133,7 +133,7 @@ func loginPassword(cmd *cobra.Command, question string, fromStdin bool) (node.Se
 	if err != nil {
 		return "", fmt.Errorf("read the password: %w", err)
 	}
-	return node.Secret(password), nil
+	return access.Secret(password), nil
 }
 
 // NewLogoutCommand returns the command 'atoll logout'.

@@ -19,7 +19,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
 )
 
@@ -38,8 +38,8 @@ func newPolicyShowCommand() *cobra.Command {
 		Short: "Print the policy",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			current, err := cli.Ask(cli.Data(cmd), func(folder string) (*node.Policy, error) {
-				return node.FetchPolicy(cmd.Context(), folder)
+			current, err := cli.Ask(cli.Data(cmd), func(folder string) (*access.Policy, error) {
+				return operator.FetchPolicy(cmd.Context(), folder)
 			})
 			if err != nil {
 				return err
@@ -71,7 +71,7 @@ out you or the last operator is refused.`,
 			if err != nil {
 				return err
 			}
-			next := node.NewPolicy{Text: text, DryRun: dryRun, StopImages: stopImages, Force: force}
+			next := access.NewPolicy{Text: text, DryRun: dryRun, StopImages: stopImages, Force: force}
 			if cmd.Flags().Changed("revision") {
 				next.Revision = &revision
 			}
@@ -90,7 +90,7 @@ out you or the last operator is refused.`,
 }
 
 // printPolicyChange prints a change as text.
-func printPolicyChange(w io.Writer, change *node.PolicyChange, dryRun bool) error {
+func printPolicyChange(w io.Writer, change *access.PolicyChange, dryRun bool) error {
 	fmt.Fprint(w, change.Diff)
 	for _, warning := range change.Warnings {
 		fmt.Fprintf(w, "warning: %s\n", warning)
@@ -163,8 +163,8 @@ func checkToken(cmd *cobra.Command, file string, args []string) error {
 }
 
 // checkPolicy asks about a subject and a repository, or about the caller and a repository.
-func checkPolicy(ctx context.Context, data string, args, groups []string) (*node.PolicyCheck, error) {
-	checkOwn := func() (*node.PolicyCheck, error) {
+func checkPolicy(ctx context.Context, data string, args, groups []string) (*access.PolicyCheck, error) {
+	checkOwn := func() (*access.PolicyCheck, error) {
 		return cli.Do(ctx, data, access.CheckOwnPermissions, access.CheckOwnPermissionsInput{Repository: args[len(args)-1]})
 	}
 	if len(args) == 1 {
@@ -176,8 +176,8 @@ func checkPolicy(ctx context.Context, data string, args, groups []string) (*node
 		}
 		return checkOwn()
 	}
-	check, err := cli.Ask(data, func(folder string) (*node.PolicyCheck, error) {
-		return node.CheckPolicy(ctx, folder, args[0], args[1], groups)
+	check, err := cli.Ask(data, func(folder string) (*access.PolicyCheck, error) {
+		return operator.CheckPolicy(ctx, folder, args[0], args[1], groups)
 	})
 	if err != nil && len(groups) == 0 && cli.IsRemote(data) { // Those who are no operators may still name themselves.
 		if own, ownErr := checkOwn(); ownErr == nil && own.Subject == args[0] {
@@ -188,7 +188,7 @@ func checkPolicy(ctx context.Context, data string, args, groups []string) (*node
 }
 
 // printPolicyCheck prints rights and their reasons as text.
-func printPolicyCheck(w io.Writer, check *node.PolicyCheck) error {
+func printPolicyCheck(w io.Writer, check *access.PolicyCheck) error {
 	who := check.Subject
 	switch {
 	case strings.HasPrefix(who, "group:"):

@@ -6,21 +6,21 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 func TestPrintPolicyChange(t *testing.T) {
 	diff := "- a may pull in b\n"
 	for _, test := range []struct {
-		change node.PolicyChange
+		change access.PolicyChange
 		dryRun bool
 		want   string
 	}{
-		{node.PolicyChange{Revision: 3, Changed: true, Diff: diff, Warnings: []string{"mind"}}, false, diff + "warning: mind\nthe policy is at revision 3\n"},
-		{node.PolicyChange{Revision: 3, Changed: true}, false, "the policy is at revision 3, with the same meaning as before\n"},
-		{node.PolicyChange{Revision: 2}, false, "this is the current policy already, at revision 2\n"},
-		{node.PolicyChange{Revision: 2, Diff: diff}, true, diff + "dry run: nothing was changed\n"},
-		{node.PolicyChange{Revision: 2}, true, "dry run: it means the same as the current policy\n"},
+		{access.PolicyChange{Revision: 3, Changed: true, Diff: diff, Warnings: []string{"mind"}}, false, diff + "warning: mind\nthe policy is at revision 3\n"},
+		{access.PolicyChange{Revision: 3, Changed: true}, false, "the policy is at revision 3, with the same meaning as before\n"},
+		{access.PolicyChange{Revision: 2}, false, "this is the current policy already, at revision 2\n"},
+		{access.PolicyChange{Revision: 2, Diff: diff}, true, diff + "dry run: nothing was changed\n"},
+		{access.PolicyChange{Revision: 2}, true, "dry run: it means the same as the current policy\n"},
 	} {
 		var out bytes.Buffer
 		if err := printPolicyChange(&out, &test.change, test.dryRun); err != nil || out.String() != test.want {
@@ -31,32 +31,32 @@ func TestPrintPolicyChange(t *testing.T) {
 
 func TestPrintPolicyCheck(t *testing.T) {
 	for _, test := range []struct {
-		check node.PolicyCheck
+		check access.PolicyCheck
 		want  string
 	}{
-		{node.PolicyCheck{
+		{access.PolicyCheck{
 			Subject: "robot:ci", Repository: "app", Account: "enabled", Groups: []string{"a"}, Rights: "nothing", Tag: "v1", Kept: true, Warnings: []string{"mind"},
 		}, `robot:ci, in the group a, may do in app: nothing
 warning: mind
 the tag v1 is immutable: it can be pushed once, and not deleted
 no rule applies, and there are no permissions without a rule
 `},
-		{node.PolicyCheck{
+		{access.PolicyCheck{
 			Subject: "user:alice", Repository: "app", Account: "disabled", Groups: []string{"a"}, Rights: "pull",
-			Grants: []node.PolicyGrant{{Rule: 2, Subject: "group:a", Repositories: "**", Rights: "pull"}, {Subject: "robot:ci", Repositories: "app", Rights: "pull"}},
+			Grants: []access.PolicyGrant{{Rule: 2, Subject: "group:a", Repositories: "**", Rights: "pull"}, {Subject: "robot:ci", Repositories: "app", Rights: "pull"}},
 		}, `user:alice, in the group a, may do in app: pull
 but the account is disabled: 'atoll user enable alice'
 RULE SUBJECT REPOSITORIES GIVES
 2 group:a ** pull
 own robot:ci app pull
 `},
-		{node.PolicyCheck{Subject: "robot:x", Repository: "app", Rights: "nothing"}, `robot:x, who has no account, may do in app: nothing
+		{access.PolicyCheck{Subject: "robot:x", Repository: "app", Rights: "nothing"}, `robot:x, who has no account, may do in app: nothing
 no rule applies, and there are no permissions without a rule
 `},
-		{node.PolicyCheck{Subject: "user:ci", Namesake: "robot:ci", Repository: "app", Rights: "nothing"}, `user:ci may do in app: nothing
+		{access.PolicyCheck{Subject: "user:ci", Namesake: "robot:ci", Repository: "app", Rights: "nothing"}, `user:ci may do in app: nothing
 no rule applies, and there are no permissions without a rule
 `},
-		{node.PolicyCheck{Subject: "anonymous", Repository: "app", Rights: "nothing"}, `anonymous may do in app: nothing
+		{access.PolicyCheck{Subject: "anonymous", Repository: "app", Rights: "nothing"}, `anonymous may do in app: nothing
 no rule applies, and there are no permissions without a rule
 `},
 	} {

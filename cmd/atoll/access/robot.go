@@ -8,8 +8,8 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 // NewRobotCommand returns the command 'atoll robot'.
@@ -21,8 +21,8 @@ and those that they were given with 'atoll robot add' or 'atoll robot rights'.
 
 If you have the admin permission for some repositories, you can manage the robots whose
 permissions are limited to those repositories.`,
-		newRobotAddCommand(), newRobotRotateCommand(), newRobotRevokeCommand(), newRobotRightsCommand(), newAccountListCommand(node.KindRobot), newAccountGroupsCommand(node.KindRobot),
-		newAccountDisableCommand(node.KindRobot), newAccountEnableCommand(node.KindRobot), newAccountRemoveCommand(node.KindRobot),
+		newRobotAddCommand(), newRobotRotateCommand(), newRobotRevokeCommand(), newRobotRightsCommand(), newAccountListCommand(access.KindRobot), newAccountGroupsCommand(access.KindRobot),
+		newAccountDisableCommand(access.KindRobot), newAccountEnableCommand(access.KindRobot), newAccountRemoveCommand(access.KindRobot),
 	))
 }
 
@@ -40,8 +40,8 @@ func newRobotAddCommand() *cobra.Command {
 			"  atoll robot add shop+ci --push 'shop/**'    # belongs to the project shop",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			answer, err := cli.AskWith(cmd, node.CreateAccount, node.NewAccount{
-				Name: args[0], Kind: node.KindRobot, Groups: groups, Description: description, TTL: time.Duration(ttl), Rules: own.rules(), Secret: secret.Secret,
+			answer, err := cli.AskWith(cmd, operator.CreateAccount, access.NewAccount{
+				Name: args[0], Kind: access.KindRobot, Groups: groups, Description: description, TTL: time.Duration(ttl), Rules: own.rules(), Secret: secret.Secret,
 			})
 			if err != nil {
 				return err
@@ -62,7 +62,7 @@ func newRobotAddCommand() *cobra.Command {
 }
 
 // newestLifetime says how long a robot's newest secret lasts, in words that follow "a secret".
-func newestLifetime(robot node.Account) string {
+func newestLifetime(robot access.Account) string {
 	secrets := robot.Secrets
 	if len(secrets) == 0 || secrets[len(secrets)-1].Expires == nil {
 		return "that never expires (--ttl sets a lifetime)"
@@ -71,7 +71,7 @@ func newestLifetime(robot node.Account) string {
 }
 
 // olderSecrets says how long the secrets before a robot's newest one last.
-func olderSecrets(robot node.Account) string {
+func olderSecrets(robot access.Account) string {
 	var ends []string
 	for _, secret := range robot.Secrets[:max(len(robot.Secrets), 1)-1] {
 		switch {
@@ -101,11 +101,11 @@ func newRobotRotateCommand() *cobra.Command {
 on every node.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			rotation := &node.Rotation{Keep: time.Duration(keep), Secret: secret.Secret}
+			rotation := &access.Rotation{Keep: time.Duration(keep), Secret: secret.Secret}
 			if cmd.Flags().Changed("ttl") {
 				rotation.TTL = new(time.Duration(ttl))
 			}
-			answer, err := changeAccount(cmd, args[0], node.AccountChange{Kind: node.KindRobot, Rotate: rotation})
+			answer, err := changeAccount(cmd, args[0], access.AccountChange{Kind: access.KindRobot, Rotate: rotation})
 			if err != nil {
 				return err
 			}
@@ -130,7 +130,7 @@ The secret itself is accepted, too, but other users of this machine could read i
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id := operator.SecretID(args[1])
-			return changeAndTell(cmd, args[0], node.AccountChange{Kind: node.KindRobot, Revoke: id}, "no longer has the secret "+id)
+			return changeAndTell(cmd, args[0], access.AccountChange{Kind: access.KindRobot, Revoke: id}, "no longer has the secret "+id)
 		},
 	})
 }

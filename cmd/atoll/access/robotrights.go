@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 // ownRights are the flags for what a robot may do besides what the policy gives it: patterns of repositories for each right.
@@ -21,20 +21,20 @@ func (r *ownRights) addFlags(flags *pflag.FlagSet) {
 	flags.StringSliceVar(&r.admin, "admin", nil, "`REPOSITORIES` in which it may do everything; repeatable")
 }
 
-func (r *ownRights) rules() (rules []node.AccountRule) {
+func (r *ownRights) rules() (rules []access.AccountRule) {
 	for _, given := range []struct {
 		right        string
 		repositories []string
 	}{{"pull", r.pull}, {"push", r.push}, {"delete", r.remove}, {"admin", r.admin}} {
 		if len(given.repositories) > 0 {
-			rules = append(rules, node.AccountRule{Rights: []string{given.right}, Repositories: given.repositories})
+			rules = append(rules, access.AccountRule{Rights: []string{given.right}, Repositories: given.repositories})
 		}
 	}
 	return rules
 }
 
 // ownRightsOf lists a robot's own rights.
-func ownRightsOf(a node.Account) string {
+func ownRightsOf(a access.Account) string {
 	rules := make([]string, len(a.Rules))
 	for i, rule := range a.Rules {
 		rules[i] = rule.String()
@@ -56,7 +56,7 @@ with the admin permission for all of these repositories can change them and mana
 			if len(rules) == 0 {
 				return errors.New("say what the robot may do, with --pull, --push, --delete or --admin: 'atoll robot list' shows its permissions")
 			}
-			answer, err := changeAccount(cmd, args[0], node.AccountChange{Kind: node.KindRobot, Rules: &rules})
+			answer, err := changeAccount(cmd, args[0], access.AccountChange{Kind: access.KindRobot, Rules: &rules})
 			if err != nil {
 				return err
 			}

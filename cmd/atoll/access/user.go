@@ -10,7 +10,8 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/metadata/yamltext"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 // NewUserCommand returns the command 'atoll user'.
@@ -18,8 +19,8 @@ func NewUserCommand() *cobra.Command {
 	return takingSubjects(cli.NewGroup("user", "Manage users, who log in with a password",
 		`Users are people who log in with a password. The policy defines what they may do: see
 'atoll policy'.`,
-		newUserAddCommand(), newUserInviteCommand(), newUserPasswordCommand(), newAccountListCommand(node.KindUser), newAccountGroupsCommand(node.KindUser),
-		newAccountDisableCommand(node.KindUser), newAccountEnableCommand(node.KindUser), newAccountRemoveCommand(node.KindUser),
+		newUserAddCommand(), newUserInviteCommand(), newUserPasswordCommand(), newAccountListCommand(access.KindUser), newAccountGroupsCommand(access.KindUser),
+		newAccountDisableCommand(access.KindUser), newAccountEnableCommand(access.KindUser), newAccountRemoveCommand(access.KindUser),
 		newUserLogoutCommand(), newUserCheckCommand(),
 	))
 }
@@ -39,7 +40,7 @@ a link instead, by which the user sets the password. It works once.`,
 		Example: "  atoll user add alice --group developers\n  atoll user add bob --invite --ttl 2d",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			made := node.NewAccount{Name: args[0], Kind: node.KindUser, Groups: groups, Description: description}
+			made := access.NewAccount{Name: args[0], Kind: access.KindUser, Groups: groups, Description: description}
 			var err error
 			switch {
 			case invite && passwordStdin:
@@ -54,7 +55,7 @@ a link instead, by which the user sets the password. It works once.`,
 			if made.Password, err = pipedPassword(cmd, passwordStdin); err != nil {
 				return err
 			}
-			answer, err := cli.AskWith(cmd, node.CreateAccount, made)
+			answer, err := cli.AskWith(cmd, operator.CreateAccount, made)
 			if err != nil {
 				return err
 			}
@@ -83,7 +84,7 @@ func newUserPasswordCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return changeAndTell(cmd, args[0], node.AccountChange{Kind: node.KindUser, Password: &password}, "has a new password, and its tokens are revoked")
+			return changeAndTell(cmd, args[0], access.AccountChange{Kind: access.KindUser, Password: &password}, "has a new password, and its tokens are revoked")
 		},
 	}
 	cmd.Flags().BoolVar(&passwordStdin, "password-stdin", false, "read the password from standard input")
@@ -94,7 +95,7 @@ func newUserPasswordCommand() *cobra.Command {
 const maxPasswordInput = 4 << 10
 
 // readPassword reads a password. Without wanted it is empty, and the node makes one.
-func readPassword(from io.Reader, wanted bool) (node.Secret, error) {
+func readPassword(from io.Reader, wanted bool) (access.Secret, error) {
 	if !wanted {
 		return "", nil
 	}
@@ -103,11 +104,11 @@ func readPassword(from io.Reader, wanted bool) (node.Secret, error) {
 		return "", fmt.Errorf("read the password: %w", err)
 	}
 	password, err := textfile.Secret("standard input", content)
-	return node.Secret(password), err
+	return access.Secret(password), err
 }
 
 // pipedPassword reads a password from standard input, and warns of what pasting may have left around it.
-func pipedPassword(cmd *cobra.Command, wanted bool) (node.Secret, error) {
+func pipedPassword(cmd *cobra.Command, wanted bool) (access.Secret, error) {
 	password, err := readPassword(cmd.InOrStdin(), wanted)
 	cli.PrintWarnings(cmd.ErrOrStderr(), yamltext.DoubtValue("the password", string(password)))
 	return password, err

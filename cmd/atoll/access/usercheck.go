@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator/access"
 )
 
@@ -33,7 +32,7 @@ accounts come first, then the password file, the directory and the issuers.`,
 }
 
 // printUserCheck prints the rules last, since there may be thousands of groups.
-func printUserCheck(w io.Writer, check *node.UserCheck) error {
+func printUserCheck(w io.Writer, check *access.UserCheck) error {
 	fmt.Fprintf(w, "%s, according to the %s\n", cli.OneLine(check.Subject), check.Source)
 	if check.Entry != "" {
 		fmt.Fprintf(w, "entry: %s\n", cli.OneLine(check.Entry))

@@ -9,7 +9,6 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator/access"
 )
 
@@ -30,7 +29,7 @@ logins and personal secrets.`,
 		Example: "  atoll user invite alice --ttl 12h\n  atoll user invite alice --revoke",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			change, done := node.AccountChange{Kind: node.KindUser, Uninvite: revoke}, "is no longer invited"
+			change, done := access.AccountChange{Kind: access.KindUser, Uninvite: revoke}, "is no longer invited"
 			if !revoke {
 				if change.Invite, err = inviteFor(ttl); err != nil {
 					return err
@@ -55,7 +54,7 @@ func inviteFor(ttl input.Lifetime) (*access.Invite, error) {
 }
 
 // printLink prints an invitation's link alone to standard output.
-func printLink(cmd *cobra.Command, answer *node.AccountAnswer) error {
+func printLink(cmd *cobra.Command, answer *access.AccountAnswer) error {
 	until := ""
 	if end := answer.Account.InvitedUntil; end != nil {
 		until = " until " + end.Local().Format(time.DateTime)

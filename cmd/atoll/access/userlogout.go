@@ -3,13 +3,12 @@ package access
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 // newUserLogoutCommand returns the command 'atoll user logout'.
 func newUserLogoutCommand() *cobra.Command {
-	return asDeparture(node.KindUser, access.DepartLogout, &cobra.Command{
+	return asDeparture(access.KindUser, access.DepartLogout, &cobra.Command{
 		Short: "End all logins of a user who has no account here",
 		Long: `End all sessions and tokens of a user who logs in by OpenID Connect, LDAP or the password
 file, at once and on every node. NAME is the user's name in the policy, with its prefix.

@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator/remote"
+	"github.com/atollregistry/atoll/node/operator/socket"
 )
 
 // serverName is the flag that names a registry.
@@ -183,7 +183,7 @@ func CutHost(dir, image string) (host, rest string) {
 func NodeFolders(dir string) ([]string, error) {
 	dir = orInstalled(dir)
 	// Without permission to look into the folder, asking the node gives the better error.
-	if _, err := os.Lstat(filepath.Join(dir, node.AdminSocket)); err == nil || errors.Is(err, fs.ErrPermission) {
+	if _, err := os.Lstat(filepath.Join(dir, socket.Name)); err == nil || errors.Is(err, fs.ErrPermission) {
 		return []string{dir}, nil
 	}
 	entries, err := os.ReadDir(dir)
@@ -202,7 +202,7 @@ func NodeFolders(dir string) ([]string, error) {
 	var folders []string
 	for _, entry := range entries {
 		folder := filepath.Join(dir, entry.Name())
-		if _, err := os.Lstat(filepath.Join(folder, node.AdminSocket)); err == nil {
+		if _, err := os.Lstat(filepath.Join(folder, socket.Name)); err == nil {
 			folders = append(folders, folder)
 		}
 	}

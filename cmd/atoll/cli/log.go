@@ -8,19 +8,20 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // LogTimeFormat is RFC 3339 with milliseconds, enough to order the lines of several nodes.
 const LogTimeFormat = "2006-01-02T15:04:05.000Z07:00"
 
 // NewLogger returns the logger of the process.
-func NewLogger(cfg node.LogConfig, w io.Writer) zerolog.Logger {
+func NewLogger(cfg settings.LogConfig, w io.Writer) zerolog.Logger {
 	SetLogLevel(cfg.Level)
 	return zerolog.New(zerolog.SyncWriter(formatted(cfg, w))).Hook(timestamp{})
 }
 
 // NewServerLogger is NewLogger for a server, which must never wait for w. Flush the queue before the process ends.
-func NewServerLogger(cfg node.LogConfig, w io.Writer) (log zerolog.Logger, queue *outside.Log) {
+func NewServerLogger(cfg settings.LogConfig, w io.Writer) (log zerolog.Logger, queue *outside.Log) {
 	SetLogLevel(cfg.Level)
 	queue = outside.NewLog(formatted(cfg, w), func(lines uint64) {
 		log.Error().Uint64("lines", lines).Msg("earlier lines were dropped, since the log's reader or disk was too slow")
@@ -29,7 +30,7 @@ func NewServerLogger(cfg node.LogConfig, w io.Writer) (log zerolog.Logger, queue
 	return log, queue
 }
 
-func formatted(cfg node.LogConfig, w io.Writer) io.Writer {
+func formatted(cfg settings.LogConfig, w io.Writer) io.Writer {
 	if cfg.Format == "console" {
 		w = zerolog.ConsoleWriter{Out: w, TimeFormat: time.TimeOnly}
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // TestLogIsVisible: nothing that comes from outside reaches a terminal as a command, in
@@ -22,7 +22,7 @@ func TestLogIsVisible(t *testing.T) {
 	for _, format := range []string{"json", "console"} {
 		for name, text := range hostile {
 			var out bytes.Buffer
-			log := NewLogger(node.LogConfig{Level: "info", Format: format}, &out)
+			log := NewLogger(settings.LogConfig{Level: "info", Format: format}, &out)
 			log.Info().Str("path", text).Str("agent", text).Err(errors.New(text)).Msg("request")
 			line := out.String()
 			if strings.Count(line, "\n") != 1 || !strings.HasSuffix(line, "\n") {
@@ -63,7 +63,7 @@ func TestLogHidesSecrets(t *testing.T) {
 	secret := "atoll_" + strings.Repeat("Ab1-", 12) // the form of a robot's
 	for _, format := range []string{"json", "console"} {
 		var out bytes.Buffer
-		log := NewLogger(node.LogConfig{Level: "info", Format: format}, &out)
+		log := NewLogger(settings.LogConfig{Level: "info", Format: format}, &out)
 		log.Info().Str("path", "/v2/"+secret+"/tags/list").Err(errors.New("no tag " + secret)).Msg("request")
 		if line := out.String(); strings.Contains(line, secret) || strings.Count(line, "(secret)") != 2 {
 			t.Errorf("%s: %s", format, line)

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator/remote"
+	"github.com/atollregistry/atoll/node/operator/socket"
 )
 
 func TestACommandSaysWhichClusterItUses(t *testing.T) {
@@ -34,7 +34,7 @@ func TestACommandSaysWhichClusterItUses(t *testing.T) {
 	expect(remote.Keep("https://expired.invalid", remote.Login{}), "")
 	expect(remote.Keep("https://east.invalid", login), "")
 	expect(remote.Keep("https://west.invalid", login), "at https://west.invalid, and not https://east.invalid:")
-	trial := errors.Join(os.Mkdir(defaultData, 0o700), os.WriteFile(defaultData+"/"+node.AdminSocket, nil, 0o600))
+	trial := errors.Join(os.Mkdir(defaultData, 0o700), os.WriteFile(defaultData+"/"+socket.Name, nil, 0o600))
 	expect(trial, "at ./atoll-data, and not https://east.invalid or https://west.invalid:")
 	expect(nil, "", "--data", defaultData)
 	expect(nil, "", "--server", "https://east.invalid")
@@ -72,7 +72,7 @@ func TestTheEnvironmentOutranksALogin(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	folder := t.TempDir()
 	login := remote.Keep("https://prod.invalid", remote.Login{Expires: time.Now().Add(time.Hour)})
-	if err := errors.Join(login, os.WriteFile(folder+"/"+node.AdminSocket, nil, 0o600)); err != nil {
+	if err := errors.Join(login, os.WriteFile(folder+"/"+socket.Name, nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	for variable, want := range map[string]string{

@@ -10,7 +10,6 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/argument"
-	"github.com/atollregistry/atoll/node"
 	backups "github.com/atollregistry/atoll/node/backup"
 )
 
@@ -68,7 +67,7 @@ Nodes make such backups by themselves, and remove old ones, with the setting bac
 func backup(cmd *cobra.Command, data string, to backups.Location, blobs, reread, takeOver bool) error {
 	to.Watchdog = cli.WarnOfStandstill(cmd.ErrOrStderr(), to.Path)
 	defer to.Watchdog.Disarm()
-	summary, err := cli.AskNode(data, func(folder string) (*node.BackupSummary, error) {
+	summary, err := cli.AskNode(data, func(folder string) (*backups.BackupSummary, error) {
 		if takeOver {
 			return to.TakeOver(cmd.Context(), folder, reread)
 		}
@@ -83,7 +82,7 @@ func backup(cmd *cobra.Command, data string, to backups.Location, blobs, reread,
 	return cli.Print(cmd, summary, func(w io.Writer) error { return printBackup(w, summary, blobs) })
 }
 
-func printBackup(w io.Writer, summary *node.BackupSummary, blobs bool) error {
+func printBackup(w io.Writer, summary *backups.BackupSummary, blobs bool) error {
 	fmt.Fprintf(w, "cluster %s as of log index %d is in %s\n", summary.Cluster, summary.LogIndex, summary.Metadata)
 	if blobs {
 		fmt.Fprintf(w, "%d blobs, %s; %d of them new, %s\n", summary.Blobs, input.FormatBytes(summary.BlobBytes), summary.Copied, input.FormatBytes(summary.CopiedBytes))

@@ -12,7 +12,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
 )
 
 // rotatePoll is the interval at which ca rotate --wait asks for progress.
@@ -33,7 +33,7 @@ func newAuthorityStatusCommand() *cobra.Command {
 		Short: "Show the CA, the nodes' certificates and the progress of a replacement",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return show(cmd, node.FetchAuthority, printAuthority)
+			return show(cmd, operator.FetchAuthority, printAuthority)
 		},
 	})
 }
@@ -50,7 +50,7 @@ as down. A node that stays down needs a new join token to come back with its dat
 join tokens become invalid.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return show(cmd, node.RotateAuthority, func(w io.Writer, status *node.AuthorityStatus) error {
+			return show(cmd, operator.RotateAuthority, func(w io.Writer, status *operator.AuthorityStatus) error {
 				fmt.Fprintln(w, "replacing the certificate authority: 'atoll cluster ca status' shows progress")
 				if !wait {
 					return nil
@@ -64,7 +64,7 @@ join tokens become invalid.`,
 }
 
 // waitAuthority waits until the authority is replaced.
-func waitAuthority(ctx context.Context, w io.Writer, data string, last *node.AuthorityStatus) error {
+func waitAuthority(ctx context.Context, w io.Writer, data string, last *operator.AuthorityStatus) error {
 	shown := ""
 	for failed := 0; last.State != "settled"; {
 		if line := strings.Join(append([]string{last.State}, last.Waiting...), "; "); line != shown {
@@ -74,7 +74,7 @@ func waitAuthority(ctx context.Context, w io.Writer, data string, last *node.Aut
 		if loop.Sleep(ctx, rotatePoll) != nil {
 			return fmt.Errorf("stopped waiting; the change continues: %w", ctx.Err())
 		}
-		status, err := cli.Ask(data, func(folder string) (*node.AuthorityStatus, error) { return node.FetchAuthority(ctx, folder) })
+		status, err := cli.Ask(data, func(folder string) (*operator.AuthorityStatus, error) { return operator.FetchAuthority(ctx, folder) })
 		if err != nil {
 			if failed++; failed > drainPatience {
 				return errors.Join(errors.New("the node stopped answering; the change continues"), err)
@@ -88,7 +88,7 @@ func waitAuthority(ctx context.Context, w io.Writer, data string, last *node.Aut
 }
 
 // printAuthority prints authorities and certificates as text.
-func printAuthority(w io.Writer, s *node.AuthorityStatus) error {
+func printAuthority(w io.Writer, s *operator.AuthorityStatus) error {
 	fmt.Fprintf(w, "state %s, revision %d\n", s.State, s.Revision)
 	for _, reason := range s.Waiting {
 		fmt.Fprintf(w, "waiting: %s\n", reason)

@@ -6,18 +6,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
 )
 
 func TestPrintAuthority(t *testing.T) {
 	expires := time.Date(2027, 2, 19, 11, 24, 36, 0, time.Local)
-	status := &node.AuthorityStatus{
+	status := &operator.AuthorityStatus{
 		State: "renewing", Revision: 3, Waiting: []string{"node n2 has no certificate from the new CA yet"},
-		Authorities: []node.AuthorityInfo{
+		Authorities: []operator.AuthorityInfo{
 			{Fingerprint: strings.Repeat("ab", 32), Signs: true, Created: expires, Expires: expires},
 			{Fingerprint: strings.Repeat("cd", 32), Created: expires, Expires: expires},
 		},
-		Nodes: []node.HoldingInfo{
+		Nodes: []operator.HoldingInfo{
 			{Node: "n1", Issuer: strings.Repeat("ab", 32), Expires: &expires},
 			{Node: "n2", Issuer: strings.Repeat("cd", 32), Expires: &expires},
 			{Node: "n3", Down: true},

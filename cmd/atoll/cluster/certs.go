@@ -11,12 +11,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/identity"
 )
 
 // NewCertsCommand returns the command 'atoll cluster certs'.
 func NewCertsCommand() *cobra.Command {
-	var cfg node.CertificatesConfig
+	var cfg identity.CertificatesConfig
 	var registry bool
 	cmd := &cobra.Command{
 		Use:   "certs --dir DIR NAME...",
@@ -47,7 +47,7 @@ after a theft, use a new DIR.`,
 				return makeRegistryCertificate(cmd.OutOrStdout(), cfg.Dir, names)
 			}
 			cfg.Nodes = names
-			made, err := node.MakeCertificates(cfg)
+			made, err := identity.MakeCertificates(cfg)
 			if err != nil {
 				return err
 			}
@@ -64,7 +64,7 @@ after a theft, use a new DIR.`,
 		},
 	}
 	cmd.Flags().StringVar(&cfg.Dir, "dir", "", "folder `DIR` for the certificates, created if missing")
-	cmd.Flags().StringVar(&cfg.Cluster, "cluster", "", "cluster name in the certificates (default: that of the CA in DIR, or "+node.DefaultClusterName+")")
+	cmd.Flags().StringVar(&cfg.Cluster, "cluster", "", "cluster name in the certificates (default: that of the CA in DIR, or "+identity.DefaultClusterName+")")
 	cmd.Flags().BoolVar(&registry, "registry", false, "create the certificate for clients, who use the NAMEs as hosts")
 	_ = cmd.MarkFlagRequired("dir") // fails only for an unknown flag
 	return cmd
@@ -78,7 +78,7 @@ func makeRegistryCertificate(out io.Writer, dir string, hosts []string) error {
 			return fmt.Errorf("%q is not a host name or an address: write it like registry.example.net, without scheme and port", host)
 		}
 	}
-	files, err := node.MakeRegistryCertificate(dir, hosts)
+	files, err := identity.MakeRegistryCertificate(dir, hosts)
 	if err != nil {
 		return err
 	}

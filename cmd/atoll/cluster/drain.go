@@ -11,7 +11,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
 )
 
 const (
@@ -44,7 +44,7 @@ if the cluster would survive less without the node.`,
 			if err := confirmDeparture(cmd, args[0]); err != nil {
 				return err
 			}
-			d, err := cli.AskWith(cmd, node.StartDrain, args[0])
+			d, err := cli.AskWith(cmd, operator.StartDrain, args[0])
 			if err != nil {
 				return err
 			}
@@ -56,7 +56,7 @@ if the cluster would survive less without the node.`,
 	return cli.ForCluster(cli.WithConfirmation(cmd))
 }
 
-func followDrain(ctx context.Context, w io.Writer, data string, d *node.Drain, wait bool) error {
+func followDrain(ctx context.Context, w io.Writer, data string, d *operator.Drain, wait bool) error {
 	name := d.Node
 	fmt.Fprintf(w, "node %s is draining: %s\n", name, drainLeft(d))
 	if d.Warning != "" {
@@ -77,12 +77,12 @@ func followDrain(ctx context.Context, w io.Writer, data string, d *node.Drain, w
 }
 
 // waitDrain waits until the node is empty.
-func waitDrain(ctx context.Context, w io.Writer, data string, last *node.Drain) error {
+func waitDrain(ctx context.Context, w io.Writer, data string, last *operator.Drain) error {
 	for failed := 0; last.Shards > 0; {
 		if loop.Sleep(ctx, drainPoll) != nil {
 			return fmt.Errorf("stopped waiting; the drain continues: %w", ctx.Err())
 		}
-		d, err := cli.Ask(data, func(folder string) (*node.Drain, error) { return node.FetchDrain(ctx, folder, last.Node) })
+		d, err := cli.Ask(data, func(folder string) (*operator.Drain, error) { return operator.FetchDrain(ctx, folder, last.Node) })
 		if err != nil {
 			if failed++; failed > drainPatience {
 				return err
@@ -104,12 +104,12 @@ func waitDrain(ctx context.Context, w io.Writer, data string, last *node.Drain) 
 	return nil
 }
 
-func drainLeft(d *node.Drain) string {
+func drainLeft(d *operator.Drain) string {
 	return fmt.Sprintf("%s, %s left", cli.Count(d.Shards, "shard"), input.FormatBytes(d.Bytes))
 }
 
 func cancelDrain(cmd *cobra.Command, name string) error {
-	d, err := cli.AskWith(cmd, node.CancelDrain, name)
+	d, err := cli.AskWith(cmd, operator.CancelDrain, name)
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/rules"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
@@ -73,7 +72,7 @@ type collected struct {
 
 // collectDue collects what is past its grace.
 func collectDue(cmd *cobra.Command, dryRun bool) (collected, error) {
-	collection, err := cli.AskWith(cmd, node.Collect, dryRun)
+	collection, err := cli.AskWith(cmd, operator.Collect, dryRun)
 	if err != nil {
 		return collected{}, err
 	}
@@ -111,7 +110,7 @@ func historyHint(bytes uint64) string {
 }
 
 // printCollection prints a collection as text.
-func printCollection(w io.Writer, c *node.Collection) error {
+func printCollection(w io.Writer, c *operator.Collection) error {
 	for _, garbage := range c.Garbage {
 		for _, name := range garbage.Names {
 			fmt.Fprintf(w, "%s %s\n", garbage.Kind, name)

@@ -5,13 +5,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
 func TestPrintCollection(t *testing.T) {
-	collection := &node.Collection{
-		Garbage: []node.Garbage{
+	collection := &operator.Collection{
+		Garbage: []operator.Garbage{
 			{Kind: "untagged manifest", Kept: true},
 			{Kind: "unreferenced blob", Due: 3, DueBytes: 3 << 30, Later: 1, LaterBytes: 1536, Names: []string{"app@sha256:1", "app@sha256:2"}},
 			{Kind: "upload"},

@@ -13,8 +13,8 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/verify"
 )
 
 // NewRefillCommand returns the command 'atoll cluster refill'.
@@ -53,9 +53,9 @@ func refill(cmd *cobra.Command, from string) error {
 	if err != nil {
 		return err
 	}
-	shown := ShownTask{Found: []node.VerifyFault{}}
+	shown := ShownTask{Found: []verify.VerifyFault{}}
 	progress := rate.Sometimes{Interval: 5 * time.Second}
-	err = watchTask(cmd.Context(), cli.Data(cmd), started.ID, func(task *operator.Task, found []node.VerifyFault) error {
+	err = watchTask(cmd.Context(), cli.Data(cmd), started.ID, func(task *operator.Task, found []verify.VerifyFault) error {
 		shown = ShownTask{*task, append(shown.Found, found...)}
 		if task.Doing != "" {
 			progress.Do(func() { fmt.Fprintln(cmd.ErrOrStderr(), cli.OneLine(task.Doing)) })

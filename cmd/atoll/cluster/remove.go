@@ -10,7 +10,6 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
@@ -31,7 +30,7 @@ no node is removed that still has the only copy of some data, or writes that wai
 			if err := confirmDeparture(cmd, args[0]); err != nil {
 				return err
 			}
-			remove := func(ctx context.Context, where string) (*node.Removal, error) {
+			remove := func(ctx context.Context, where string) (*operator.Removal, error) {
 				return operator.RemoveAndTell(ctx, where, args[0], force, tellRebuild(cmd.ErrOrStderr()))
 			}
 			return show(cmd, remove, printRemoval)
@@ -44,7 +43,7 @@ no node is removed that still has the only copy of some data, or writes that wai
 // confirmDeparture asks a person first if the cluster survives less without a node.
 func confirmDeparture(cmd *cobra.Command, name string) error {
 	return cli.Confirm(cmd, func() ([]string, error) {
-		drain, err := cli.AskWith(cmd, node.FetchDrain, name)
+		drain, err := cli.AskWith(cmd, operator.FetchDrain, name)
 		if err != nil || drain.Without == "" {
 			return nil, err
 		}
@@ -53,9 +52,9 @@ func confirmDeparture(cmd *cobra.Command, name string) error {
 }
 
 // tellRebuild returns a function that prints the progress of the repair when that has changed.
-func tellRebuild(w io.Writer) func(*node.Drain) {
-	var last node.Drain
-	return func(d *node.Drain) {
+func tellRebuild(w io.Writer) func(*operator.Drain) {
+	var last operator.Drain
+	return func(d *operator.Drain) {
 		if d.Shards != last.Shards {
 			fmt.Fprintf(w, "rebuilding the shards of node %s first, so keep its disks: %s\n", d.Node, drainLeft(d))
 		}
@@ -67,7 +66,7 @@ func tellRebuild(w io.Writer) func(*node.Drain) {
 }
 
 // printRemoval prints a removal as text. A refusal is an error.
-func printRemoval(w io.Writer, r *node.Removal) error {
+func printRemoval(w io.Writer, r *operator.Removal) error {
 	verb := "would be lost"
 	if r.Removed {
 		verb = "lost"

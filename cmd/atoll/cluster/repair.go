@@ -13,7 +13,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
 )
 
 // NewRepairCommand returns the command 'atoll cluster repair'.
@@ -30,7 +30,7 @@ leave of the links.`,
 		Example: "  atoll cluster repair --rate 64MiB\n  atoll cluster repair --rate auto",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var change node.RepairChange
+			var change operator.RepairChange
 			if rate == "auto" {
 				change.AutoRate = true
 			} else if cmd.Flags().Changed("rate") {
@@ -71,7 +71,7 @@ nodes to emptier ones. --pause stops both for the whole cluster until --resume.
 			if err := cli.NotBoth(cmd, "pause", "resume"); err != nil {
 				return err
 			}
-			var change node.RepairChange
+			var change operator.RepairChange
 			if pause || resume {
 				change.RebalancePaused = &pause
 			}
@@ -96,17 +96,17 @@ nodes to emptier ones. --pause stops both for the whole cluster until --resume.
 }
 
 // changeRepair makes the change, if any, and returns the state of repair.
-func changeRepair(ctx context.Context, data string, change node.RepairChange) (*node.Repair, error) {
-	return cli.Ask(data, func(folder string) (*node.Repair, error) {
-		if change == (node.RepairChange{}) {
-			return node.FetchRepair(ctx, folder)
+func changeRepair(ctx context.Context, data string, change operator.RepairChange) (*operator.Repair, error) {
+	return cli.Ask(data, func(folder string) (*operator.Repair, error) {
+		if change == (operator.RepairChange{}) {
+			return operator.FetchRepair(ctx, folder)
 		}
-		return node.ChangeRepair(ctx, folder, change)
+		return operator.ChangeRepair(ctx, folder, change)
 	})
 }
 
 // printRepair prints the state of repair as text.
-func printRepair(w io.Writer, r *node.Repair) error {
+func printRepair(w io.Writer, r *operator.Repair) error {
 	table := cli.NewTable(w)
 	fmt.Fprintf(table, "to do\t%s\n", repairBacklog(r))
 	if r.UnreachableShards > 0 {
@@ -145,7 +145,7 @@ func printRepair(w io.Writer, r *node.Repair) error {
 
 // repairBacklog lists the work that is left. It names no zeros, which would contradict the status: there, a blob also lacks
 // the shards of nodes that are away.
-func repairBacklog(r *node.Repair) string {
+func repairBacklog(r *operator.Repair) string {
 	var work []string
 	if r.DegradedExtents > 0 {
 		work = append(work, fmt.Sprintf("rebuild the missing or damaged shards of %d extents", r.DegradedExtents))
@@ -175,7 +175,7 @@ func running(extents map[string]uint32) string {
 }
 
 // printBalance prints how full the nodes are as text.
-func printBalance(w io.Writer, r *node.Repair, s *node.Status) error {
+func printBalance(w io.Writer, r *operator.Repair, s *operator.Status) error {
 	table := cli.NewTable(w)
 	rebalance := "on"
 	if r.Settings.RebalancePaused {

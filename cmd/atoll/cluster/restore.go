@@ -11,7 +11,6 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node"
 	backups "github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/operator/access"
 )
@@ -50,7 +49,7 @@ rules, admissions and bans. Only what the cluster lacks is added, so the command
 				return err
 			}
 			options.Warn = func(warning string) { fmt.Fprintln(cmd.ErrOrStderr(), "warning:", warning) }
-			summary, err := cli.AskNode(data, func(folder string) (*node.RestoreSummary, error) {
+			summary, err := cli.AskNode(data, func(folder string) (*backups.RestoreSummary, error) {
 				return from.Restore(cmd.Context(), folder, options)
 			})
 			if err != nil {
@@ -89,7 +88,7 @@ The names of missing repositories stay the cluster's.`,
 	})
 }
 
-func printRestore(w io.Writer, summary *node.RestoreSummary) error {
+func printRestore(w io.Writer, summary *backups.RestoreSummary) error {
 	fmt.Fprintf(w, "restored %d repositories with %d manifests and %d tags; sent %d blobs, %s\n",
 		summary.Repositories, summary.Manifests, summary.Tags, summary.Blobs, input.FormatBytes(summary.BlobBytes))
 	if summary.KeptTags > 0 {
@@ -140,7 +139,7 @@ func printRestore(w io.Writer, summary *node.RestoreSummary) error {
 		errors.New("the restore is unfinished: repair the backup and continue with --resume, or give up the missing items with 'atoll cluster restore abandon'"))
 }
 
-func printProjectRestore(w io.Writer, summary *node.RestoreSummary) error {
+func printProjectRestore(w io.Writer, summary *backups.RestoreSummary) error {
 	if summary.Projects > 0 {
 		fmt.Fprintf(w, "restored the project with its visibility, members, rules and %s\n", cli.Count(summary.Accounts, "robot"))
 	}

@@ -18,9 +18,9 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/rules"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/reference"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/space"
+	"github.com/atollregistry/atoll/node/verify"
 )
 
 // NewRetentionCommand returns the command 'atoll retention'.
@@ -190,7 +190,7 @@ for retention.history, and use space until then, unless --forever is given. On a
 			if err != nil {
 				return err
 			}
-			err = watchTask(cmd.Context(), cli.Data(cmd), task.ID, func(now *operator.Task, _ []node.VerifyFault) error { task = now; return nil })
+			err = watchTask(cmd.Context(), cli.Data(cmd), task.ID, func(now *operator.Task, _ []verify.VerifyFault) error { task = now; return nil })
 			switch {
 			case err != nil:
 				return err

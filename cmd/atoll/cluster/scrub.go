@@ -13,7 +13,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
 )
 
 // scrubPoll is the interval at which scrub --now asks for progress.
@@ -48,26 +48,26 @@ command waits for them. It fails if they found damage, or if a node did not answ
 }
 
 // scrub returns the nodes' progress. With now it starts them and waits until they have finished.
-func scrub(ctx context.Context, data string, now bool) ([]node.Scrub, error) {
-	ask := node.FetchScrub
+func scrub(ctx context.Context, data string, now bool) ([]operator.Scrub, error) {
+	ask := operator.FetchScrub
 	if now {
-		ask = node.StartScrub
+		ask = operator.StartScrub
 	}
-	isRunning := func(s node.Scrub) bool { return s.Running }
+	isRunning := func(s operator.Scrub) bool { return s.Running }
 	for {
-		scrubs, err := cli.Ask(data, func(folder string) ([]node.Scrub, error) { return ask(ctx, folder) })
+		scrubs, err := cli.Ask(data, func(folder string) ([]operator.Scrub, error) { return ask(ctx, folder) })
 		if err != nil || !now || !slices.ContainsFunc(scrubs, isRunning) {
 			return scrubs, err
 		}
 		if loop.Sleep(ctx, scrubPoll) != nil {
 			return nil, fmt.Errorf("stopped waiting; the scrub continues: %w", ctx.Err())
 		}
-		ask = node.FetchScrub
+		ask = operator.FetchScrub
 	}
 }
 
 // verdictOf returns an error if a scrub found damage or could not run.
-func verdictOf(scrubs []node.Scrub) error {
+func verdictOf(scrubs []operator.Scrub) error {
 	var found uint64
 	var silent []error
 	for _, s := range scrubs {
@@ -85,7 +85,7 @@ func verdictOf(scrubs []node.Scrub) error {
 }
 
 // printScrubs prints the nodes' progress as text.
-func printScrubs(w io.Writer, scrubs []node.Scrub) error {
+func printScrubs(w io.Writer, scrubs []operator.Scrub) error {
 	table := cli.NewTable(w)
 	fmt.Fprintln(table, "NODE\tSCRUB\tSHARDS\tBYTES\tDAMAGED\tMISSING\tLAST ENDED")
 	for _, s := range scrubs {
@@ -101,7 +101,7 @@ func printScrubs(w io.Writer, scrubs []node.Scrub) error {
 			ended = s.Last.Ended.Local().Format(time.DateTime)
 		}
 		if pass == nil {
-			pass = &node.ScrubPass{}
+			pass = &operator.ScrubPass{}
 		}
 		fmt.Fprintf(table, "%s\t%s\t%d\t%s\t%d\t%d\t%s\n", s.Node, state, pass.Shards, input.FormatBytes(pass.Bytes), pass.Damaged, pass.Missing, ended)
 	}

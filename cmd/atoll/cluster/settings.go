@@ -8,7 +8,6 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/space"
 )
@@ -74,7 +73,7 @@ func changeSetting(cmd *cobra.Command, name, value string) error {
 // confirmNoZones asks a person first if the cluster survives the loss of a zone now.
 func confirmNoZones(cmd *cobra.Command) error {
 	return cli.Confirm(cmd, func() ([]string, error) {
-		status, err := cli.Ask(cli.Data(cmd), func(where string) (*node.Status, error) { return node.FetchStatus(cmd.Context(), where) })
+		status, err := cli.Ask(cli.Data(cmd), func(where string) (*operator.Status, error) { return operator.FetchStatus(cmd.Context(), where) })
 		if err != nil || status.Survives == nil || !status.Survives.Zone {
 			return nil, err
 		}

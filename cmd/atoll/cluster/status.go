@@ -17,7 +17,6 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
@@ -79,7 +78,7 @@ var (
 )
 
 // checkStatus is CheckHealth with the word that the line health shows.
-func checkStatus(status *node.Status) error {
+func checkStatus(status *operator.Status) error {
 	err := CheckHealth(status.Health)
 	if err == nil || errors.Is(err, ErrUnreadable) || status.Condition == "" || status.Condition == string(status.Health) {
 		return err
@@ -88,18 +87,18 @@ func checkStatus(status *node.Status) error {
 }
 
 // CheckHealth returns an error unless the cluster is healthy.
-func CheckHealth(health node.Health) error {
+func CheckHealth(health operator.Health) error {
 	switch health {
-	case node.HealthOK:
+	case operator.HealthOK:
 		return nil
-	case node.HealthLosing:
+	case operator.HealthLosing:
 		return ErrUnreadable
 	}
 	return fmt.Errorf("the cluster is %s", health)
 }
 
 // fetchStatus asks all nodes of a folder and returns the first answer.
-func fetchStatus(ctx context.Context, dir string) (*node.Status, error) {
+func fetchStatus(ctx context.Context, dir string) (*operator.Status, error) {
 	folders, err := cli.Places(dir)
 	if err != nil {
 		return nil, err
@@ -107,13 +106,13 @@ func fetchStatus(ctx context.Context, dir string) (*node.Status, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the other requests
 	type answer struct {
-		status *node.Status
+		status *operator.Status
 		err    error
 	}
 	answers := make(chan answer, len(folders))
 	for _, folder := range folders {
 		go func() { // ends with ctx
-			status, err := node.FetchStatus(ctx, folder)
+			status, err := operator.FetchStatus(ctx, folder)
 			answers <- answer{status, err}
 		}()
 	}
@@ -134,12 +133,12 @@ func fetchStatus(ctx context.Context, dir string) (*node.Status, error) {
 }
 
 // printStatus prints a status as text. That of an earlier release lacks some lines.
-func printStatus(w io.Writer, s *node.Status) error {
+func printStatus(w io.Writer, s *operator.Status) error {
 	var text strings.Builder
 	line := func(label, value string) { fmt.Fprintf(&text, "%-8s %s\n", label, value) }
 	condition := cmp.Or(s.Condition, string(s.Health))
 	line("health", condition)
-	if s.Summary != "" && condition != string(node.HealthOK) {
+	if s.Summary != "" && condition != string(operator.HealthOK) {
 		line("clients", s.Summary)
 	}
 	if s.Remedy != "" {
@@ -192,7 +191,7 @@ func printStatus(w io.Writer, s *node.Status) error {
 }
 
 // blobsLine calls only those blobs lost that are gone.
-func blobsLine(b node.BlobCounts) string {
+func blobsLine(b operator.BlobCounts) string {
 	text := fmt.Sprintf("%d whole, %d degraded, %d lost", b.Whole, b.Degraded, b.Lost-b.OutOfReach)
 	if b.OutOfReach > 0 {
 		text += fmt.Sprintf(", %d out of reach", b.OutOfReach)
@@ -201,15 +200,15 @@ func blobsLine(b node.BlobCounts) string {
 }
 
 // dataNodes returns the nodes that are not witnesses.
-func dataNodes(s *node.Status) []node.NodeStatus {
-	return slices.DeleteFunc(slices.Clone(s.Nodes), func(n node.NodeStatus) bool { return n.Witness })
+func dataNodes(s *operator.Status) []operator.NodeStatus {
+	return slices.DeleteFunc(slices.Clone(s.Nodes), func(n operator.NodeStatus) bool { return n.Witness })
 }
 
 // printNodes prints a table of the nodes, with their zones if any has one.
-func printNodes(w io.Writer, nodes []node.NodeStatus) error {
+func printNodes(w io.Writer, nodes []operator.NodeStatus) error {
 	const none = "-"
 	table := cli.NewTable(w)
-	zones := slices.ContainsFunc(nodes, func(n node.NodeStatus) bool { return n.Zone != "" })
+	zones := slices.ContainsFunc(nodes, func(n operator.NodeStatus) bool { return n.Zone != "" })
 	row := func(name, role, state, zone string, rest ...string) {
 		cells := []string{name, role, state}
 		if zones {
@@ -237,7 +236,7 @@ func printNodes(w io.Writer, nodes []node.NodeStatus) error {
 }
 
 // role is a node's part in Raft, followed by what is special about it.
-func role(n node.NodeStatus) string {
+func role(n operator.NodeStatus) string {
 	word := "non-voter"
 	switch {
 	case n.Leader:

@@ -12,8 +12,8 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/verify"
 )
 
 // NewTaskCommand returns the command 'atoll cluster task'.
@@ -42,7 +42,7 @@ func newTaskListCommand() *cobra.Command {
 // ShownTask is a task with what it has found.
 type ShownTask struct {
 	operator.Task
-	Found []node.VerifyFault `json:"found"`
+	Found []verify.VerifyFault `json:"found"`
 }
 
 func newTaskShowCommand() *cobra.Command {
@@ -102,7 +102,7 @@ func printTask(w io.Writer, t ShownTask) error {
 	return nil
 }
 
-func printFinding(w io.Writer, fault *node.VerifyFault) {
+func printFinding(w io.Writer, fault *verify.VerifyFault) {
 	fmt.Fprintln(w, cli.OneLine(fault.Kind+" "+repositoriesOf(fault)+": "+fault.Error))
 }
 
@@ -133,6 +133,6 @@ func endTask(ctx context.Context, data, id string) error {
 }
 
 // fetchFaults returns what a task has found and kept, but for the first ones. Its node bounds them.
-func fetchFaults(ctx context.Context, data, id string, after int) (faults []node.VerifyFault, err error) {
+func fetchFaults(ctx context.Context, data, id string, after int) (faults []verify.VerifyFault, err error) {
 	return cli.All(ctx, data, operator.ListTaskFaultsOp, operator.ListTaskFaultsInput{ID: id, After: strconv.Itoa(after)})
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
@@ -23,7 +22,7 @@ the number of nodes. A new node sends the token's secret only to nodes of this c
 }
 
 func newTokenCreateCommand() *cobra.Command {
-	var request node.JoinTokenRequest
+	var request operator.JoinTokenRequest
 	cmd := &cobra.Command{
 		Use:   "create",
 		Short: "Create a join token",
@@ -34,7 +33,7 @@ token-file or token.`,
   atoll serve --name n4 --join n1:5100 --token-file n4.token`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			token, err := cli.AskWith(cmd, node.CreateJoinToken, request)
+			token, err := cli.AskWith(cmd, operator.CreateJoinToken, request)
 			if err != nil {
 				return notAccessTokens(err, "add NAME")
 			}
@@ -42,7 +41,7 @@ token-file or token.`,
 			return cli.Printf(cmd, token, "%s\n", token.Token)
 		},
 	}
-	cmd.Flags().Var(input.NewDurationFlag(&request.TTL, node.DefaultJoinTokenTTL), "ttl", "lifetime, at most 30d")
+	cmd.Flags().Var(input.NewDurationFlag(&request.TTL, operator.DefaultJoinTokenTTL), "ttl", "lifetime, at most 30d")
 	cmd.Flags().IntVar(&request.Uses, "uses", 1, "number of nodes that it admits, at most 100")
 	cmd.Flags().StringVar(&request.Member, "member", "", "readmit this member with its data, after its certificate expired or the CA was replaced while it was down (default: admit new nodes only)")
 	cmd.Flags().StringVar(&request.Description, "description", "", "note for 'atoll node token list'; \"\" for none")
@@ -56,7 +55,9 @@ func newTokenListCommand() *cobra.Command {
 		Long:  `List join tokens, newest first, without their secrets. Those that have ended are shown for another week.`,
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			tokens, err := cli.Ask(cli.Data(cmd), func(folder string) ([]node.JoinTokenInfo, error) { return node.ListJoinTokens(cmd.Context(), folder) })
+			tokens, err := cli.Ask(cli.Data(cmd), func(folder string) ([]operator.JoinTokenInfo, error) {
+				return operator.ListJoinTokens(cmd.Context(), folder)
+			})
 			if err != nil {
 				return notAccessTokens(err, "list")
 			}
@@ -82,7 +83,7 @@ func newTokenRevokeCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id := operator.JoinTokenID(args[0])
 			_, err := cli.Ask(cli.Data(cmd), func(folder string) (struct{}, error) {
-				return struct{}{}, node.RevokeJoinToken(cmd.Context(), folder, id)
+				return struct{}{}, operator.RevokeJoinToken(cmd.Context(), folder, id)
 			})
 			if err == nil {
 				fmt.Fprintf(cmd.OutOrStdout(), "revoked join token %s\n", id)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/verify"
 )
 
 // NewVerifyCommand returns the command 'atoll cluster verify'.
@@ -37,7 +37,7 @@ With --wait=false, a node does it as a task: 'atoll cluster task show' tells wha
 			if !wait {
 				return beginVerify(cmd, data, bytesPerSecond)
 			}
-			return verify(cmd.Context(), cmd.OutOrStdout(), data, bytesPerSecond, asJSON)
+			return readBack(cmd.Context(), cmd.OutOrStdout(), data, bytesPerSecond, asJSON)
 		},
 	}
 	cli.AddDataFlag(cmd.Flags(), &data)
@@ -47,12 +47,12 @@ With --wait=false, a node does it as a task: 'atoll cluster task show' tells wha
 	return cmd
 }
 
-// verify prints bad blobs and manifests, and fails if there are any.
-func verify(ctx context.Context, w io.Writer, data string, rate uint64, asJSON bool) error {
+// readBack prints bad blobs and manifests, and fails if there are any.
+func readBack(ctx context.Context, w io.Writer, data string, rate uint64, asJSON bool) error {
 	encoder := json.NewEncoder(w)
-	var last node.Verified
+	var last verify.Verified
 	var told uint64
-	tell := func(one node.Verified) error {
+	tell := func(one verify.Verified) error {
 		last = one
 		if one.Found != nil {
 			told++
@@ -69,7 +69,7 @@ func verify(ctx context.Context, w io.Writer, data string, rate uint64, asJSON b
 	if cli.IsRemote(data) {
 		err = verifyByTask(ctx, data, rate, tell)
 	} else {
-		_, err = cli.AskNode(data, func(folder string) (struct{}, error) { return struct{}{}, node.Verify(ctx, folder, rate, tell) })
+		_, err = cli.AskNode(data, func(folder string) (struct{}, error) { return struct{}{}, verify.Verify(ctx, folder, rate, tell) })
 	}
 	if err != nil {
 		return err
@@ -86,7 +86,7 @@ func verify(ctx context.Context, w io.Writer, data string, rate uint64, asJSON b
 	return nil
 }
 
-func printFault(w io.Writer, fault *node.VerifyFault) {
+func printFault(w io.Writer, fault *verify.VerifyFault) {
 	fmt.Fprintf(w, "%s %s in %s: %s\n", fault.Kind, fault.Digest, repositoriesOf(fault), fault.Error)
 	if len(fault.Images) > 0 {
 		fmt.Fprintf(w, "  breaks %s\n", strings.Join(fault.Images, ", "))
@@ -96,6 +96,6 @@ func printFault(w io.Writer, fault *node.VerifyFault) {
 	}
 }
 
-func repositoriesOf(fault *node.VerifyFault) string {
+func repositoriesOf(fault *verify.VerifyFault) string {
 	return cmp.Or(strings.Join(fault.Repositories, ", "), "no repository")
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/verify"
 )
 
 func startVerify(ctx context.Context, data string, bytesPerSecond uint64) (*operator.Task, error) {
@@ -25,17 +25,17 @@ func beginVerify(cmd *cobra.Command, data string, bytesPerSecond uint64) error {
 }
 
 // verifyByTask has a registry read everything, and tells what a node's socket would tell.
-func verifyByTask(ctx context.Context, data string, bytesPerSecond uint64, tell func(node.Verified) error) error {
+func verifyByTask(ctx context.Context, data string, bytesPerSecond uint64, tell func(verify.Verified) error) error {
 	task, err := startVerify(ctx, data, bytesPerSecond)
 	if err != nil {
 		return err
 	}
-	return watchTask(ctx, data, task.ID, func(task *operator.Task, found []node.VerifyFault) error { return tellVerify(task, found, tell) })
+	return watchTask(ctx, data, task.ID, func(task *operator.Task, found []verify.VerifyFault) error { return tellVerify(task, found, tell) })
 }
 
 // tellVerify tells what is new of a verification. It fails if that has stopped early.
-func tellVerify(task *operator.Task, found []node.VerifyFault, tell func(node.Verified) error) error {
-	so := node.Verified{Blobs: task.Blobs, Manifests: task.Manifests, Bytes: task.Bytes, Bad: task.Faults}
+func tellVerify(task *operator.Task, found []verify.VerifyFault, tell func(verify.Verified) error) error {
+	so := verify.Verified{Blobs: task.Blobs, Manifests: task.Manifests, Bytes: task.Bytes, Bad: task.Faults}
 	for i := range found {
 		one := so
 		one.Found = &found[i]

@@ -13,8 +13,8 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/signers"
 	"github.com/atollregistry/atoll/gateway/api/upstreams"
 	"github.com/atollregistry/atoll/gateway/api/webhooks"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/space"
 )
@@ -23,7 +23,7 @@ import (
 const maxNames = 100
 
 func nodes(ctx context.Context, q question) (names []string, err error) {
-	status, err := cli.Ask(q.data, func(where string) (*node.Status, error) { return node.FetchStatus(ctx, where) })
+	status, err := cli.Ask(q.data, func(where string) (*operator.Status, error) { return operator.FetchStatus(ctx, where) })
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +35,7 @@ func nodes(ctx context.Context, q question) (names []string, err error) {
 
 func accounts(kind string) source {
 	return func(ctx context.Context, q question) (names []string, err error) {
-		found, err := cli.Ask(q.data, func(where string) ([]node.Account, error) { return node.FetchAccounts(ctx, where, kind) })
+		found, err := cli.Ask(q.data, func(where string) ([]access.Account, error) { return operator.FetchAccounts(ctx, where, kind) })
 		for _, account := range found {
 			names = append(names, account.Name)
 		}
@@ -45,8 +45,8 @@ func accounts(kind string) source {
 
 // secrets returns the ids of a robot's secrets.
 func secrets(ctx context.Context, q question) (ids []string, err error) {
-	robot, err := cli.Ask(q.data, func(where string) (node.Account, error) {
-		return node.FetchAccount(ctx, where, node.KindRobot, q.before[0])
+	robot, err := cli.Ask(q.data, func(where string) (access.Account, error) {
+		return operator.FetchAccount(ctx, where, access.KindRobot, q.before[0])
 	})
 	for _, secret := range robot.Secrets {
 		ids = append(ids, secret.ID)
@@ -57,7 +57,7 @@ func secrets(ctx context.Context, q question) (ids []string, err error) {
 // subjects returns the accounts as the policy names them.
 func subjects(ctx context.Context, q question) ([]string, error) {
 	all := []string{"anonymous"}
-	for _, kind := range []string{node.KindUser, node.KindRobot} {
+	for _, kind := range []string{access.KindUser, access.KindRobot} {
 		names, err := accounts(kind)(ctx, q)
 		if err != nil {
 			return nil, err
@@ -70,7 +70,7 @@ func subjects(ctx context.Context, q question) ([]string, error) {
 }
 
 func joinTokens(ctx context.Context, q question) (ids []string, err error) {
-	tokens, err := cli.Ask(q.data, func(where string) ([]node.JoinTokenInfo, error) { return node.ListJoinTokens(ctx, where) })
+	tokens, err := cli.Ask(q.data, func(where string) ([]operator.JoinTokenInfo, error) { return operator.ListJoinTokens(ctx, where) })
 	for _, token := range tokens {
 		if token.State == "active" {
 			ids = append(ids, token.ID)

@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 const (
@@ -38,7 +38,7 @@ var kubernetesVariable = regexp.MustCompile(`^ATOLL_([A-Z0-9_]+_)?(SERVICE_(HOST
 // AddFlags adds a flag for every setting, and one for the configuration file.
 func AddFlags(flags *pflag.FlagSet) {
 	flags.String(FlagName, "", "YAML configuration `FILE` (environment: "+Variable+")")
-	defaults := Values(node.DefaultConfig())
+	defaults := Values(settings.DefaultConfig())
 	for _, s := range Settings() {
 		usage := s.Usage
 		if value := defaults[s.Key]; value != nil {
@@ -81,14 +81,14 @@ func (v *settingValue) Set(text string) error {
 // Load merges the sources of the configuration: flags override the environment, the environment overrides the file, a later
 // document of the file overrides an earlier one, and the file overrides the defaults. It returns all errors, joined, together
 // with the configuration without the wrong values. node.New checks whether the values fit together.
-func Load(flags *pflag.FlagSet, environ []string) (node.Config, error) {
+func Load(flags *pflag.FlagSet, environ []string) (settings.Config, error) {
 	cfg, _, err := LoadWithSources(flags, environ)
 	return cfg, err
 }
 
 // LoadWithSources is Load, and tells where the settings were given.
-func LoadWithSources(flags *pflag.FlagSet, environ []string) (node.Config, Sources, error) {
-	cfg, sources := node.DefaultConfig(), Sources{}
+func LoadWithSources(flags *pflag.FlagSet, environ []string) (settings.Config, Sources, error) {
+	cfg, sources := settings.DefaultConfig(), Sources{}
 	merged := koanf.New(".")
 	layers, doubts, fileFault := fileLayers(flags, environ)
 	environment, environmentFault := environmentLayer(environ)
@@ -300,7 +300,7 @@ func lookup(environ []string, variable string) string {
 }
 
 // Values returns the values of a configuration that are not zero, by key.
-func Values(cfg node.Config) map[string]any {
+func Values(cfg settings.Config) map[string]any {
 	values := map[string]any{}
 	var walk func(prefix string, v reflect.Value)
 	walk = func(prefix string, v reflect.Value) {

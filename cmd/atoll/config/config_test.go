@@ -13,11 +13,11 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // parse reads a configuration from a file's content, an environment and flags.
-func parse(t *testing.T, content string, environ, args []string) (node.Config, error) {
+func parse(t *testing.T, content string, environ, args []string) (settings.Config, error) {
 	t.Helper()
 	if content != "" {
 		path := filepath.Join(t.TempDir(), "atoll.yaml")
@@ -29,7 +29,7 @@ func parse(t *testing.T, content string, environ, args []string) (node.Config, e
 	flags := pflag.NewFlagSet("serve", pflag.ContinueOnError)
 	AddFlags(flags)
 	if err := flags.Parse(args); err != nil {
-		return node.Config{}, err
+		return settings.Config{}, err
 	}
 	return Load(flags, environ)
 }
@@ -41,7 +41,7 @@ func TestConfigPrecedence(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := node.DefaultConfig()
+	want := settings.DefaultConfig()
 	want.Name, want.Zone, want.Parity, want.Registry.Listen = "of-flag", "of-environment", 1, "of-file:1"
 	if !reflect.DeepEqual(cfg, want) {
 		t.Errorf("configuration is\n%+v, want\n%+v", cfg, want)
@@ -63,7 +63,7 @@ func TestConfigReachesEveryField(t *testing.T) {
 		input.Duration: {"90s", 90 * time.Second},
 		input.File:     {"/etc/some file", "/etc/some file"},
 		input.Folders:  {"/a,/b", []string{"/a", "/b"}},
-		input.Issuers:  {`[{"issuer":"https://x","groups-claim":"g"}]`, []node.IssuerConfig{{Issuer: "https://x", GroupsClaim: "g"}}},
+		input.Issuers:  {`[{"issuer":"https://x","groups-claim":"g"}]`, []settings.IssuerConfig{{Issuer: "https://x", GroupsClaim: "g"}}},
 		input.Headers:  {"X-List: a, b", []string{"X-List: a, b"}},
 	}
 	for _, s := range Settings() {
@@ -133,7 +133,7 @@ func TestSettingsMatchConfig(t *testing.T) {
 			delete(known, key)
 		}
 	}
-	walk("", reflect.TypeFor[node.Config]())
+	walk("", reflect.TypeFor[settings.Config]())
 	for key := range known {
 		t.Errorf("setting %s is not in node.Config", key)
 	}
@@ -218,7 +218,7 @@ func TestConfigForms(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := node.DefaultConfig()
+	want := settings.DefaultConfig()
 	want.Name, want.Data, want.Parity, want.Registry.Listen = "010", []string{"/a", "/b"}, 1, "[::1]:5000"
 	plain := []string{"ATOLL_NAME=010", "ATOLL_DATA=/a,/b", "ATOLL_PARITY=1", "ATOLL_REGISTRY_LISTEN=[::1]:5000"}
 	var quoted []string

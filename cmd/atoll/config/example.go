@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 const exampleHead = `# Settings of an atoll node. To change one, remove the # before its key. Its default is
@@ -20,10 +20,10 @@ const commentWidth = 92
 
 // Example returns a configuration file that describes every setting. Those without a source are commented out. Keys are flat,
 // so that each line works by itself.
-func Example(cfg node.Config, sources Sources) string {
+func Example(cfg settings.Config, sources Sources) string {
 	var file strings.Builder
 	file.WriteString(exampleHead)
-	values, defaults, section := Values(cfg), Values(node.DefaultConfig()), ""
+	values, defaults, section := Values(cfg), Values(settings.DefaultConfig()), ""
 	for _, s := range Settings() {
 		if first, _, nested := strings.Cut(s.Key, "."); nested && first != section {
 			section = first

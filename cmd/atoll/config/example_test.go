@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
-func load(t *testing.T, environ []string, args ...string) (node.Config, Sources) {
+func load(t *testing.T, environ []string, args ...string) (settings.Config, Sources) {
 	t.Helper()
 	flags := pflag.NewFlagSet("serve", pflag.ContinueOnError)
 	AddFlags(flags)

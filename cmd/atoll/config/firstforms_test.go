@@ -7,14 +7,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // What the first release started with, a node that has data starts with, and says what is
 // wrong. A new node is refused for what says "refused".
 func TestFormsOfFirstRelease(t *testing.T) {
 	t.Chdir(t.TempDir())
-	certificate, err := node.MakeRegistryCertificate("tls", []string{"127.0.0.1"})
+	certificate, err := identity.MakeRegistryCertificate("tls", []string{"127.0.0.1"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +56,7 @@ func TestFormsOfFirstRelease(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			folder := t.TempDir()
-			load := func() (node.Config, error) {
+			load := func() (settings.Config, error) {
 				args := []string{"--data=" + folder}
 				if !strings.Contains(row.file, "name: ") {
 					args = append(args, "--name="+row.recorded)

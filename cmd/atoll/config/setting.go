@@ -14,7 +14,7 @@ type Setting struct {
 	Usage string
 }
 
-// Settings lists all settings in the order of the documentation. A test compares them with node.Config.
+// Settings lists all settings in the order of the documentation. A test compares them with settings.Config.
 func Settings() []Setting {
 	settings := []Setting{
 		{"name", input.Text, "node name, unique in the cluster (default: the host name)"},

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/debug"
 	"github.com/atollregistry/atoll/node/settings"
 )
@@ -17,7 +16,7 @@ type Sources map[string]string
 const Default = "default"
 
 // Show returns all settings with their sources, without secrets.
-func Show(cfg node.Config, sources Sources) (shown []settings.Shown) {
+func Show(cfg settings.Config, sources Sources) (shown []settings.Shown) {
 	_ = cfg.Validate() // for what follows from other settings; faults are Check's matter
 	if cfg.Token != "" {
 		cfg.Token = debug.Hidden

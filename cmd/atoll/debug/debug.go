@@ -18,8 +18,8 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/config"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator/remote"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // maxProfile bounds --profile.
@@ -119,7 +119,7 @@ func (o options) parts(flags *pflag.FlagSet) (parts []part, err error) {
 }
 
 // configured returns the settings that a node would start with, and the parts that come of them.
-func (o options) configured() (cfg node.Config, parts []part, err error) {
+func (o options) configured() (cfg settings.Config, parts []part, err error) {
 	file := cmp.Or(o.config, os.Getenv(config.Variable))
 	if file == "" && input.Exists(config.Installed) {
 		file = config.Installed

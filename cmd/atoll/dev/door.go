@@ -9,7 +9,8 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 const (
@@ -49,15 +50,15 @@ func (d *cluster) makeAdmin(ctx context.Context) (password string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, doorTimeout)
 	defer cancel()
 	for _, n := range d.nodes {
-		var accounts []node.Account
-		if accounts, err = node.FetchAccounts(ctx, n.plan.data, node.KindUser); err != nil {
+		var accounts []access.Account
+		if accounts, err = operator.FetchAccounts(ctx, n.plan.data, access.KindUser); err != nil {
 			continue // not ready; another node is
 		}
-		if slices.ContainsFunc(accounts, func(a node.Account) bool { return a.Name == adminName }) {
+		if slices.ContainsFunc(accounts, func(a access.Account) bool { return a.Name == adminName }) {
 			return "", nil
 		}
-		answer, err := node.CreateAccount(ctx, n.plan.data, node.NewAccount{
-			Name: adminName, Kind: node.KindUser, Groups: []string{adminGroup}, Description: "created by atoll dev",
+		answer, err := operator.CreateAccount(ctx, n.plan.data, access.NewAccount{
+			Name: adminName, Kind: access.KindUser, Groups: []string{adminGroup}, Description: "created by atoll dev",
 		})
 		if err != nil {
 			return "", err

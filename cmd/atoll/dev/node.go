@@ -11,7 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/cmd/atoll/dev/balancer"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
 )
 
 // askTimeout bounds a request to a node's socket.
@@ -125,7 +125,7 @@ func (n *clusterNode) adopt(ctx context.Context) bool {
 func (n *clusterNode) ask(ctx context.Context) (pid int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	status, err := node.FetchStatus(ctx, n.plan.data)
+	status, err := operator.FetchStatus(ctx, n.plan.data)
 	if err != nil {
 		return 0, err
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/config"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/identity"
 )
 
 const (
@@ -47,7 +47,7 @@ type clusterPlan struct {
 	edges []edgePlan
 	// auth turns on login, and TLS with the certificate.
 	auth        bool
-	certificate node.RegistryCertificate
+	certificate identity.RegistryCertificate
 	// settings are further flags of serve for all nodes.
 	settings []string
 	// shutdownTimeout is the nodes' setting of that name, which dev goes by as well.
@@ -59,7 +59,7 @@ type nodePlan struct {
 	name, zone                    string
 	registry, cluster, operations string
 	data                          string
-	certificate                   node.NodeCertificate
+	certificate                   identity.NodeCertificate
 }
 
 // plan combines the flags with what the folder holds. An existing cluster keeps its nodes, since none may be lost, and their
@@ -251,7 +251,7 @@ func (p *clusterPlan) makeCertificates() error {
 	for _, n := range p.nodes {
 		names = append(names, n.name)
 	}
-	made, err := node.MakeCertificates(node.CertificatesConfig{Dir: filepath.Join(p.dir, "certs"), Nodes: names})
+	made, err := identity.MakeCertificates(identity.CertificatesConfig{Dir: filepath.Join(p.dir, "certs"), Nodes: names})
 	if err != nil {
 		return err
 	}
@@ -268,7 +268,7 @@ func (p *clusterPlan) makeRegistryCertificate() (err error) {
 	if !slices.Contains(hosts, host) {
 		hosts = append(hosts, host)
 	}
-	p.certificate, err = node.MakeRegistryCertificate(filepath.Join(p.dir, "registry"), hosts)
+	p.certificate, err = identity.MakeRegistryCertificate(filepath.Join(p.dir, "registry"), hosts)
 	return err
 }
 

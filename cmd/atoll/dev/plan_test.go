@@ -18,7 +18,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/identity"
 )
 
 // runCommand runs the program with this package's commands.
@@ -257,7 +257,7 @@ func TestDevAuthPlan(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		plan.certificate = node.RegistryCertificate{Cert: "cert", Key: "key"}
+		plan.certificate = identity.RegistryCertificate{Cert: "cert", Key: "key"}
 		argv := strings.Join(plan.argv("atoll", plan.nodes[0]), " ")
 		if plan.auth != test.want || strings.HasPrefix(plan.url, "https://") != test.want || plan.host() != "127.0.0.1:5000" {
 			t.Errorf("after %q: auth %t, url %s, host %s", test.last, plan.auth, plan.url, plan.host())

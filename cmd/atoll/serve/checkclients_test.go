@@ -5,16 +5,17 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 func TestConfigCheckLooksAsClientsDo(t *testing.T) {
-	files, err := node.MakeRegistryCertificate(t.TempDir(), []string{"registry.example.net", "n1.example.net"})
+	files, err := identity.MakeRegistryCertificate(t.TempDir(), []string{"registry.example.net", "n1.example.net"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	const allow, other = "ALLOW=10.0.0.0/24\n", "https://other.example.net"
-	type registry = node.RegistryConfig
+	type registry = settings.RegistryConfig
 	for name, test := range map[string]struct {
 		change       func(*registry)
 		helper, want string
@@ -24,17 +25,17 @@ func TestConfigCheckLooksAsClientsDo(t *testing.T) {
 		"another node name":    {change: func(r *registry) { r.URL = other }, want: "registry.url: clients can't connect"},
 		"a proxy ends TLS":     {change: func(r *registry) { r.PublicURL, r.TrustedProxies = other, []string{"10.0.0.7"} }},
 		"the operator knows":   {change: func(r *registry) { r.PublicURL, r.Unchecked = other, true }},
-		"issued for the name":  {change: func(r *registry) { r.TLS = node.RegistryTLSConfig{Issue: []string{"registry.example.net"}} }},
-		"issued for another":   {change: func(r *registry) { r.TLS = node.RegistryTLSConfig{Issue: []string{"old"}} }, want: "not in registry.tls.issue"},
+		"issued for the name":  {change: func(r *registry) { r.TLS = settings.RegistryTLSConfig{Issue: []string{"registry.example.net"}} }},
+		"issued for another":   {change: func(r *registry) { r.TLS = settings.RegistryTLSConfig{Issue: []string{"old"}} }, want: "not in registry.tls.issue"},
 		"ordered for another":  {change: func(r *registry) { r.TLS.Cert, r.TLS.ACME.Domains = "", []string{"a.b"} }, want: "not in registry.tls.acme"},
 		"another port":         {change: func(r *registry) { r.Listen = ":5000" }, want: "registry.url leads to port 443"},
 		"one address":          {change: func(r *registry) { r.Listen = "10.0.0.1:443" }, helper: allow, want: "write :443"},
 		"helper for no subnet": {helper: "#" + allow, want: "has no ALLOW"},
 		"helper elsewhere":     {helper: allow + "DATA=/srv", want: "write DATA=/var/lib/atoll"},
 	} {
-		cfg := node.Config{Data: []string{helperData}, Registry: registry{
+		cfg := settings.Config{Data: []string{helperData}, Registry: registry{
 			Listen: ":443", PublicURL: "https://registry.example.net", URL: "https://n1.example.net",
-			TLS: node.RegistryTLSConfig{Cert: files.Cert, Key: files.Key},
+			TLS: settings.RegistryTLSConfig{Cert: files.Cert, Key: files.Key},
 		}}
 		if test.change != nil {
 			test.change(&cfg.Registry)

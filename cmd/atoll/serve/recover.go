@@ -12,7 +12,6 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/config"
-	"github.com/atollregistry/atoll/node"
 	recoveries "github.com/atollregistry/atoll/node/recovery"
 )
 
@@ -47,7 +46,7 @@ A node that starts without --rejoin is refused by the new cluster.`,
 			if err := RunAsOwner(cmd, cfg.Home()); err != nil {
 				return err
 			}
-			recovery, err := node.OpenRecovery(cfg, rejoin, cli.NewLogger(cfg.Log, cmd.ErrOrStderr()))
+			recovery, err := recoveries.OpenRecovery(cfg, rejoin, cli.NewLogger(cfg.Log, cmd.ErrOrStderr()))
 			if err != nil {
 				return fmt.Errorf("recover: %w", err)
 			}
@@ -68,7 +67,7 @@ A node that starts without --rejoin is refused by the new cluster.`,
 }
 
 // recoverNode describes what the node has and what a recovery means, and recovers it if yes is set.
-func recoverNode(ctx context.Context, w io.Writer, recovery *node.Recovery, rejoin, yes bool) error {
+func recoverNode(ctx context.Context, w io.Writer, recovery *recoveries.Recovery, rejoin, yes bool) error {
 	survey, err := recovery.Survey(ctx, rejoin)
 	if err != nil {
 		return fmt.Errorf("recover: %w", err)
@@ -129,7 +128,7 @@ Start this node with 'atoll serve', as before. The old log and state can be dele
 )
 
 // printSurvey prints a survey as text.
-func printSurvey(w io.Writer, s *node.Survey) {
+func printSurvey(w io.Writer, s *recoveries.Survey) {
 	fmt.Fprintf(w, "node     %s, %s, of cluster %s\n", s.Node, s.ID, s.Cluster)
 	if s.Fault != "" {
 		fmt.Fprintf(w, "fault    %s\n", s.Fault)

@@ -14,6 +14,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/config"
 	"github.com/atollregistry/atoll/cmd/atoll/serve/systemd"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // reloader applies changes of the configuration to a running node.
@@ -21,7 +22,7 @@ type reloader struct {
 	node  *node.Node
 	flags *pflag.FlagSet
 	// running is the configuration in use.
-	running node.Config
+	running settings.Config
 	sources config.Sources
 	service *systemd.Service
 	log     zerolog.Logger
@@ -40,9 +41,9 @@ func (r *reloader) Run(ctx context.Context, hangups <-chan os.Signal) {
 	}
 }
 
-func (r *reloader) load() (node.Config, config.Sources, error) {
+func (r *reloader) load() (settings.Config, config.Sources, error) {
 	if err := silentConfigFile(r.flags); err != nil {
-		return node.Config{}, nil, err
+		return settings.Config{}, nil, err
 	}
 	return config.LoadWithSources(r.flags, os.Environ())
 }
@@ -66,7 +67,7 @@ func (r *reloader) reload() {
 }
 
 // takeOver applies what can change while the node runs, and logs the rest.
-func (r *reloader) takeOver(next node.Config, sources config.Sources) {
+func (r *reloader) takeOver(next settings.Config, sources config.Sources) {
 	if next.Log.Level != r.running.Log.Level {
 		cli.SetLogLevel(next.Log.Level)
 		r.running.Log.Level, r.sources["log.level"] = next.Log.Level, sources["log.level"]
@@ -84,7 +85,7 @@ func (r *reloader) takeOver(next node.Config, sources config.Sources) {
 }
 
 // changedSettings returns the keys whose values differ.
-func changedSettings(was, is node.Config) []string {
+func changedSettings(was, is settings.Config) []string {
 	before, after := config.Values(was), config.Values(is)
 	both := maps.Clone(before)
 	maps.Copy(both, after)

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/identity"
 )
 
 // A client finds what the nodes behind nginx can't see: a missing CA, a limit on bodies, and a forward proxy that refuses.
@@ -25,7 +25,7 @@ func TestCheckFromAClient(t *testing.T) {
 	}
 	c, home := startProxied(t), t.TempDir()
 	var err error
-	if c.certificate, err = node.MakeRegistryCertificate(filepath.Dir(c.certificate.Cert), []string{"127.0.0.1", "registry.test"}); err != nil {
+	if c.certificate, err = identity.MakeRegistryCertificate(filepath.Dir(c.certificate.Cert), []string{"127.0.0.1", "registry.test"}); err != nil {
 		t.Fatal(err)
 	}
 	setenv(t, "XDG_CONFIG_HOME", home)

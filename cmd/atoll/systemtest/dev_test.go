@@ -16,7 +16,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/dev"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/identity"
 )
 
 // A cluster from its first start to its second, with real clients on the way.
@@ -268,7 +268,7 @@ func TestServeRefuses(t *testing.T) {
 	refused("locked folder", "in use by another atoll process", argv)
 	refused("ports in use", "registry.listen: listen tcp", replaceFlag(argv, "--data", filepath.Join(t.TempDir(), "n1")))
 	c.stop()
-	certs, err := node.MakeCertificates(node.CertificatesConfig{Dir: filepath.Join(dir, "certs"), Nodes: []string{"n9"}})
+	certs, err := identity.MakeCertificates(identity.CertificatesConfig{Dir: filepath.Join(dir, "certs"), Nodes: []string{"n9"}})
 	if err != nil {
 		t.Fatal(err)
 	}

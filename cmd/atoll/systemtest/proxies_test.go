@@ -17,7 +17,8 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/operator"
 )
 
 const (
@@ -61,7 +62,7 @@ var proxyRuns = []proxyRun{
 // proxiedCluster is a cluster as the files of deploy/ have it, but for the addresses.
 type proxiedCluster struct {
 	*releasedCluster
-	certificate node.RegistryCertificate
+	certificate identity.RegistryCertificate
 	password    string
 }
 
@@ -77,7 +78,7 @@ func startProxied(t *testing.T) *proxiedCluster {
 		n.registry, n.operations = net.JoinHostPort(address, registry), net.JoinHostPort(address, operations)
 	}
 	var err error
-	if c.certificate, err = node.MakeRegistryCertificate(t.TempDir(), []string{"127.0.0.1"}); err != nil {
+	if c.certificate, err = identity.MakeRegistryCertificate(t.TempDir(), []string{"127.0.0.1"}); err != nil {
 		t.Fatal(err)
 	}
 	setenv(t, "SSL_CERT_FILE", c.certificate.CA)
@@ -209,7 +210,7 @@ func (c *proxiedCluster) serves(t *testing.T, host, name string, flags ...string
 		})
 	})
 	for _, n := range c.nodes {
-		if status, err := node.FetchStatus(t.Context(), n.data); err != nil || strings.Contains(strings.Join(status.Notes, "\n"), "trusted-proxies") {
+		if status, err := operator.FetchStatus(t.Context(), n.data); err != nil || strings.Contains(strings.Join(status.Notes, "\n"), "trusted-proxies") {
 			t.Errorf("%s says %v, %v", n.name, status, err)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/identity"
 )
 
 // servedNode is a process of atoll serve that is a cluster of its own.
@@ -75,7 +75,7 @@ func TestServeReloads(t *testing.T) {
 	besideOthers(t)
 	dir := t.TempDir()
 	config, audit := filepath.Join(dir, "atoll.yaml"), filepath.Join(dir, "audit.log")
-	certificate, err := node.MakeRegistryCertificate(filepath.Join(dir, "registry"), []string{"127.0.0.1"})
+	certificate, err := identity.MakeRegistryCertificate(filepath.Join(dir, "registry"), []string{"127.0.0.1"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +100,7 @@ func TestServeReloads(t *testing.T) {
 	if err := os.Remove(certificate.Cert); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := node.MakeRegistryCertificate(filepath.Join(dir, "registry"), []string{"127.0.0.1"}); err != nil {
+	if _, err := identity.MakeRegistryCertificate(filepath.Join(dir, "registry"), []string{"127.0.0.1"}); err != nil {
 		t.Fatal(err)
 	}
 	n.reload(t, syscall.SIGUSR1, "certificate replaced")

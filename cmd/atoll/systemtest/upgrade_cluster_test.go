@@ -18,7 +18,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/dev/balancer"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
 )
 
 // releasedCluster is run as operators run one, each node by the program that the test
@@ -283,9 +283,9 @@ func (c *releasedCluster) operateOn(n *releasedNode, args ...string) string {
 }
 
 // statuses asks every node how the cluster is, as this program's atoll status does.
-func (c *releasedCluster) statuses() (all []*node.Status, err error) {
+func (c *releasedCluster) statuses() (all []*operator.Status, err error) {
 	for _, n := range c.nodes {
-		status, err := node.FetchStatus(c.t.Context(), n.data)
+		status, err := operator.FetchStatus(c.t.Context(), n.data)
 		if err != nil {
 			return nil, fmt.Errorf("status of %s: %w", n.name, err)
 		}
@@ -298,7 +298,7 @@ func (c *releasedCluster) statuses() (all []*node.Status, err error) {
 // then any of them may be stopped.
 func (c *releasedCluster) waitWell() {
 	c.t.Helper()
-	c.settle("every node says that the cluster is well", func(all []*node.Status) error {
+	c.settle("every node says that the cluster is well", func(all []*operator.Status) error {
 		for _, status := range all {
 			voters := 0
 			for _, n := range status.Nodes {
@@ -306,7 +306,7 @@ func (c *releasedCluster) waitWell() {
 					voters++
 				}
 			}
-			if status.Health != node.HealthOK || voters != len(c.nodes) {
+			if status.Health != operator.HealthOK || voters != len(c.nodes) {
 				return fmt.Errorf("%s says %s with %d voters: %v", status.Node, status.Health, voters, status.Problems)
 			}
 		}
@@ -319,7 +319,7 @@ func (c *releasedCluster) waitWell() {
 func (c *releasedCluster) sameState() {
 	c.t.Helper()
 	hashes := map[uint64]string{}
-	c.settle("all nodes are at the same log index", func(all []*node.Status) error {
+	c.settle("all nodes are at the same log index", func(all []*operator.Status) error {
 		behind := false
 		for _, status := range all {
 			if known, seen := hashes[status.StateIndex]; seen && known != status.StateHash {
@@ -337,7 +337,7 @@ func (c *releasedCluster) sameState() {
 
 // settle waits until what all nodes say together is right, and tells what was wrong if
 // it never is.
-func (c *releasedCluster) settle(what string, judge func([]*node.Status) error) {
+func (c *releasedCluster) settle(what string, judge func([]*operator.Status) error) {
 	c.t.Helper()
 	deadline := time.Now().Add(proctest.ReadyTimeout)
 	proctest.Eventually(c.t, proctest.ReadyTimeout, what, func() bool {
@@ -356,7 +356,7 @@ func (c *releasedCluster) settle(what string, judge func([]*node.Status) error) 
 func (c *releasedCluster) leader() *releasedNode {
 	c.t.Helper()
 	var found *releasedNode
-	c.settle("all nodes name the same leader", func(all []*node.Status) error {
+	c.settle("all nodes name the same leader", func(all []*operator.Status) error {
 		names := map[string]int{}
 		for _, status := range all {
 			for _, n := range status.Nodes {

@@ -13,7 +13,7 @@ import (
 
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
 )
 
 // Sizes that are stored in different ways: in the state of every node, whole on two of them,
@@ -75,7 +75,7 @@ type releasedContent struct {
 	// password is the user alice's, secret that of the robot ci.
 	password, secret string
 	policy           string
-	settings         node.RepairSettings
+	settings         operator.RepairSettings
 	// level2 is nil for release 0.1.0.
 	level2 *level2Content
 	// level3 is nil for releases before 0.3.0.
@@ -198,9 +198,9 @@ func (content *releasedContent) push(t *testing.T, client *registryClient) {
 	}
 }
 
-func (c *releasedCluster) repairSettings() node.RepairSettings {
+func (c *releasedCluster) repairSettings() operator.RepairSettings {
 	c.t.Helper()
-	repair, err := node.FetchRepair(c.t.Context(), c.nodes[0].data)
+	repair, err := operator.FetchRepair(c.t.Context(), c.nodes[0].data)
 	if err != nil {
 		c.t.Fatal(err)
 	}

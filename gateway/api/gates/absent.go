@@ -13,24 +13,18 @@ import (
 
 // A ruling can be about an image that is not here: one that a minimum age holds back, or one that another site has banned.
 
-// sourceAsker is a Keeper that can ask upstreams and the sources of mirrors.
-type sourceAsker interface {
-	CurrentImage(ctx context.Context, repository, tag string) (string, error)
-}
-
 // orWaiting returns the image that a tag has at its source, if an operator's ruling means that and not the tag's image here. It asks
 // the source, since the last image on record may be the one that a fix has just replaced.
 func (r *routes) orWaiting(ctx context.Context, name api.ResolvedName, ruling *proto.Ruling) (api.ResolvedName, error) {
 	named, _ := name.Image() // resolve says what is wrong with it.
-	asker, canAsk := r.keeper.(sourceAsker)
-	if named.Tag == "" || named.Digest != "" || !canAsk || !r.api.Operates(ctx) || ruling.GetVulnerability() != "" || ruling.GetPackage() != "" {
+	if named.Tag == "" || named.Digest != "" || !r.api.Operates(ctx) || ruling.GetVulnerability() != "" || ruling.GetPackage() != "" {
 		return name, nil
 	}
 	here, err := r.store.TagRecord(ctx, named.Repository, named.Tag)
 	if err != nil {
 		return name, err
 	}
-	switch waiting, err := asker.CurrentImage(ctx, named.Repository, named.Tag); {
+	switch waiting, err := r.keeper.CurrentImage(ctx, named.Repository, named.Tag); {
 	case err != nil:
 		return name, api.Invalid("the source of %s does not say what the tag points at now, so name the image by its digest: %v", named.Repository, err)
 	case waiting == "" || waiting == here.GetDigest():

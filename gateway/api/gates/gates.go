@@ -26,16 +26,20 @@ type Keeper interface {
 	Report(ctx context.Context, repositories []string, after string, limit int) (*GateReport, error)
 	// Obstacle says why a gate can admit no image, and what to do; empty if it can.
 	Obstacle(g *policy.Gate) string
+	// CurrentImage asks an upstream, or the source of a mirror, what a tag points at now.
+	CurrentImage(ctx context.Context, repository, tag string) (string, error)
+	// RecordPulls puts all nodes' pulls on record.
+	RecordPulls(context.Context) error
+	Previewer
 }
 
 // Trail records who has changed what.
 type Trail api.Trail
 
 type routes struct {
-	api       *api.API
-	store     *metadata.Store
-	keeper    Keeper
-	previewer Previewer
+	api    *api.API
+	store  *metadata.Store
+	keeper Keeper
 }
 
 // The routes about gates.
@@ -61,10 +65,9 @@ var (
 		Needs: api.NeedsAdmin, On: api.InHandler("id"), Summary: "Which images the end of a ban or an exception would stop or open."}
 )
 
-// Register adds the routes to the API. If the keeper is a Previewer, changes tell their effects.
+// Register adds the routes to the API.
 func Register(a *api.API, store *metadata.Store, keeper Keeper, trail Trail) {
-	previewer, _ := keeper.(Previewer)
-	r := &routes{a, store, keeper, previewer}
+	r := &routes{a, store, keeper}
 	g := api.Group{API: a, Trail: trail}
 	ListGates.HandlePointer(g, r.list)
 	ReportGates.HandlePointer(g, r.report)

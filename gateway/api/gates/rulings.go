@@ -116,7 +116,7 @@ func (r *routes) adder(ban bool) func(context.Context, *struct{ Body NewRuling }
 		if err != nil {
 			return nil, err
 		}
-		effects := Tell(ctx, r.api, r.previewer, Change{Rulings: []*proto.Ruling{ruling}}, in.Body.DryRun)
+		effects := Tell(ctx, r.api, r.keeper, Change{Rulings: []*proto.Ruling{ruling}}, in.Body.DryRun)
 		warnings = append(warnings, effects...)
 		if in.Body.DryRun {
 			api.SettleAudit(ctx)
@@ -273,7 +273,7 @@ func (r *routes) revoke(ctx context.Context, in *RevokeRulingInput, dryRun bool)
 			Message: "there is no ban or exception " + in.ID + " that you may end: see the list of gates; those of operators are ended by operators"}
 	}
 	answer := rulingOf(ruling)
-	if warnings := Tell(ctx, r.api, r.previewer, Change{RemovedRulings: []string{in.ID}}, dryRun); len(warnings) > 0 {
+	if warnings := Tell(ctx, r.api, r.keeper, Change{RemovedRulings: []string{in.ID}}, dryRun); len(warnings) > 0 {
 		answer.Revocation = &Revocation{warnings}
 	}
 	if dryRun {

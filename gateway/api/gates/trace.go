@@ -66,9 +66,6 @@ func (i DerivedImage) Name() string {
 	return strings.TrimSuffix(i.Repository+":"+i.Tag, ":") + "@" + i.Digest
 }
 
-// pullRecorder is a Keeper that can put all nodes' pulls on record.
-type pullRecorder interface{ RecordPulls(context.Context) error }
-
 func (r *routes) trace(ctx context.Context, in *TraceImageInput) (*ImageTrace, error) {
 	name, err := r.api.ResolveName(ctx, r.store, in.Image, reference.ToLook)
 	if err != nil {
@@ -123,8 +120,8 @@ func (r *routes) tracePulls(ctx context.Context, trace *ImageTrace, repositories
 	seesAccounts := func(repository string) bool {
 		return r.api.Operates(ctx) || r.owns(ctx, policy.ProjectName(repository))
 	}
-	if recorder, can := r.keeper.(pullRecorder); can && fresh && slices.ContainsFunc(repositories, seesAccounts) {
-		recordErr := recorder.RecordPulls(ctx) // Some nodes may have recorded theirs although it fails.
+	if fresh && slices.ContainsFunc(repositories, seesAccounts) {
+		recordErr := r.keeper.RecordPulls(ctx) // Some nodes may have recorded theirs although it fails.
 		catchUpErr := r.store.CatchUp(metadata.WithBarrier(ctx))
 		if recordErr != nil || catchUpErr != nil {
 			trace.Warnings = append(trace.Warnings, "the pulls of the last minute may be missing")

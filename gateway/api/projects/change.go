@@ -187,12 +187,8 @@ func (r *routes) checkEdit(e edit, before, after *proto.Project) error {
 
 // checkGates returns the effects of an edit, and refuses it if it stops images in use and that is not confirmed.
 func (r *routes) checkGates(ctx context.Context, e edit, before, after *proto.Project) (effects gates.Effects, err error) {
-	switch {
-	case pb.Equal(before.GetRules(), after.GetRules()):
-	case r.Previewer != nil:
+	if r.Previewer != nil && !pb.Equal(before.GetRules(), after.GetRules()) {
 		effects, err = r.Previewer.Preview(ctx, gates.Change{Projects: []*proto.Project{after}, Visible: gates.VisibleTo(ctx, r.api)})
-	case r.Stops != nil:
-		effects.Stopped, err = r.Stops(ctx, after)
 	}
 	if len(effects.Stopped) > 0 && !e.dryRun && !e.stopImages {
 		return effects, gates.WouldStop(effects.Stopped)

@@ -31,10 +31,6 @@ type Config struct {
 	DoubtRules func(ctx context.Context, project string, rules *proto.Policy) ([]string, error)
 	// Previewer says which images a change stops or opens. It may be nil.
 	Previewer gates.Previewer
-	// Stops returns a line for each image in use that the gates of another version of a project would stop; nil for none.
-	//
-	// Deprecated: set Previewer.
-	Stops func(ctx context.Context, next *proto.Project) ([]string, error)
 }
 
 type routes struct {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/audit"
 	"github.com/atollregistry/atoll/gateway/headers"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
@@ -31,7 +32,7 @@ type Config struct {
 	Registry http.Handler
 	Gates    gateway.Gates
 	// Audit is nil for no audit log.
-	Audit *gateway.AuditLog
+	Audit *audit.AuditLog
 	Log   zerolog.Logger
 }
 

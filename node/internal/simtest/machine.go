@@ -14,6 +14,8 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 const (
@@ -30,7 +32,7 @@ var unsyncedFiles = []string{"shards/tmp/*", cacheFiles, "raft/committed"}
 type machine struct {
 	*host
 	site    *site
-	config  node.Config
+	config  settings.Config
 	volumes []*volume
 	// process is nil while the node does not run.
 	process  *process
@@ -159,7 +161,7 @@ func (m *machine) exited(err error) {
 	w := m.world
 	w.say("%s exits: %v", m.name, err)
 	switch {
-	case errors.Is(err, node.ErrRemoved) && m.mayBeRemoved:
+	case errors.Is(err, identity.ErrRemoved) && m.mayBeRemoved:
 		m.retire()
 	case errors.Is(err, node.ErrWritesLost) && m.site.rolledBack:
 		m.process = nil

@@ -16,7 +16,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/identity"
 )
 
 const (
@@ -56,7 +56,7 @@ func (w *world) openNetwork() {
 		names = append(names, addressOfHost(number).String())
 	}
 	var err error
-	w.certificate, err = node.MakeRegistryCertificate(scratchFolder("certificate"), names)
+	w.certificate, err = identity.MakeRegistryCertificate(scratchFolder("certificate"), names)
 	w.must(err)
 	ca, err := os.ReadFile(w.certificate.CA)
 	w.must(err)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/backups"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/recovery"
 )
 
 // loseQuorum has most machines of the primary die with their disks. The operator recovers the others, and starts new ones.
@@ -55,8 +55,8 @@ func (s *step) recoverNodes(machines []*machine) (err error) {
 	var cluster string
 	for _, m := range machines {
 		s.unlocked(func() {
-			var r *node.Recovery
-			if r, err = node.OpenRecovery(m.config, cluster != "", s.logger()); err != nil {
+			var r *recovery.Recovery
+			if r, err = recovery.OpenRecovery(m.config, cluster != "", s.logger()); err != nil {
 				return
 			}
 			if cluster == "" {

@@ -10,8 +10,8 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/tombstones"
 	"github.com/atollregistry/atoll/gateway/api/upstreams"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/settings"
 	"github.com/atollregistry/atoll/node/transfers"
 )
 
@@ -171,7 +171,7 @@ func (s *step) contestName() {
 // startAlone restarts a node that reaches no other one. It can't know what was revoked meanwhile, so it must accept no login.
 func (s *step) startAlone() {
 	m := s.victim()
-	if m == nil || len(m.site.machines) < 3 || s.reads == node.ReadsAvailable { // That setting asks for old answers.
+	if m == nil || len(m.site.machines) < 3 || s.reads == settings.ReadsAvailable { // That setting asks for old answers.
 		return
 	}
 	m.held = true

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 const (
@@ -38,7 +38,7 @@ func drawSetup(d dice) setup {
 	return setup{
 		nodes: d.oneOf(3, 3, 3, 3, 4, 4, 5, 6), zones: d.oneOf(0, 0, 2, 3), fullPercent: d.oneOf(0, 0, 0, 55, 60), secondDiskPercent: d.oneOf(0, 50, 100),
 		byName: d.chance(50), scheduledBackups: d.chance(40),
-		redirect: d.oneOf("auto", "auto", "always", "off"), reads: d.oneOf(node.ReadsConsistent, node.ReadsConsistent, node.ReadsAvailable),
+		redirect: d.oneOf("auto", "auto", "always", "off"), reads: d.oneOf(settings.ReadsConsistent, settings.ReadsConsistent, settings.ReadsAvailable),
 		downAfter: d.oneOf(15*time.Second, 20*time.Second, time.Minute), scrubPeriod: d.oneOf(3*time.Minute, 14*24*time.Hour),
 		sweepGrace: d.oneOf(time.Minute, 2*time.Minute), blobGrace: d.oneOf(time.Minute, 3*time.Minute),
 		history: d.oneOf(2*time.Minute, 24*time.Hour, 24*time.Hour), untagged: d.oneOf(0, 0, 3*time.Minute),
@@ -65,7 +65,7 @@ type site struct {
 }
 
 func (s *site) url() string {
-	return fmt.Sprintf("https://%s%s:%d", s.name, domain, node.DefaultRegistryPort)
+	return fmt.Sprintf("https://%s%s:%d", s.name, domain, settings.DefaultRegistryPort)
 }
 
 func (s *site) running() []*machine { return those(s.machines, (*machine).runs) }
@@ -87,7 +87,7 @@ func (s *site) machine(name string) *machine {
 
 // newMachine adds a machine to a site, and does not start it.
 func (w *world) newMachine(d dice, s *site) *machine {
-	m := &machine{host: w.newHost(fmt.Sprint("m", len(w.hosts))), site: s, config: node.DefaultConfig()}
+	m := &machine{host: w.newHost(fmt.Sprint("m", len(w.hosts))), site: s, config: settings.DefaultConfig()}
 	known := m.ip.String()
 	if w.byName {
 		known = m.name + domain
@@ -101,11 +101,11 @@ func (w *world) newMachine(d dice, s *site) *machine {
 	if w.zones > 0 {
 		c.Zone = fmt.Sprint("zone", len(s.machines)%w.zones)
 	}
-	c.Cluster.Listen = m.at(node.DefaultClusterPort)
-	c.Cluster.Address = fmt.Sprint(known, ":", node.DefaultClusterPort)
-	c.Operations.Listen = m.at(node.DefaultOperationsPort)
-	c.Registry.Listen = m.at(node.DefaultRegistryPort)
-	c.Registry.URL = fmt.Sprint("https://", known, ":", node.DefaultRegistryPort)
+	c.Cluster.Listen = m.at(settings.DefaultClusterPort)
+	c.Cluster.Address = fmt.Sprint(known, ":", settings.DefaultClusterPort)
+	c.Operations.Listen = m.at(settings.DefaultOperationsPort)
+	c.Registry.Listen = m.at(settings.DefaultRegistryPort)
+	c.Registry.URL = fmt.Sprint("https://", known, ":", settings.DefaultRegistryPort)
 	c.Registry.TLS.Cert = w.certificate.Cert
 	c.Registry.TLS.Key = w.certificate.Key
 	c.Registry.Redirect = w.redirect

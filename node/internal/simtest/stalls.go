@@ -49,7 +49,7 @@ func (m *machine) watchDisks(cfg *blobstore.Config) {
 		}
 		return m.stalls[0].Load()
 	}
-	cfg.WatchSteps = func(step blobstore.Step) {
+	cfg.WatchSteps = func(step disk.Step) {
 		holdsMutex := step.Op == disk.OpRename || step.Op == disk.OpRemove // Waiting there would stop virtual time.
 		if st := stallAt(step.Path); st != nil && st.writes && !step.Done && !holdsMutex {
 			st.wait()

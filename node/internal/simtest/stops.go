@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // This file stops nodes as the manual says, and holds the site to what it has promised before.
@@ -176,6 +176,6 @@ func (s *step) drawTransfer(at *machine) (what string, transfer func() error) {
 }
 
 func (s *step) isReady(m *machine) bool {
-	_, err := s.clientOf(m, "", s.anonymous).do(http.MethodGet, "http://"+m.at(node.DefaultOperationsPort)+"/readyz", nil)
+	_, err := s.clientOf(m, "", s.anonymous).do(http.MethodGet, "http://"+m.at(settings.DefaultOperationsPort)+"/readyz", nil)
 	return err == nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/identity"
 )
 
 // invariant numbers what must hold, as DESIGN.md does.
@@ -85,7 +86,7 @@ type world struct {
 	hosts       []*host
 	cuts        map[[2]*host]int
 	slowed      bool
-	certificate node.RegistryCertificate
+	certificate identity.RegistryCertificate
 	ca          string
 	client      *http.Client
 	clients     *host

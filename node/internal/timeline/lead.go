@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/upkeep"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/peers"
@@ -123,7 +123,7 @@ func (r *recorder) knowsMostVoters() bool {
 }
 
 // look gathers what holds now.
-func (r *recorder) look(repair blobstore.RepairStatus) (sight, error) {
+func (r *recorder) look(repair upkeep.RepairStatus) (sight, error) {
 	addresses, err := r.Store.LocalFloatingAddresses()
 	if err != nil {
 		return sight{}, err
@@ -172,7 +172,7 @@ func (r *recorder) findDeadAddresses(now int64) (map[string]occurrence, error) {
 	return dead, err
 }
 
-func (r *recorder) isRepairing(status blobstore.RepairStatus) bool {
+func (r *recorder) isRepairing(status upkeep.RepairStatus) bool {
 	if len(status.Running) > 0 || status.Done > r.repairs {
 		r.repaired = time.Now()
 	}

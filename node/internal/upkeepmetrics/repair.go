@@ -4,13 +4,13 @@ package upkeepmetrics
 import (
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/upkeep"
 	"github.com/atollregistry/atoll/node/internal/scrape"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
 // Repair returns the metrics of the cluster's repair, which the leader plans, and of this node's scrub.
-func Repair(repair func() (*operator.Repair, error), scrub func() blobstore.ScrubStatus, log zerolog.Logger) scrape.Func {
+func Repair(repair func() (*operator.Repair, error), scrub func() upkeep.ScrubStatus, log zerolog.Logger) scrape.Func {
 	return func(out scrape.Output) {
 		exportScrub(out, scrub())
 		progress, err := repair()
@@ -22,7 +22,7 @@ func Repair(repair func() (*operator.Repair, error), scrub func() blobstore.Scru
 	}
 }
 
-func exportScrub(out scrape.Output, scrub blobstore.ScrubStatus) {
+func exportScrub(out scrape.Output, scrub upkeep.ScrubStatus) {
 	out.Gauge("atoll_scrub_running", "1 while this node scrubs its shards.").SetBool(scrub.Running)
 	out.Gauge("atoll_scrub_overdue", "1 while no pass has ended for much longer than scrub.period.").SetBool(scrub.Overdue)
 	out.Gauge("atoll_scrub_pass_shards", "Shards read in the pass under way, or in the last one.").Set(float64(scrub.Current.Shards))

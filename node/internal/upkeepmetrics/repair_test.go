@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/upkeep"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
@@ -38,10 +38,10 @@ func gathered(t *testing.T, collector prometheus.Collector) map[string]float64 {
 
 func TestRepairMetrics(t *testing.T) {
 	repair, failure := &operator.Repair{DegradedExtents: 1, DownShards: 2, DrainingShards: 3}, error(nil)
-	scrub := blobstore.ScrubStatus{
-		Running: true, Current: blobstore.ScrubPass{Shards: 10, Bytes: 20, Damaged: 30, Missing: 40}, Last: blobstore.ScrubPass{Ended: time.Unix(50, 0)},
+	scrub := upkeep.ScrubStatus{
+		Running: true, Current: upkeep.ScrubPass{Shards: 10, Bytes: 20, Damaged: 30, Missing: 40}, Last: upkeep.ScrubPass{Ended: time.Unix(50, 0)},
 	}
-	m := Repair(func() (*operator.Repair, error) { return repair, failure }, func() blobstore.ScrubStatus { return scrub }, zerolog.Nop())
+	m := Repair(func() (*operator.Repair, error) { return repair, failure }, func() upkeep.ScrubStatus { return scrub }, zerolog.Nop())
 	ofScrub := map[string]float64{
 		"atoll_scrub_running": 1, "atoll_scrub_overdue": 0, "atoll_scrub_pass_shards": 10, "atoll_scrub_pass_bytes": 20, "atoll_scrub_pass_damaged_shards": 30,
 		"atoll_scrub_pass_missing_shards": 40, "atoll_scrub_last_end_timestamp_seconds": 50,

@@ -14,7 +14,6 @@ import (
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/operator/trail"
-	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // Access manages accounts and the policy.
@@ -46,10 +45,6 @@ type Access struct {
 	Gateway http.Handler
 	// Previewer says which images a change stops or opens. It may be nil.
 	Previewer gates.Previewer
-	// Stops returns a line for each image in use that the gates of another policy, or of other projects, would stop; nil for none.
-	//
-	// Deprecated: set Previewer.
-	Stops func(ctx context.Context, next *atoll.Policy, projects ...*atoll.Project) ([]string, error)
 	// Unconfirmed names the nodes and edges that have not confirmed a revocation. It may be nil.
 	Unconfirmed func(context.Context) []string
 

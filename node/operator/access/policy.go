@@ -167,8 +167,6 @@ func (o *Access) setPolicy(ctx context.Context, next NewPolicy) (*PolicyChange, 
 	var effects gates.Effects
 	if o.Previewer != nil {
 		effects, err = o.Previewer.Preview(ctx, gates.Change{Policy: parsed})
-	} else if o.Stops != nil {
-		effects.Stopped, err = o.Stops(ctx, parsed)
 	}
 	if err != nil {
 		return nil, err
@@ -186,16 +184,6 @@ func (o *Access) setPolicy(ctx context.Context, next NewPolicy) (*PolicyChange, 
 	change.Revision, change.Changed = current.Revision+1, true
 	change.Warnings = append(change.Warnings, o.unconfirmed(ctx)...)
 	return change, nil
-}
-
-// CheckPolicy reports what a subject may do in a repository, given by name or by an image in it.
-// groups are added to those of its account. A group as the subject stands for a user who is in it.
-//
-// Deprecated: call the route CheckPolicy, which knows the registry's hosts.
-func (o *Access) CheckPolicy(ctx context.Context, subject, image string, groups []string) (*PolicyCheck, error) {
-	return o.checkNamed(ctx, api.New(api.Config{Open: true}), image, func(asked api.ResolvedName) (*PolicyCheck, error) {
-		return o.checkSubject(ctx, subject, asked, groups)
-	})
 }
 
 func (o *Access) checkSubject(ctx context.Context, subject string, image api.ResolvedName, groups []string) (*PolicyCheck, error) {

@@ -10,8 +10,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/consensus/brief"
-	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/audit"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/operator/socket"
@@ -24,7 +24,7 @@ const maxRefusedBytes = 8 << 10
 type Trail struct {
 	Log zerolog.Logger
 	// Audit is the audit log; nil for none.
-	Audit *gateway.AuditLog
+	Audit *audit.AuditLog
 }
 
 // RecordChange logs what an operator did or tried to do: the command, its object, the
@@ -52,7 +52,7 @@ func (t *Trail) RecordChange(ctx context.Context, event, object, change string, 
 	if t.Audit == nil {
 		return
 	}
-	record := gateway.AuditRecord{
+	record := audit.AuditRecord{
 		Time: time.Now(), Event: event, Result: "ok", Subject: subject, Method: method, Object: object, Change: change, Client: from,
 		UserAgent: api.ClientOf(ctx).UserAgent,
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/addresses/helper"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/addresses"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // NewCommand returns the command 'atoll cluster address'.
@@ -83,7 +83,7 @@ func newServeCommand() *cobra.Command {
 				}
 				allowed = append(allowed, subnet.Masked())
 			}
-			log, queue := cli.NewServerLogger(node.DefaultConfig().Log, cmd.ErrOrStderr())
+			log, queue := cli.NewServerLogger(settings.DefaultConfig().Log, cmd.ErrOrStderr())
 			defer queue.Flush()
 			return helper.Run(cmd.Context(), data, allowed, log)
 		},

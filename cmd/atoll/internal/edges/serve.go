@@ -22,8 +22,8 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/serve/systemd"
 	"github.com/atollregistry/atoll/consensus/linux"
 	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/edge"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // variablePrefix begins the name of the variable that stands in for a flag of 'atoll edge serve'.
@@ -90,7 +90,7 @@ func (f *serveFlags) run(cmd *cobra.Command) error {
 	if f.PeerListen == "off" {
 		f.PeerListen = ""
 	}
-	log, queue := cli.NewServerLogger(node.LogConfig{Level: f.level}, systemd.WithPriorities(cmd.ErrOrStderr()))
+	log, queue := cli.NewServerLogger(settings.LogConfig{Level: f.level}, systemd.WithPriorities(cmd.ErrOrStderr()))
 	defer queue.Flush()
 	f.MaxBytes, f.Log = uint64(size), log
 	f.Listening = func(net.Addr) {

@@ -17,7 +17,6 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/projects"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	"github.com/atollregistry/atoll/proto"
@@ -138,7 +137,7 @@ func (s ruleSet) save(cmd *cobra.Command, text string) (warnings []string, _ err
 	dryRun, _ := cmd.Flags().GetBool("dry-run")         // Each command has the flag.
 	stopImages, _ := cmd.Flags().GetBool("stop-images") // false without the flag
 	if s.project == "" {
-		change, err := SetPolicy(cmd, node.NewPolicy{Text: text, Revision: &s.revision, DryRun: dryRun, StopImages: stopImages})
+		change, err := SetPolicy(cmd, access.NewPolicy{Text: text, Revision: &s.revision, DryRun: dryRun, StopImages: stopImages})
 		if err != nil {
 			return nil, err
 		}

@@ -5,15 +5,16 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api/projects"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 // SetPolicy replaces the policy. It asks a person first if that drops a rule which protects images.
-func SetPolicy(cmd *cobra.Command, next node.NewPolicy) (*node.PolicyChange, error) {
+func SetPolicy(cmd *cobra.Command, next access.NewPolicy) (*access.PolicyChange, error) {
 	err := cli.ConfirmRules(cmd, func() ([]string, error) {
 		trial := next
 		trial.DryRun = true
-		change, err := cli.AskWith(cmd, node.SetPolicy, trial)
+		change, err := cli.AskWith(cmd, operator.SetPolicy, trial)
 		if err != nil {
 			return nil, err
 		}
@@ -22,7 +23,7 @@ func SetPolicy(cmd *cobra.Command, next node.NewPolicy) (*node.PolicyChange, err
 	if err != nil {
 		return nil, err
 	}
-	return cli.AskWith(cmd, node.SetPolicy, next)
+	return cli.AskWith(cmd, operator.SetPolicy, next)
 }
 
 // ChangeProject is SetPolicy for the rules of a project.

@@ -15,7 +15,6 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/operator"
@@ -176,7 +175,7 @@ func (f *founder) finish(ctx context.Context) error {
 	if err := f.inviteMachines(ctx); err != nil {
 		return err
 	}
-	users, err := node.FetchAccounts(ctx, f.cfg.Home(), node.KindUser)
+	users, err := operator.FetchAccounts(ctx, f.cfg.Home(), access.KindUser)
 	if err != nil {
 		return err
 	}
@@ -206,7 +205,7 @@ func (f *founder) finish(ctx context.Context) error {
 
 // inviteMachines prints a token for the machines that the cluster still lacks.
 func (f *founder) inviteMachines(ctx context.Context) error {
-	status, err := node.FetchStatus(ctx, f.cfg.Home())
+	status, err := operator.FetchStatus(ctx, f.cfg.Home())
 	if err != nil {
 		return err
 	}
@@ -216,7 +215,7 @@ func (f *founder) inviteMachines(ctx context.Context) error {
 		f.say("\nThe cluster has %d nodes. For another one, 'atoll node token create' prints a token.", len(status.Nodes))
 		return nil
 	}
-	token, err := node.CreateJoinToken(ctx, f.cfg.Home(), node.JoinTokenRequest{TTL: node.DefaultJoinTokenTTL, Uses: missing, Description: "first nodes"})
+	token, err := operator.CreateJoinToken(ctx, f.cfg.Home(), operator.JoinTokenRequest{TTL: operator.DefaultJoinTokenTTL, Uses: missing, Description: "first nodes"})
 	if err != nil {
 		return err
 	}
@@ -228,8 +227,8 @@ func (f *founder) inviteMachines(ctx context.Context) error {
 }
 
 func (f *founder) addAdministrator(ctx context.Context) error {
-	first := node.NewAccount{Name: firstUser, Kind: node.KindUser, Groups: []string{"admins"}, Description: access.MadeByInit}
-	added, err := node.CreateAccount(ctx, f.cfg.Home(), first)
+	first := access.NewAccount{Name: firstUser, Kind: access.KindUser, Groups: []string{"admins"}, Description: access.MadeByInit}
+	added, err := operator.CreateAccount(ctx, f.cfg.Home(), first)
 	if err != nil {
 		return err
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/tty"
 	"github.com/atollregistry/atoll/gateway/textfile"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -223,7 +223,7 @@ func (j *joiner) finish(ctx context.Context) error {
 			return err
 		}
 	}
-	status, err := node.FetchStatus(ctx, j.cfg.Home())
+	status, err := operator.FetchStatus(ctx, j.cfg.Home())
 	if err != nil {
 		return err
 	}

@@ -21,8 +21,8 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/config"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/datafolder"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 const installedData = "/var/lib/atoll"
@@ -44,7 +44,7 @@ type machine struct {
 	// path is that of the configuration file, plan its future content, and cfg what a node reads from it.
 	path string
 	plan plan
-	cfg  node.Config
+	cfg  settings.Config
 	// clusterID is empty unless the data folder belongs to a cluster.
 	clusterID string
 	// caDomains are those that the registry's CA covers, if the cluster has one already.
@@ -108,7 +108,7 @@ func (m *machine) open(cmd *cobra.Command) (err error) {
 }
 
 // newPlan returns the settings of the command line. Paths become absolute, since the node runs in another folder.
-func newPlan(given node.Config, sources config.Sources) (_ plan, err error) {
+func newPlan(given settings.Config, sources config.Sources) (_ plan, err error) {
 	for i, folder := range given.Data {
 		if given.Data[i], err = filepath.Abs(folder); err != nil {
 			return nil, err
@@ -152,7 +152,7 @@ func (m *machine) readExisting() error {
 }
 
 // clusterOf returns the id of the cluster to which a node's data belongs, if any.
-func clusterOf(cfg node.Config) (string, error) {
+func clusterOf(cfg settings.Config) (string, error) {
 	folder := datafolder.Folder{Path: cfg.Home()}
 	if err := folder.ReadIdentity(cfg.Name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/atollregistry/atoll/cmd/atoll/config"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/debug"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // plan has the settings of a configuration file by key, each as one line of YAML.
@@ -84,7 +84,7 @@ func (p plan) hasCertificate() bool {
 }
 
 // load returns what a node would read from the file.
-func (p plan) load() (cfg node.Config, err error) {
+func (p plan) load() (cfg settings.Config, err error) {
 	err = p.asFile(func(environ []string) error {
 		cfg, err = config.Load(noFlags(), environ)
 		return err

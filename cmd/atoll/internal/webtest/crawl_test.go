@@ -64,7 +64,7 @@ func (s *site) post(address string, pairs ...string) {
 	for pair := range slices.Chunk(pairs, 2) {
 		form.Set(pair[0], pair[1])
 	}
-	if response, page := s.ask(operator, http.MethodPost, address, form); response.StatusCode >= http.StatusBadRequest {
+	if response, page := s.ask(operatorName, http.MethodPost, address, form); response.StatusCode >= http.StatusBadRequest {
 		s.t.Fatalf("%s, %v: %s: %s", address, form, response.Status, faultOf(page))
 	}
 }

@@ -40,7 +40,7 @@ func fillEdges(t *testing.T, c *nodetest.Cluster, s *site) {
 		}))
 	}
 	c.Eventually(nodetest.FormTimeout, "the page shows how far both edges are", func() error {
-		if _, page := s.ask(operator, http.MethodGet, edgeGroupPage, nil); !strings.Contains(page, "1 image") || !strings.Contains(page, "nothing for linux/s390x") {
+		if _, page := s.ask(operatorName, http.MethodGet, edgeGroupPage, nil); !strings.Contains(page, "1 image") || !strings.Contains(page, "nothing for linux/s390x") {
 			return errors.New("it does not")
 		}
 		return nil

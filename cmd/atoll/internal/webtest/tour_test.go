@@ -16,6 +16,8 @@ import (
 	"github.com/atollregistry/atoll/gateway/web"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/nodetest"
+	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
 
@@ -32,8 +34,8 @@ const long = "wwwlongwww"
 
 func longName(length int) string { return long + strings.Repeat("m", length-len(long)) }
 
-// operator has a name that is longer than the menu has room for.
-var operator = "operator-" + strings.Repeat("m", 40)
+// operatorName has a name that is longer than the menu has room for.
+var operatorName = "operator-" + strings.Repeat("m", 40)
 
 // unlinked are the pages to which only a form, or a link from elsewhere, leads.
 var unlinked = []string{
@@ -60,11 +62,11 @@ func TestEveryPage(t *testing.T) {
 		m.Options = append(m.Options, node.WithLayerReader("/proc/self/exe", readLayerCommand))
 	})
 	m := c.Members[0]
-	admin := node.NewAccount{Name: operator, Kind: node.KindUser, Groups: []string{"admins"}, Password: password}
-	if _, err := node.CreateAccount(t.Context(), m.Config.Home(), admin); err != nil {
+	admin := access.NewAccount{Name: operatorName, Kind: access.KindUser, Groups: []string{"admins"}, Password: password}
+	if _, err := operator.CreateAccount(t.Context(), m.Config.Home(), admin); err != nil {
 		t.Fatal(err)
 	}
-	m.User = url.UserPassword(operator, password)
+	m.User = url.UserPassword(operatorName, password)
 	s, b := newSite(t, m), startBrowser(t, m)
 	look := func(name, user string, more ...string) {
 		t.Run(name, func(t *testing.T) {
@@ -78,21 +80,21 @@ func TestEveryPage(t *testing.T) {
 	}
 
 	s.post("settings", "do", "inventory", "value", "false") // until the last stage, so that pages are seen with and without packages
-	look("empty", operator)
+	look("empty", operatorName)
 	s.post("projects", "do", "create", "name", "empty", "visibility", "private")
-	look("empty-project", operator)
+	look("empty-project", operatorName)
 
 	fillDemo(t, s)
-	look("demo", operator, slices.Concat(kinds, unlinked)...)
+	look("demo", operatorName, slices.Concat(kinds, unlinked)...)
 	look("member", "ann")
 	look("visitor", "", "login")
 
 	fillLongNames(t, c, s)
-	look("long", operator, "?search="+long, "check?subject="+longName(64), "departure?kind=user&do=remove&name="+longName(64))
+	look("long", operatorName, "?search="+long, "check?subject="+longName(64), "departure?kind=user&do=remove&name="+longName(64))
 
 	fillTroubles(t, c, s)
 	fillEdges(t, c, s)
-	look("troubles", operator, "edges", edgeGroupPage, vulnerableImage, bannedImage, deletedRepository, "packages?repository=payments/ledger&reference=3.2.0", "find?package=curl")
+	look("troubles", operatorName, "edges", edgeGroupPage, vulnerableImage, bannedImage, deletedRepository, "packages?repository=payments/ledger&reference=3.2.0", "find?package=curl")
 
 	for _, route := range web.New(nil).Routes() {
 		page, isPage := strings.CutPrefix(strings.TrimSuffix(route, "{$}"), "GET "+web.Prefix)
@@ -108,7 +110,7 @@ func fillDemo(t *testing.T, s *site) {
 	if _, err := demo.Fill(t.Context(), cluster); err != nil {
 		t.Fatal(err)
 	}
-	if _, page := s.ask(operator, http.MethodGet, "repository?name=ml/support-assistant", nil); !strings.Contains(page, "Drafts answers to customers") {
+	if _, page := s.ask(operatorName, http.MethodGet, "repository?name=ml/support-assistant", nil); !strings.Contains(page, "Drafts answers to customers") {
 		t.Error("a repository lacks the description that its model has in an annotation")
 	}
 	connect(t, s, "west", "shop+deploy", "Our other site")

@@ -33,7 +33,7 @@ func fillTroubles(t *testing.T, c *nodetest.Cluster, s *site) {
 	t.Cleanup(export.Close)
 	s.post("settings", "do", "inventory", "value", "true")
 	c.Eventually(findingsTimeout, "the demo has findings of its own", func() error {
-		_, page := s.ask(operator, http.MethodGet, "vulnerabilities?repository=shop/web&reference=2.4.0", nil)
+		_, page := s.ask(operatorName, http.MethodGet, "vulnerabilities?repository=shop/web&reference=2.4.0", nil)
 		if !strings.Contains(page, "From the base image (layers 1 to 2): 1 critical, 1 high, 1 medium") {
 			return errors.New("those of the base image are missing")
 		}
@@ -44,7 +44,7 @@ func fillTroubles(t *testing.T, c *nodetest.Cluster, s *site) {
 	s.post("gates", "do", "except", "image", "shop/worker:0.9.12", "days", "7", "reason", longName(100))
 	s.post(deletedRepository, "do", "delete")
 	c.Eventually(findingsTimeout, "the page lists findings", func() error {
-		if _, page := s.ask(operator, http.MethodGet, vulnerableImage, nil); !strings.Contains(page, "CVE-2099-") {
+		if _, page := s.ask(operatorName, http.MethodGet, vulnerableImage, nil); !strings.Contains(page, "CVE-2099-") {
 			return errors.New("it has none")
 		}
 		return nil

@@ -19,6 +19,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/settings"
 )
 
 // listen stands in for systemd, and returns how to get what was sent since the last time.
@@ -108,7 +109,7 @@ func (m *stuckMachine) Apply(entries []consensus.Entry) ([][]byte, error) {
 
 // A node whose state machine hangs has no pulse, though its process answers.
 func TestPulse(t *testing.T) {
-	port, cfg := proctest.FreePort(t), node.DefaultConfig()
+	port, cfg := proctest.FreePort(t), settings.DefaultConfig()
 	address := func(i int) string { return fmt.Sprint("127.0.0.1:", port+i) }
 	cfg.Name, cfg.Data, cfg.Bootstrap, cfg.Registry.PlainHTTP = "n1", []string{t.TempDir()}, true, true
 	cfg.Registry.Listen, cfg.Cluster.Listen, cfg.Cluster.Address, cfg.Operations.Listen = address(0), address(1), address(1), address(2)
