@@ -14,6 +14,34 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
+// A push streams each extent to k+m holders, one for each of its k data and m parity shards. Any holder may refuse,
+// stall or die on the way. The client's bytes can't be read a second time, and an extent is too large to keep in
+// memory, so a holder can't be replaced in the middle of an extent. Instead the extent ends early, and the next one
+// goes elsewhere.
+//
+// The invariant is that an extent is passed on for recording only if it is safe, and that it names only holders that
+// have made their shards durable. Safe means that k+1 shards are durable (k without parity) and, if the extent was
+// placed to survive the loss of a zone, that k of them are outside of each zone.
+//
+// appender.appendExtent takes these steps:
+//
+//  1. openExtent places the shards, and waits until every holder has accepted its own. No bytes have been sent yet, so
+//     after a refusal it starts over without that node.
+//  2. write encodes a stripe and queues one cell for each holder, which has a goroutine of its own (holder.run). A
+//     holder that fails, or moves nothing for Config.StallTimeout, is given up. With fewer than k left, the push fails.
+//  3. appender.stream stops at the end of a stripe once a holder has failed. review ends the extent as well if a holder
+//     is stopping or was set aside and a new extent can do without it, even while the client is silent.
+//  4. end notes the era for the sweep (upkeep/sweep.go), and only then lets the holders commit their shards.
+//  5. finish waits for the holders. Once the extent is safe, it gives up those that stand still for as long again as
+//     that took, and for Config.LateDelay at least. Their places stay empty in the record, and repair fills them. A
+//     patient writer, for which no client waits, does not cut the wait short.
+//  6. If the extent is readable but not safe, appender.rescue reads it back from its durable shards and writes it as
+//     new extents, at most maxRescues times in a row.
+//
+// If this node crashes before the record is committed, the extent does not count, and the sweep deletes its shards. A
+// holder's crash is a failure like any other. The leader takes no part in sending shards, so a new one matters only for
+// the record, which is refused if it comes two eras late.
+
 // maxOpenAttempts bounds how often the shards of an extent are placed again because a node did not accept its shard.
 const maxOpenAttempts = 4
 

@@ -8,6 +8,31 @@ import (
 	"github.com/atollregistry/atoll/blobstore/link"
 )
 
+// Any k shards restore a stripe, so a reader need not wait for a slow holder: it can hedge, which is to ask for spare
+// shards as well. But when the links or disks are full, all holders are slow alike, and hedging after a fixed timeout
+// would add load just when there is too much. So a read is compared with what another holder would take now.
+//
+// The invariant is that a read which is moving is hedged only for a much faster holder, and within a budget for the
+// whole node: readsPerHedge good reads pay for one hedge, and at most hedgeBurst are unpaid. A hedge does not cancel
+// the slow read, so whichever shards come first are used.
+//
+//  1. groupFetch.startRead registers each read with begin and end. From a holder's last read and its running ones,
+//     expect estimates how long it takes.
+//  2. groupFetch.gather calls noteLate once in every Config.HedgeDelay, which is also the least time that a read gets.
+//  3. deservesHedge looks for a spare shard to which the read loses (losesTo). Either the read has brought nothing in
+//     the time that the spare's holder would take, or it is on course to take hedgeFactor times as long. A silent read
+//     gets that factor too if its holder has finished others meanwhile, since it waits for a disk (timeToBeat).
+//  4. allow charges the budget. The hedge is free if neither this read nor a later one that is running on the same
+//     holder has brought anything, since no bytes travel twice then.
+//  5. The read is marked as late, and groupFetch.startSpares asks for spares until k shards are here or on time. This
+//     reader then avoids the late shard for doubtFor.
+//
+// A read that has stood still for Config.StallTimeout is late whatever the estimates and the budget say, and after
+// Config.ReadTimeout it has failed. A read that fails, as when its holder crashes, is replaced at once and for free.
+//
+// Estimates and budget are in this node's memory, and the leader has no part in them. After a restart the budget is
+// full, and a holder of which nothing is known counts as taking Config.HedgeDelay.
+
 const (
 	// hedgeFactor is how many times as long as another holder a read must take for that one to be asked as well.
 	hedgeFactor = 4

@@ -12,7 +12,27 @@ import (
 	"github.com/atollregistry/atoll/consensus/outside"
 )
 
-// No call to a file system can be interrupted. This file keeps a disk that hangs from holding up the work on other disks.
+// No call to a file system can be interrupted, and a failing disk may never answer one. Without precautions, it would
+// gather all of the node's readers and stop every round over all disks, so that one disk would take the others with it.
+//
+// The invariant is that a disk which is known to hang holds up no work on other disks, and that its silence is not
+// taken for the loss of a shard: reads and Disks.Lacks fail with ErrBusy, which no reader reports as damage. A call
+// that hangs is left behind on its goroutine, and may still take effect at any later time.
+//
+//  1. Watch probes the disk regularly. The probe's reads and its writes each go through an outside.Resource
+//     (callInTime), which is silent for as long as a call is overdue, and starts no further ones. The disk is known to
+//     hang while the reads have taken more than hangAfter, or the writes more than writesHangAfter.
+//  2. Until then, the harm is bounded. Each disk has its own places for reads (Reader), and one that does not answer
+//     lookUp within lookupPatience is tried after the others (candidates).
+//  3. From then on, Get and Use refuse work, and their callers stop waiting for work that has begun. If the probe's
+//     reads hang, Disks.acquire skips the disk and Reader.awaitPlace gives up. If only its writes do, it is still read.
+//  4. The probe has failed, so the disk gets no new shards. If probes keep failing for Config.Grace, Watch takes it out
+//     of service. Only after that does the store report its shards as missing, so that repair rebuilds them.
+//  5. When the overdue call returns, the disk no longer hangs. A probe that succeeds, even late, ends the failure, and
+//     Disks.AwaitReturn takes back a disk that is out of service.
+//
+// Whether a disk hangs is known only in this process, and the leader has no say in it. After a restart, OpenAll waits
+// for the first disk however long that takes. The others get writesHangAfter, or else begin out of service.
 
 const (
 	// hangAfter is how long a probe's read may take before the disk is known to hang. A drive may have to spin up. Its write gets

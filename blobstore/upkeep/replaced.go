@@ -16,8 +16,28 @@ import (
 	"github.com/atollregistry/atoll/proto/eras"
 )
 
-// This file deletes the shards that repair has replaced, without the sweep's wait for eras. Such a shard was on record. If its
-// extent was stored again, no record can name it any more. If it was moved, only a move that this node proposes can.
+// When repair moves a shard or stores an extent again, the old files take space until they are deleted. The sweep would
+// wait for its grace and two eras, while further repair may need that space. So these files go within seconds.
+//
+// They need no eras, because such a shard was on record. If its extent was stored again, no record can name it any
+// more. If it was moved, only a move that this node itself proposes can bring it back. The invariant is that a file
+// goes only if the shards that have replaced it are confirmed, and no move of this process can put it on record again.
+//
+//  1. The state machine calls Replaced when it applies the change, or installs a snapshot that lacks the shards.
+//  2. findReplaced notes the identity of each file. Its bytes count as Returning until the first attempt to delete it.
+//  3. deleteAfter waits for replacedGrace. A reader that misses shards later looks up its blob again.
+//  4. deleteReplaced leaves out the shards that repair has announced with Expect, then asks by a linearizable read
+//     which are on record here, and then has judge ask the holders of their successors to confirm those.
+//  5. removeEarly deletes the file if it still has the same identity.
+//
+// This order covers every move back to this node. One that is under way, or whose outcome is unknown, is expected. One
+// that has succeeded is on record. One that begins after the look at the expected shards writes or renews the file,
+// which changes its identity, or finds it gone and rebuilds it.
+//
+// Files whose successors are not confirmed are tried again. Whatever else is left goes to the sweep, as when the
+// records can't be read for lack of a leader, or when this node crashes, since all of this is in memory. One gap
+// remains: a new process does not know the moves that its predecessor has proposed. If such a move is committed after
+// step 4, its shard is missing until a reader or the scrub reports that.
 
 // replacedGrace lets most readers finish. The others look up the record again.
 const replacedGrace = 5 * time.Second

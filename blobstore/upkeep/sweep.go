@@ -18,6 +18,34 @@ import (
 	"github.com/atollregistry/atoll/proto/eras"
 )
 
+// Failed writes, deleted blobs and moved shards leave files that no record places on this node, and the sweep deletes
+// them. The difficulty is that a shard is durable before its record is, so a file without a record may still get one.
+// No timeout settles that, since a writer can be paused for any time, and its clock with it.
+//
+// So that time is counted in eras (package eras). The era is a number in the replicated state, which the leader raises
+// when it has lasted half the grace. A writer notes the era before its shards get their names, and the state machine
+// accepts no extent or move once two more have begun. The invariant is that the sweep deletes no file that a record
+// needs or can come to need: if a file was there in era E, a record of it is either ordered before an answer from era
+// E+2, and shows in that answer, or it is refused.
+//
+// Each disk has its own sweep, whose round takes these steps for every folder:
+//
+//  1. findGarbage asks by a linearizable read which of the files are on record here, and gets the era of the answer. A
+//     second copy of a shard that is read from another disk of this node is garbage too.
+//  2. findOld picks the garbage that an earlier round has noted as a suspect, two eras and the grace ago or more. The
+//     grace is for those who still read the shard. It is measured by the monotonic clock, which does not jump.
+//  3. findSpare keeps a file back until the holders of the shards that have taken its place confirm them (spare.go).
+//     One without such successors stays if it may belong to a lost blob (lookalikes.go).
+//  4. deleteSpare deletes a file only if it is still the one that was noted, and notes the other garbage as suspects. A
+//     shard that repair has written again or reused is a new file, with a grace and eras of its own.
+//
+// Suspects are kept only in memory, so after a crash both waits begin again. Without a leader there is no answer, and
+// nothing is deleted; a new leader goes on from the era in the state. Nor is there an answer while a member has writes
+// that the cluster has lost, since their shards have no record either.
+//
+// Two short cuts delete sooner: Sweeps.Dropped for shards that nobody reads, and replaced.go for those that repair has
+// replaced. What they miss is left to the sweep.
+
 // maxSuspects bounds the shards that the sweep remembers between rounds, and thus its memory (about 25 MiB per disk).
 // More garbage than that takes more rounds.
 const maxSuspects = 1 << 18
@@ -25,15 +53,7 @@ const maxSuspects = 1 << 18
 // While a disk has no suspects, its sweep skips one round for every shardsPerSkip shards, and maxSkips at most.
 const shardsPerSkip, maxSkips = 10_000, 35
 
-// sweep deletes the shards on one of this node's disks that should not be there: those of failed or cancelled writes
-// and of deleted blobs, those that were moved to another node, and copies of shards on another disk of this node.
-//
-// A shard is durable before its record is, so a shard without a record may still get one. The sweep deletes a shard
-// only after two rounds have found the same file without a record, and the first round's era is over: then no record can
-// name the shard any more, however long its writer was delayed (package eras). The rounds must also be the grace apart, for the sake of
-// those who read a shard that has moved. The grace is measured by the monotonic clock of this process, which does not
-// jump like a file's age when the wall clock is set. A shard that was deleted and comes back is a new file, with a
-// grace and eras of its own. And no file goes before it is known to be spare (spare.go, lookalikes.go).
+// sweep deletes the shards on one of this node's disks that should not be there.
 type sweep struct {
 	sweeps *Sweeps
 	disk   *disk.Disk
