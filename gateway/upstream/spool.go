@@ -11,6 +11,31 @@ import (
 	"github.com/atollregistry/atoll/blobstore/cache"
 )
 
+// Many clients may want a blob that the cache lacks, all at once. The upstream should send it once, and no client
+// should wait for the whole download or for a slower client. Yet only the last byte shows whether the blob matches its
+// digest. So a transfer writes the blob into a temporary file, the spool, and each reader follows at its own pace.
+//
+// The invariant is that no answer with the whole blob is complete before the blob is known to be right. A reader gets
+// its last heldBytes only when the transfer has ended well, so a wrong blob reaches clients as a broken answer. Ranges
+// that leave out a part of the blob are exempt, and are passed on unverified (ranges.go).
+//
+//  1. Upstreams.enter joins the blob's transfer or starts one, which belongs to no client and goes on if they leave.
+//  2. openSupply chooses the source. The node that ranks first for the blob downloads it, unless the cluster has it
+//     already, and the others relay it from that node into spools of their own. Both check the digest (verify).
+//  3. makeSpool creates the file. If there is no room, a client gets a download of its own, which is not kept
+//     (passing).
+//  4. Upstreams.run copies the source into the spool. Each Write wakes the readers that wait in spoolReader.await.
+//  5. Meanwhile, on the node that downloads, keepBlob reads the spool too, and stores the blob as a push would.
+//  6. end releases the held bytes once storing is over, so that a client which has the blob usually finds it in the
+//     cluster. It waits for that no longer than keepPatience, and clients get the blob even if it can't be stored.
+//
+// If the source fails, the transfer leaves the list before its readers get the error, so a retry begins anew. The file
+// is deleted with its last user (release), and readers go on with descriptors of their own.
+//
+// A spool is never synced or resumed: after a crash, Open empties the folder. The crashed node's own clients have to
+// ask again. Nodes that relay from it go on at the same byte with the next node in rank, which downloads the blob from
+// its start (relay.turnToNext). The rank does not depend on the leader, and a change of it does not end a download.
+
 // heldBytes at the end of a whole blob wait until it is known to be right. So small answers fail before their header.
 const heldBytes = 4096
 
