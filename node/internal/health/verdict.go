@@ -1,6 +1,4 @@
-// Package health decides which nodes only half work. Each node watches its links (monitor.go, probes.go), its disks (disks.go) and the
-// paths of clients (clients.go), and tells the others in its heartbeats. Each comes to the same verdict from what all report (verdict.go).
-// Placement, redirects, readiness, leadership, floating addresses and the status read that verdict. DESIGN.md has the reasons.
+// Package health decides which nodes only half work. verdict.go explains how, and DESIGN.md has the reasons.
 package health
 
 import (
@@ -9,6 +7,32 @@ import (
 
 	atoll "github.com/atollregistry/atoll/proto"
 )
+
+// A node can run and still be of little use: its link or a disk is slow, its link loses large packets, or a firewall
+// lets connections through in one direction only. Such a node slows down every push that it takes part in. But the node
+// that notices may be the broken one itself, and Raft may suffer from the same fault, so neither one observer nor the
+// log can decide. Instead all nodes exchange reports, and each applies the same pure function to them.
+//
+// The invariants are that one node's word sets no other aside, and that the voters which report and are not set aside
+// remain a quorum if those that report are one. A verdict is only advice, so nodes may disagree for a moment.
+//
+//  1. Each node watches its links (monitor.go, probes.go), its disks (disks.go) and the paths of clients (clients.go).
+//     Its findings (Monitor.Report) travel in both directions of every heartbeat, and count for a few seconds.
+//  2. In every judgeInterval, Monitor.Run passes the members with their reports to judge, sorted by name.
+//  3. complaintAbout finds what one member holds against another: a slow link, lost large packets, silence although
+//     calls pass the other way, or a disk that is much slower than its own. A node that is simply dead is not accused.
+//  4. judge sets a node aside if at least two members complain, and more than half of those that report. It stops
+//     setting reporting voters aside when a quorum needs all that are left, and the order of names decides which stay.
+//  5. isolationOf finds from a node's own report how long it has lacked answers from a quorum. So a node that hears no
+//     reports can still tell that it should not lead (IsImpaired) or take clients (Unready).
+//  6. judgeClients finds the nodes to which clients can't connect. That alone sets none aside, since their shards and
+//     votes still work.
+//
+// Placement, reads, redirects, readiness, leadership, floating addresses and the status use the latest verdicts.
+//
+// No verdict is stored, and each is made anew from the reports, so it ends when the complaints do. A node that restarts
+// begins without verdicts, and the silence of its former process does not count against it (silenceOf). The leader
+// judges like any other node, so a change of the leader loses nothing.
 
 // failedAfter is how long heartbeats must have gone unanswered for a link to count as broken.
 const failedAfter = 4 * time.Second

@@ -14,6 +14,34 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
+// A primary and its standby are separate clusters with a Raft log each, so no quorum decides which of them takes
+// writes. Each keeps its role and an epoch in its own log (proto.Site), and a promotion begins the next epoch. The
+// state machine refuses clients' writes at any site but a primary, so a change of role takes effect at one index of the
+// log.
+//
+// The invariant of a planned switch is that the two sites never take writes at the same time, and that none is lost:
+//
+//  1. At the standby, promote waits until it has all that the primary has now (catchUp), and asks the primary to yield.
+//  2. yield checks that the primary can reach and follow the standby, and that the remaining writes take only a few
+//     seconds to fetch (checkRest). It then makes the primary a standby of the next epoch. Now neither takes writes.
+//  3. The old primary keeps answering its successor, and names the log index at which it has yielded.
+//  4. Once the standby is complete up to that index, follower.exchange calls takeOver, which makes it the primary.
+//
+// A forced promotion calls takeOver at once. The standby may lack the last writes, so the state machine pauses
+// retention, mirrors and webhooks. The old primary may still run, and takes writes until it hears of the promotion.
+// Here the invariant is only that of two primaries which reach each other, one stops (fence.go):
+//
+//  1. fenceOldPrimary greets the old primary every second until that is known to take no writes. remindOthers keeps
+//     greeting all known sites, since one may have been promoted too, or rolled back.
+//  2. Both sides of a greeting call heedEpoch, which fences a primary that the other site outranks: the higher epoch
+//     wins, and within one epoch the later promotion. A fenced site serves pulls, but takes no writes from clients.
+//  3. The fenced site lists what only it has, for a rescue (rescue.go).
+//
+// Each change of role is one command, which is refused if the role has changed since its proposer read it. Site.Lead
+// derives the leader's work from the stored role alone, so a new leader at either site carries on after a crash. A
+// planned switch that is cut off before the primary has yielded changes nothing. After that it ends by itself once the
+// sites reach each other, even if the caller of promote is gone.
+
 const (
 	// switchTimeout bounds each wait of a planned switch: for the standby to catch up, and for the last writes.
 	switchTimeout = 10 * time.Second

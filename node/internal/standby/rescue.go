@@ -17,6 +17,32 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
+// After a forced promotion, the old primary may have images, rules and removals that the new one never got. These
+// records are stranded. Following the new primary would erase them, and copying them blindly would undo what has been
+// done there since. So a site that fails back first lists them, and a rescue then offers each one to the primary.
+//
+// The invariant is that a record leaves the list only once the primary has it or has deleted it, or it is given up at
+// this site. Until then the list pins the manifests that it needs. Unless an operator forces it, no image arrives
+// without the ban, policy or project that restricts it, and none returns that the primary has deleted.
+//
+//  1. listStranded stores in this site's log what survey finds by comparing the two sites. The leader does that at a
+//     fenced site, and at a standby before it adopts anything. comparedSite makes sure that the list is whole.
+//  2. rescueKinds goes through the rules, the manifests and the tags, and then through the removals of lastKinds.
+//  3. rescueAll asks the primary for the fates of a batch of records: whether it has each one, has deleted it, or has
+//     written it since the sites parted. It asks again when the answer is older than fateLife.
+//  4. rescueOne decides by the fate. A tag is moved, and a removal or revocation repeated, only if the primary has not
+//     written that record since. sendImage holds an image back if its restriction has not arrived (noteMissing).
+//  5. The primary takes an offer by the commands of clients (receive.go). Those that move a tag or remove a record have
+//     a precondition, since the fate may be out of date by then.
+//  6. rescueAll releases the records that are done. Conflicts, and changes that an operator must repeat by hand, stay
+//     on the list as reported, and no longer keep the site from following. Refused records stay as they are.
+//
+// A site that has become the primary again keeps its list, and is its own receiver (receiverOf).
+//
+// A rescue runs on the node that got the request, and the list is its only progress. After a crash at either site, or
+// an error during a change of the leader, the operator repeats it, and what has arrived already shows in its fate. A
+// change of this site's role ends it, since each change of the list names the role's revision.
+
 const (
 	// maxReported bounds the records of each outcome that a rescue names.
 	maxReported   = 10_000
@@ -32,7 +58,7 @@ var rescuedKinds = slices.Concat(ruleKinds, []string{kindManifests, kindTags})
 // because its image was gone. An account's removal changes its projects, and the rescue may be using a token.
 var lastKinds = []string{kindManifests, kindHistory, kindProjects, kindRulings, kindAccounts, kindTokens}
 
-// rescuer takes a record off the list only once the primary has it, so a rescue can be cut off and repeated.
+// rescuer is one run of a rescue.
 type rescuer struct {
 	*Site
 	standbys.RescueOptions

@@ -16,6 +16,30 @@ import (
 	"github.com/atollregistry/atoll/node/internal/edgewire"
 )
 
+// In a roll-out, many edges want the same blob at once, and the cluster can't send a copy to each in good time. So the
+// edges of one group and site that fetch or have a blob, its swarm, pass it along in chains. Each needs a parent to
+// read from, while edges come, go and fail. One node, the swarm's tracker, chooses the parents from the edges' reports.
+//
+// The invariant is that a tracker gives each edge one parent, which may be the cluster, and at most one child, and
+// makes no cycle. Its choice affects only speed: an edge verifies all bytes by the cluster's signatures, and reads from
+// the cluster if its parent or the tracker lets it down.
+//
+//  1. An edge's guide reports its offset and rate to any node: at the start, at intervals, and when its parent fails.
+//     Store.offer reports a blob that the edge has whole.
+//  2. Assign names the swarm, and relay passes the report to the first node that answers, in the order of rendezvous
+//     hashing. So all nodes pick the same tracker for as long as they reach the same nodes.
+//  3. There Answer calls chain.Swarm.Report, which has the rules. A newcomer gets a parent that is not behind it,
+//     preferring one in its own rack, then one without a child, then one that is done (place). Without any, it reads
+//     from the cluster until an edge that is not behind it is free (relieveCluster).
+//  4. A parent that has failed its child (blame) or is too slow (review) leaves the chain, and the gap closes. Such a
+//     parent then feeds no edge in good standing, and none at all if it has sent wrong bytes.
+//  5. Assign adds a signed ticket that names the blob and both edges, without which the parent sends nothing.
+//
+// Swarms are only in the tracker's memory, so a change of the leader means nothing to them. If the tracker crashes or
+// forgets a swarm, running streams go on, and the chain is learned again from the parent that each report names
+// (resume). Edges that are done are unknown until they offer the blob again, so the cluster may send another copy. Two
+// trackers can contradict each other for a while; an edge that gets nothing for that reason turns to the cluster.
+
 const (
 	// maxTracked bounds the members of all swarms on one node. Beyond it, the swarm that was quiet longest is forgotten.
 	maxTracked = 100_000
@@ -27,8 +51,7 @@ const (
 	ticketLife = time.Minute
 )
 
-// Tracker is a node's part in choosing parents. Any node takes an edge's report, and relays it to the one that keeps
-// the swarm in its memory.
+// Tracker is a node's part in choosing parents.
 type Tracker struct {
 	rank func(key string) []string
 	ask  func(ctx context.Context, node string, question []byte) ([]byte, error)
