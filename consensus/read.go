@@ -15,14 +15,33 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// ReadIndex returns when the local state machine shows everything that was acknowledged on any node before the call. It works on
-// any node, and waits up to Config.ReadTimeout for a leader. Errors: ErrNoQuorum, ErrBehind.
+// Any node answers reads from its own state, which may lag, and a leader may have been deposed without knowing it.
+// Reads are linearizable all the same: each first gets a read index, a log index that covers all that was acknowledged
+// before the read began, and waits until this node has applied it. That writes nothing to the log, and trusts no clock.
 //
-// The library's VerifyLeader is not sufficient: it counts nodes without a vote, and answers sent before the call. Here the leader
-// notes its commit index and then asks the voters for their term. If a majority is still in the leader's term, no later leader
-// had been elected when the index was noted, because its electors would be in a later term. So the commit index covers
-// everything that was acknowledged by then. A follower that asks for a read index sends its term along, and counts as a voter that has
-// answered.
+// The leader's commit index is such an index if a majority of the voters is still in the leader's term after the read
+// began. No later leader can have been elected by then, because its electors would be in a later term. The library's
+// VerifyLeader does not prove that: it counts nodes without a vote, and answers sent before the call.
+//
+//  1. ReadIndex joins the next round of localReads. Concurrent readers share a round, but never one that has begun,
+//     since its answer may be older than their call (rounds.join).
+//  2. fetchIndex asks the leader, which may be this node. A new leader answers only once it has applied an entry of its
+//     own term, because it does not know before what is committed (awaitOpen).
+//  3. A follower sends its term along, which stands for its answer. If it and the leader are a majority of the voters,
+//     as two of three are, witnessedIndex returns the commit index at once.
+//  4. Otherwise the question joins a round of leaderReads. There provenIndex notes the commit index, and confirm asks
+//     the voters for their terms: a bare majority first, another voter for each refusal, and all after confirmHedge.
+//  5. A follower passes the index on to its own Raft, which need not wait to hear that it is committed
+//     (commitnotice.go). ReadIndex returns when the state machine has applied it.
+//
+// When the leader changes, calls to the old one are cancelled (whileLedBy) or refused, and ReadIndex tries again until
+// Config.ReadTimeout. An index that was already returned stays valid, since its entry is committed. A leader that is
+// cut off finds no majority, so its reads fail instead of returning old data. A crash loses only the reads that wait,
+// and a voter comes back with its term. One that knows it was rolled back may have forgotten a term, and so neither
+// confirms a leader nor proves an index (guard.CheckSound).
+
+// ReadIndex returns when the local state machine shows everything that was acknowledged on any node before the call. It
+// works on any node, and waits up to Config.ReadTimeout for a leader. Errors: ErrNoQuorum, ErrBehind.
 func (r *Replica) ReadIndex(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.ReadTimeout)
 	defer cancel()

@@ -15,18 +15,37 @@ import (
 	"github.com/atollregistry/atoll/consensus/flow"
 )
 
-// Raft's InstallSnapshot must know the size of a state before its first byte, which takes a copy of a state that changes. So the
-// state goes ahead, on a connection of its own:
+// A node that needs entries which the log no longer has gets the whole state. Raft's InstallSnapshot must know the size
+// of that before its first byte, which for a state that changes takes a copy on the leader's disk. So the state goes
+// ahead, on a connection of its own and while the leader goes on applying, and the snapshot only refers to it.
 //
-//  1. The leader sends transferMark and the state.
-//  2. The follower builds and verifies its copy, and answers with transferMark.
-//  3. The leader calls InstallSnapshot with sentAhead as the content, for which the follower installs that copy.
-//  4. The leader closes the connection. The follower discards the copy unless it has installed it.
+// What arrives is the state of one log index, at or after the snapshot's. It has only committed entries, so it does no
+// harm that it is newer than Raft believes: the follower gets the entries in between through the log as well, and its
+// state machine skips them. The follower's own state stays as it is until a whole, verified copy replaces it.
+//
+//  1. sendSnapshot asks how far the follower is. If that has applied the snapshot's log index, as when only the answer
+//     to an earlier transfer was lost, steps 2 and 3 are left out.
+//  2. sendState writes transferMark, by which the follower tells the connection from Raft's, and then the state
+//     (StateStreamer.SendState).
+//  3. receiveState has the follower build and verify its copy, keeps that in snapshotStore.ahead, and answers with
+//     transferMark. It takes one state at a time.
+//  4. sendSnapshot calls InstallSnapshot with sentAhead as the content, for which restore installs the copy. With a
+//     copy or without, snapshotStore.install refuses the snapshot unless the state has then reached its log index.
+//  5. The leader closes the connection. The follower discards the copy unless it has installed it.
+//
+// The leader keeps the front of its log during the transfer (snapshotStore.send), and afterwards while the follower
+// gains on it (holdLogFor). Otherwise a long transfer would end behind the log, and call for the next one.
+//
+// A transfer is never resumed. If the leader loses its term, leaderWriter fails the next write, which frees the
+// follower for the next leader's state. If the connection breaks or stalls, or no install follows within
+// installPatience, the follower discards its copy, and the leader begins again. A follower that crashes before the
+// install starts with its old state. snapshot.go says why a crash during the install is safe.
+
 const (
 	// transferMark is none of the library's message types, which count from 0.
 	transferMark = 'S'
 	sentAhead    = "the state was sent ahead\n"
-	// installPatience bounds steps 2 and 3, from the last byte of the state on.
+	// installPatience bounds each wait in steps 3 and 4, from the last byte of the state on.
 	installPatience = 2 * time.Minute
 )
 

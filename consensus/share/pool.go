@@ -1,8 +1,4 @@
 // Package share divides what a node has a limited amount of among those who use it.
-//
-// One party may take a whole pool, and nothing is taken away from it. So that others need not wait for its slow work, each pool has a
-// reserve of a further quarter. A party may draw on that while it would hold no more than is left: the first gets half of the reserve,
-// the next half of the rest, and so on. Operators have another quarter. Whatever is released goes to the party that holds least.
 package share
 
 import (
@@ -15,6 +11,30 @@ import (
 	"sync"
 	"time"
 )
+
+// With a plain semaphore, one party's thousand slow requests would make everybody else wait behind them. With fixed
+// shares, most of a node would be idle while only one party uses it. So one party may take a whole pool, and nothing is
+// taken away from it, but each pool has a reserve of a further quarter, and of at least one unit, for the others.
+//
+// The invariant is that a party draws on the reserve only while, with the new grant, it holds no more than was left of
+// pool and reserve together. With small requests, the first party to come to a full pool so gets half of the reserve,
+// the next half of the rest, and so on, and the party that has filled the pool gets none. Operators have a second
+// reserve of the same size. So a pool's size is no hard bound: what is in use can exceed it by both reserves.
+//
+//  1. TryAcquire grants a request at once if its party has none waiting and admits lets it in. While nobody waits, it
+//     is enough that the request fits into the pool. Otherwise it must meet the rule for the reserve.
+//  2. If that fails, AcquireWithin has enqueue put it at the end of its party's queue. When too many wait in all, the
+//     newest request of the longest queue gets ErrQueueFull, so a flood is refused to the party that causes it.
+//  3. serve runs whenever a request is queued, withdrawn or released. It orders the parties by what they hold, and
+//     those that hold the same by their turns. It grants the oldest request of the first party that admits lets in, and
+//     repeats that until there is none. Only for the party at the head of that order is it enough to fit into the pool;
+//     the others pass it only by the rule for the reserve.
+//  4. A request whose context ends leaves its queue (withdraw). If it was granted in that moment, AcquireWithin
+//     releases the grant, so none leaks.
+//
+// Nothing is set aside for a request that waits, so one for most of a pool waits for as long as smaller ones of other
+// parties keep too much of it in use. A pool is in one node's memory and knows nothing of other nodes or of the leader.
+// A crash ends its grants together with the work that held them.
 
 // reserveShare is the size of a pool for each unit of its reserve.
 const reserveShare = 4

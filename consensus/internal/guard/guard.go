@@ -20,6 +20,35 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
+// Raft assumes that a node never forgets its term, its vote or its log. A node that is restored from a copy of its disk
+// or machine does, and can't tell by itself. It could vote twice in a term, or elect a leader that lacks acknowledged
+// writes, which would then overwrite them on the nodes that still have them.
+//
+// So the nodes remember each other's watermarks: a random token of the start, the term, and the last committed entry. A
+// watermark names only what is on its node's disk, so no crash looks like a rollback. There are two invariants. A node
+// that is found to have less than its watermark helps no leader and no candidate that its forgotten promises may rule
+// out. And no entry that a node knows to be committed is overwritten: the node rather stops.
+//
+//  1. Voters exchange watermarks with all members (survey), and a candidate does with each voter before it asks for the
+//     vote (BeforeVote). A node that hears of its own compares itself with it (examine, holdings.judge).
+//  2. If it has less, it is rolled back: Admits refuses entries and requests for votes, and CheckSound keeps it from
+//     confirming reads. If this very process once had more, it also ends, and the next drops its uncommitted entries
+//     (restart, dropFork).
+//  3. Once all voters have answered, or a majority that is not rolled back, the one with the most complete log sends it
+//     a clearance, which names their highest term and that log's end (clearanceFrom, clear).
+//  4. It may then follow a leader of at least that term (CheckTerm). It may vote only if all voters have answered, in a
+//     later term, and for a log that is at least as complete (checkVote).
+//  5. When a leader has committed there what the clearance names, settle raises the node's generation, which voids its
+//     earlier watermarks. It counts again.
+//
+// A rolled-back majority can still elect a leader while nobody who knows better runs. So every follower takes entries
+// only after the leader of the term has looked for the follower's last committed entry in its own history (checkLeader,
+// checkFollower). If that is missing, the follower keeps its data and ends with ErrWritesLost (stopWithLostWrites).
+//
+// The history file keeps watermarks, a rollback and lost writes across a crash, except for about the last second. A
+// clearance and a leader's check are only in memory, and a new process gets them anew. Each new leader checks its
+// followers again. A rollback stays unnoticed until the node is in touch with one that has a later watermark of it.
+
 // lingerTimeouts is how long a node with lost writes goes on answering before it stops, in Config.HeartbeatTimeouts. Meanwhile the
 // leader records it, and the nodes that it has told of their rollback get their clearance.
 const lingerTimeouts = 4
