@@ -10,7 +10,31 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// Proposers decide here which clocks to believe. None of this is a rule of Apply.
+// Apply reads no clock: each command brings its proposer's time, and the state's clock follows the latest
+// (apply_clock.go). So one clock that is ahead could date all records in the future, where nothing expires. But setting
+// the state's clock back is dangerous too: if the nodes have only lost their time, records are redated to the past for
+// good. Proposers decide here which clocks to believe. None of this is a rule of Apply, which gets only the results.
+//
+// The rule is that a node stamps with the earlier time when in doubt, and that the state's clock goes back only to a
+// time that more than half of all members' clocks have not passed (MostSay). No minority can set it back.
+//
+//  1. commandTime stamps a command with this node's time if that is within ClockTolerance of the time that most clocks
+//     have passed. Otherwise it takes the time of most clocks, unless that is more than ClockTolerance behind the
+//     state's clock.
+//  2. While too few clocks are known, the node's own counts. Only in its first meetingTime does it stamp with the
+//     state's clock instead of moving that by more than outageGap.
+//  3. With each checkpoint, the leader has correctedClock look at the members' clocks. Only nodes that have run for
+//     settledAfter have a say (mostClocks).
+//  4. isLikelyCorrection believes a setback at once if it undoes a jump that is on record as an outage, or if it
+//     concerns no more than smallSetback of served time. Any other must last for unexplainedAfter (setbackWatch), and
+//     one beyond lostTime also until most nodes have run for trustedAfter. One within outageGap ends by itself, so it
+//     is made only if they have run that long.
+//  5. The checkpoint carries the time. correctClock sets the state's clock back at the same log index on all nodes, and
+//     later Expire commands redate the records that are ahead (clock_redate.go).
+//
+// The state's clock, the outages and the progress of redating are replicated, so they outlast a crash, and a new leader
+// goes on with them. How long a setback has lasted is only in the leader's memory, so a new leader counts anew, and a
+// node that restarts has no say until it has run long enough again. Both only delay a correction.
 
 const (
 	// meetingTime is how long after its start a node expects to hear the clocks of the others.

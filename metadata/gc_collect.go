@@ -8,9 +8,33 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// Collection drops what nothing refers to: untagged manifests, if wanted, then links that no manifest refers to,
-// then blobs without links. References are part of the state and exact, so nothing is scanned or locked, and a
-// concurrent push is either before or after the collection in the log.
+// A push sends its blobs first, or is told that they are there, and only then the manifest that refers to them. Until
+// that comes, they look like garbage. Collection runs beside pushes all the same, and neither scans nor locks:
+// references are part of the state and exact, and a push is either before or after a collection in the log.
+//
+// The invariant is that collection takes no link that a manifest of its repository refers to, and no blob that has a
+// reference, whatever the clocks say. Time only decides whether a push that is under way succeeds.
+//
+//  1. A push or a mount links the blob in its repository (link). While no manifest there refers to it, the link is
+//     listed in bucketUnreferencedLinks with the time at which its grace began.
+//  2. Pushing or mounting it again restarts the grace. So does a HEAD if more than half is over (RetainBlob), so a
+//     client that was told "it is there" has at least half of the grace left.
+//  3. putManifest refuses a manifest whose blobs are not linked, except in a cached repository (checkReferences). In
+//     the same command, markReferences takes its links off the list. They return with a new grace when the last
+//     manifest that refers to them goes, unless a deletion for good takes them along (dropLinksOf).
+//  4. The leader proposes Expire commands, which carry times and a limit, but name no records (expireNow). So what goes
+//     is chosen when the command is applied, and a push that came in between is respected.
+//  5. expireLinks drops the links whose grace is over. A blob that so loses its last reference gets no further grace:
+//     expireBlobs drops it and takes its extents off the records, which leaves their shards to the blob store to
+//     delete. Both look at the references again, and fail with ErrCorrupt rather than delete what is in use.
+//
+// So a manifest either comes first and keeps its blobs, or comes too late and is refused, and the client repeats its
+// push. A manifest in history keeps its blobs by references of its own. Untagged manifests are left to retention:
+// expireManifests acts only on commands from below RunningLevel. gc_collect_now.go collects without the grace.
+//
+// Each command is applied whole or not at all, and the lists are all the progress there is. After a crash or a change
+// of the leader, the next Expire goes on with what is still listed, and one that is proposed twice drops only what is
+// due. Time in which the cluster did not serve counts for no grace (clock_outage.go).
 
 // manifestsBefore returns the time before which untagged manifests expire; the earliest possible time keeps all.
 func manifestsBefore(command *proto.Expire) int64 {

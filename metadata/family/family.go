@@ -1,22 +1,37 @@
 // Package family says what belongs to an image. Deletion, undo and retention all ask it.
-//
-// An image is an index with the manifests that it lists, and with the indexes that the jobs of its build have left: those that list
-// nothing else, and came before it or have a tag of its platform. Package attachment adds the signatures.
-//
-// A manifest can belong to an index and still be a release of its own, which somebody has published or runs. It then never goes
-// with the index. Two things make it one:
-//
-//   - It has a tag, or has had one, other than a tag of its platform. That is a tag of the index together with the platform which
-//     the index states for this very manifest, like 1.2-arm64 for the arm64 image of 1.2.
-//   - A client has downloaded its layers before any index listed it.
-//
-// Whatever is not known counts against belonging, so a doubt keeps the manifest. The state machine does not use this package.
 package family
 
 import (
 	"slices"
 	"time"
 )
+
+// A registry stores manifests and tags, but people delete, restore and retain images. An image is an index with the
+// manifests that it lists, and with the indexes that the jobs of its build have left. Package attachment adds the
+// signatures. Taking too little leaves pieces behind for ever, and taking too much deletes what somebody runs.
+//
+// The invariant is that a manifest which is a release of its own never goes just because an index does, although it
+// belongs to that index. MembershipOf says to which indexes a manifest belongs, and whether it is a release:
+//
+//  1. Repository.Indexes gives the indexes that list the manifest.
+//  2. mergingIndexes gives the indexes that have merged it, if it is the index of a job. They list all of its parts,
+//     and have further parts or a present or former tag. It must have come no later than they did, or have a tag of its
+//     platform (merges, hasPlatformTagOf). Otherwise it is a later selection of platforms, and an image by itself.
+//  3. sortTags divides its present and former tags. A tag of its platform is a tag of one of those indexes together
+//     with the platform which that index states for this very manifest, like 1.2-arm64 for the arm64 image of 1.2. A
+//     former tag that has gone with an index needs only the platform. Every other tag is its own, so a tag that can't
+//     be explained keeps the manifest.
+//  4. It is a release if it has or has had a tag of its own, or if a client has downloaded its layers while no tag or
+//     index named it. Somebody may still run it by its digest, so metadata keeps these facts with the manifest
+//     (image_release.go).
+//
+// The callers decide what follows. Deletion and undo read the members of an image with familyReader, verdict.settle
+// spares those that something else needs, and retention has graph.findMembers.
+//
+// Membership is not stored, but worked out anew for each plan. The state machine does not use this package, so its
+// rules can change without a new level, and a crash or a change of the leader leaves nothing here to repair. A plan may
+// be out of date when it is carried out. So the command Prune checks each member again, and spares one that a tag, an
+// index or its subject still needs. A deletion that is cut off can be repeated (delete_image.go).
 
 // maxMergeLooks bounds the indexes that are compared with one index. Thousands may list the same manifests.
 const maxMergeLooks = 256

@@ -11,6 +11,32 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
+// bbolt reuses free pages, but never shrinks its file, and what was deleted stays in those pages until they are
+// overwritten. A compaction replaces the file by a copy that has only live records, packed as the level allows. It does
+// so while the node serves, without stopping writes for the length of the copy and without a long transaction, which
+// would keep bbolt from reusing pages and from growing its map.
+//
+// The invariant is that the copy takes the file's place only when it is durable, has the state of the very log index
+// that the node has applied, and has that state's hash. So no reader or command can tell the two apart.
+//
+//  1. Size says that a compaction is due if the last check found more than half of the file unused, or much unpacked.
+//     The caller decides when it runs.
+//  2. Compact creates the copy beside the state (newCopy) and begins a walk. From then on, each write also goes into
+//     the walk's backlog.
+//  3. walk.run passes slices to Copy.add, and rests in between. A slice has the next records, and the writes to keys
+//     that the walk has passed. The copy reads each record back for its hash, and asks checkRoom before each commit.
+//  4. When the walk has passed all keys, the state has moved on. So replaceDatabase stops reads and writes, and one
+//     last slice brings the rest of the backlog, which covers the pending records too. Copy.complete compares the
+//     hashes and commits.
+//  5. adopt renames the copy over the file, drops the pending records and syncs the folder. replaceDatabase lets reads
+//     and writes go on, and only then closes the old file. Other walks continue, since their place is a key.
+//
+// An error before the rename discards the copy, and the old file stays in use. That happens if room runs out, if the
+// backlog exceeds maxBacklogBytes, if a transaction is undone, or if a state from the leader replaces this one. An
+// error after the rename is final. A crash leaves the old file or the new one, each whole, and Raft goes on from its
+// log index; Open removes an unfinished copy. Each node compacts for itself, outside the log, so it does not matter who
+// leads.
+
 const (
 	// recordOverheadBytes is about what bbolt needs for a record besides its key and value.
 	recordOverheadBytes = 16
