@@ -8,9 +8,30 @@ import (
 	"time"
 )
 
-// A roll-out lasts as long as its busiest node needs. A balancer does not know that one request is for 500 MB and the next for a
-// manifest, and heartbeats would tell too late, since all clients come within a second. So a node offers a pull to another one before
-// it redirects, and that one accepts if it has less to send.
+// In a roll-out many clients pull the same image at once, and it lasts as long as its busiest node needs. A balancer
+// does not know that one request is for 500 MB and the next for a manifest, and heartbeats would tell too late, since
+// all clients come within a second. So a node offers a pull to another one before it redirects, and the two compare
+// their backlogs: the bytes that each would send to others while it serves this pull (Backlog.beside).
+//
+// The invariant is that a pull moves only to a node that has accepted it, and counts there from that moment on. So a
+// burst can't rush to a node that only looked idle. A pull moves once at most, since a signed request is never
+// redirected again. RedirectAlways makes no offers, and blobs below minBacklogBytes need none.
+//
+//  1. Begin enters the pull in this node's Backlog, before it is known who serves it. For the offers of earlier pulls
+//     it counts only once it is certain to stay, or else all pulls of a burst would leave because of each other.
+//  2. findTaker offers it to the blob's home, unless whyNotHome sees no advantage there, as when this node is about to
+//     send the same bytes anyway (hasCompany). If this node has about crowdPulls such pulls to send and could cache the
+//     blob, it then tries its neighbours in random order (Offer.Neighbours).
+//  3. The asked node decides in Accept. Backlogs within half of the pull count as equal: the home accepts unless it has
+//     more, and a neighbour only if it has less (Offer.Suits). What a node sends within negligibleTime does not count.
+//  4. Accept notes a promise, which stands for the pull until the redirected client arrives and Begin replaces it.
+//  5. If nobody accepts within offerTimeout, this node serves the pull. Transfer.Sent marks it as staying and counts it
+//     down. Transfer.End takes it out, and measures the node's speed for negligibleTime.
+//
+// Backlogs are only in memory and need no leader, and a wrong one costs only speed. A node that does not answer counts
+// as refusing, and a node that restarts begins with an empty backlog. If the client never comes, or the answer to an
+// offer is lost, the promise ends after promiseLife. If a node crashes after it has accepted, the redirected request
+// fails, and the client has to ask again.
 
 const (
 	// minBacklogBytes is the smallest blob that counts.
