@@ -142,8 +142,8 @@ func (h *hedges) timeToBeat(read *shardRead, other string) time.Duration {
 	return expected
 }
 
-// allow reports whether a read may be hedged. That is free if its holder has sent nothing at all since the read began, since no bytes
-// travel twice then.
+// allow reports whether a read may be hedged. That is free if neither it nor a later read that is running on the same
+// holder has brought anything, since no bytes travel twice then.
 func (h *hedges) allow(read *shardRead) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

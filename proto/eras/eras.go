@@ -2,7 +2,7 @@
 //
 // A writer makes shards durable first and records them later. It can pause for any time in between, and its clock
 // may pause as well, as in a suspended virtual machine, so this time is counted in the log: the leader begins a new era
-// now and then. An extent belongs to the era that its writer knew before it created the first shard. Once that era is
+// now and then. An extent belongs to the era that its writer knew before any shard got its name. Once that era is
 // over, package metadata refuses to record the extent, so that the sweep (blobstore/upkeep) can delete shards that have
 // had no record since then.
 package eras
