@@ -29,7 +29,7 @@ func (p *parts) newOperations() *operator.Operations {
 		NoPasswords: p.cfg.Auth.RefusePasswords == settings.RefuseEverybody, MinPasswordLength: p.cfg.Auth.MinPasswordLength,
 		Self: p.self, Machine: p.machine, Replica: p.replica, Blobs: p.blobs, Peers: p.peers, Ready: p.ready.forWrites, Upgrades: p.upgrades,
 		Registry: gateway.AsOperator(&p.handler), Certificates: p.certificates, ProxyNotes: &p.proxyNotes, Followed: p.followed,
-		Warnings: p.cfg.Warnings, ConfigFault: p.configFault, Counted: &operator.Counts{}, DownAfter: p.cfg.DownAfter, AuditPulls: p.cfg.Audit.Pulls,
+		Warnings: p.cfg.Doubts, ConfigFault: p.configFault, Counted: &operator.Counts{}, DownAfter: p.cfg.DownAfter, AuditPulls: p.cfg.Audit.Pulls,
 		CheckRestart: p.checkRestart,
 		Tasks:        task.New(p.self.Name, p.component("task")),
 		Logins:       p.logins.sources, TracingNotes: p.tracing.Notes, Join: p.cfg.Join, MeasureLink: p.health.MeasureLink,

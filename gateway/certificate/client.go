@@ -79,12 +79,12 @@ func (a *ClientAuthority) load() (changed bool, err error) {
 	return true, nil
 }
 
-// parseAuthorities reads all certificates of a file and skips damaged blocks. One unusable certificate makes the file
+// parseAuthorities reads all certificates of a file. One unusable certificate makes the file
 // unusable: it was meant to count.
 func parseAuthorities(content []byte) (all []*x509.Certificate, _ error) {
-	content, damage := textfile.PEM(content) // damage is reported by the caller's check
-	if len(content) == 0 && damage != nil {
-		return nil, damage
+	content, err := textfile.PEM(content)
+	if err != nil {
+		return nil, err
 	}
 	for {
 		var block *pem.Block

@@ -137,7 +137,10 @@ func parseRevocations(content []byte) (lists []*revocationList, _ error) {
 	if list, err := x509.ParseRevocationList(content); err == nil && len(list.Raw) == len(content) {
 		content = pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: content})
 	}
-	blocks, damage := textfile.PEM(content)
+	blocks, err := textfile.PEM(content)
+	if err != nil {
+		return nil, err
+	}
 	for block, rest := pem.Decode(blocks); block != nil; block, rest = pem.Decode(rest) {
 		parsed, err := x509.ParseRevocationList(block.Bytes)
 		if err != nil {
@@ -157,10 +160,10 @@ func parseRevocations(content []byte) (lists []*revocationList, _ error) {
 		}
 		lists = append(lists, list)
 	}
-	if len(lists) == 0 && damage == nil {
+	if len(lists) == 0 {
 		return nil, errors.New("it has none of version 2")
 	}
-	return lists, damage
+	return lists, nil
 }
 
 func (l *revocationList) isFrom(ca *x509.Certificate) bool {

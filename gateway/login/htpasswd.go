@@ -62,39 +62,37 @@ func (h *Htpasswd) load() (changed bool, err error) {
 	return true, nil
 }
 
-// parseHtpasswd parses lines of NAME:HASH, quoted or not. Like Apache it ignores what follows the hash. Errors never
+// parseHtpasswd parses lines of NAME:HASH. Like Apache it ignores what follows the hash. Errors never
 // quote a hash.
 func parseHtpasswd(content []byte) (map[string][]byte, error) {
 	text, err := textfile.Decode(content)
 	if err != nil {
-		text = string(content) // a NUL in a comment does no harm
+		return nil, err
 	}
 	users := make(map[string][]byte)
-	written := make(map[string]bool) // names as written in the file
 	number := 0
 	for line := range strings.Lines(text) {
 		number++
-		asWritten, _, _ := strings.Cut(strings.TrimSpace(line), ":")
-		line = textfile.Unquote(line)
+		line = textfile.Trim(line)
 		if line == "" || strings.HasPrefix(line, "#") {
 			continue
 		}
 		name, hash, found := strings.Cut(line, ":")
-		name = textfile.Unquote(name)
+		name, hash = textfile.Trim(name), textfile.Trim(hash)
+		if slices.ContainsFunc([]string{line, name, hash}, textfile.IsQuoted) {
+			return nil, fmt.Errorf("line %d, or a part of it, %w", number, textfile.ErrQuoted)
+		}
 		if !found || name == "" || len(name) > MaxNameBytes {
 			return nil, textfile.Explain(text, fmt.Errorf("line %d is not NAME:HASH", number))
 		}
-		if written[asWritten] {
+		if users[name] != nil {
 			return nil, fmt.Errorf("line %d: duplicate user %q", number, name)
 		}
-		written[asWritten] = true
 		parsed, err := parseHash(hash)
 		if err != nil {
 			return nil, fmt.Errorf("line %d: the hash of user %q %w", number, name, err)
 		}
-		if name == asWritten || users[name] == nil { // an unquoted name takes precedence over a quoted one
-			users[name] = parsed
-		}
+		users[name] = parsed
 	}
 	return users, nil
 }
@@ -102,12 +100,14 @@ func parseHtpasswd(content []byte) (map[string][]byte, error) {
 // bcryptBytes is the length of a hash.
 const bcryptBytes = 60
 
-// parseHash parses a bcrypt hash. Its dollar signs may be doubled, as compose files need them.
+// parseHash parses a bcrypt hash.
 func parseHash(text string) ([]byte, error) {
 	text, _, _ = strings.Cut(text, ":")
-	hash := []byte(strings.ReplaceAll(textfile.Unquote(text), "$$", "$"))
+	hash := []byte(text)
 	cost, err := bcrypt.Cost(hash)
 	switch {
+	case strings.HasPrefix(text, "$$"):
+		return nil, errors.New("has its dollar signs doubled, as only compose files need them: write $ for each $$")
 	case err != nil:
 		return nil, errors.New("is not bcrypt: create it with htpasswd -B, and escape its dollar signs in shells and compose files")
 	case cost > maxHtpasswdCost:

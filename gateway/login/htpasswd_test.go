@@ -30,7 +30,7 @@ func TestParseHtpasswd(t *testing.T) {
 	}
 }
 
-// Password files as written by editors, shells, env files and compose files give the same users and hashes.
+// Password files as editors save them give the same users and hashes. What shells and compose files leave is named.
 func TestParseHtpasswdForms(t *testing.T) {
 	hash := "$2y$05$" + strings.Repeat("a", 53)
 	text := "alice:" + hash + "\n"
@@ -40,10 +40,8 @@ func TestParseHtpasswdForms(t *testing.T) {
 	}
 	for name, content := range map[string]string{
 		"as it is": text, "byte-order mark": "\ufeff" + text, "UTF-16": utf16, "line ends of Windows": "alice:" + hash + "\r\n", "no line end": "alice:" + hash,
-		"in quotes": `"alice:` + hash + `"`, "hash in quotes": "alice:'" + hash + "'\n", "both in quotes": `"alice":"` + hash + `"`,
-		"dollars doubled": strings.ReplaceAll(text, "$", "$$"), "spaces": " alice : " + hash + "\t\n", "a comment of Apache's": "alice:" + hash + ":Alice, since May\n",
-		"a comment of one's own": "alice:" + hash + " # since May", "a NUL at the end": "alice:" + hash + "\x00",
-		"quotes taken off in a new line": `"alice":` + strings.ReplaceAll(hash, "a", "b") + "\n" + text, "and the old one behind": text + `"alice":` + strings.ReplaceAll(hash, "a", "b"),
+		"spaces": " alice : " + hash + "\t\n", "a comment of Apache's": "alice:" + hash + ":Alice, since May\n",
+		"a comment of one's own": "alice:" + hash + " # since May",
 	} {
 		users, err := parseHtpasswd([]byte(content))
 		if err != nil || len(users) != 1 || string(users["alice"]) != hash {
@@ -52,6 +50,10 @@ func TestParseHtpasswdForms(t *testing.T) {
 	}
 	for content, want := range map[string]string{
 		"# users\n" + "alice," + hash:        "line 2 is not NAME:HASH",
+		`"alice:` + hash + `"`:               "in quotes",
+		"alice:'" + hash + "'":               "in quotes",
+		strings.ReplaceAll(text, "$", "$$"):  "dollar signs doubled",
+		text + "\x00":                        "line 2: it contains a NUL",
 		"alice:y$05$" + hash[7:]:             "escape its dollar signs",
 		"alice:" + hash[:len(hash)-2] + "\n": "is not bcrypt",
 	} {

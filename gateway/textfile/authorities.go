@@ -37,9 +37,9 @@ func readAuthorities(name string) (*x509.CertPool, error) {
 	if err != nil {
 		return nil, err
 	}
-	blocks, damage := PEM(content)
-	if len(blocks) == 0 && damage != nil {
-		return nil, fmt.Errorf("%s: %w", name, damage)
+	blocks, err := PEM(content)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(blocks) {

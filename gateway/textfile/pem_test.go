@@ -56,7 +56,7 @@ func derOf(text string) string {
 	return string(block.Bytes)
 }
 
-// Whatever the form of the files, clients get the whole chain in order.
+// However the files were saved, clients get the whole chain.
 func TestKeyPair(t *testing.T) {
 	c := newChain(t)
 	whole := c.leaf + c.middle + c.root
@@ -64,16 +64,8 @@ func TestKeyPair(t *testing.T) {
 	certificates := saved(t, whole)
 	maps.Copy(certificates, map[string]string{
 		"joined without a line end":   c.leaf + strings.TrimSpace(c.middle) + c.root,
-		"root first":                  c.root + c.middle + c.leaf,
-		"middle first":                c.middle + c.leaf + c.root,
-		"leaf twice":                  c.leaf + whole,
 		"key in front":                c.key + whole,
-		"indented, as in YAML":        "    " + strings.ReplaceAll(whole, "\n", "\n    "),
-		"on one line":                 strings.ReplaceAll(whole, "\n", " "),
-		"line ends written out":       `"` + strings.ReplaceAll(whole, "\n", `\n`) + `"`,
-		"line ends of Windows, too":   strings.ReplaceAll(whole, "\n", `\r\n`),
 		"with OpenSSL's descriptions": "subject=CN = leaf\nissuer=CN = Z\xfcrich\n" + whole,
-		"an old name":                 strings.ReplaceAll(whole, " CERTIFICATE-", " X509 CERTIFICATE-"),
 	})
 	for name, content := range certificates {
 		pair, err := KeyPair([]byte(content), []byte(c.key))
@@ -81,13 +73,8 @@ func TestKeyPair(t *testing.T) {
 			t.Errorf("certificates, %s: %d of them, %v", name, len(pair.Certificate), err)
 		}
 	}
-	damaged := c.leaf + c.middle + c.root + c.root[:len(c.root)/2]
-	if pair, err := KeyPair([]byte(damaged), []byte(c.key)); err != nil || !slices.EqualFunc(pair.Certificate, want, bytes.Equal) {
-		t.Errorf("a damaged block behind good ones: %d certificates, %v", len(pair.Certificate), err)
-	}
 	keys := saved(t, c.key)
 	keys["DER"] = derOf(c.key)
-	keys["in quotes"] = `"` + c.key + `"`
 	for name, key := range keys {
 		if _, err := KeyPair([]byte(whole), []byte(key)); err != nil {
 			t.Errorf("key, %s: %v", name, err)
@@ -103,14 +90,19 @@ func TestKeyPairFaults(t *testing.T) {
 	cut := c.middle[:len(c.middle)/2] + "\n"
 	legacy := pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Headers: map[string]string{"Proc-Type": "4,ENCRYPTED", "DEK-Info": "AES-256-CBC,00"}, Bytes: []byte("secret")})
 	for name, test := range map[string]struct{ certificates, key, want string }{
-		"another key":         {c.leaf + c.middle, other.key, "private key does not match"},
-		"nothing":             {"", c.key, "failed to find any PEM data"},
-		"cut":                 {c.root + cut, c.key, "certificate: line " + lineNumber(c.root) + ": the PEM block that begins here is damaged"},
-		"encrypted key":       {c.leaf, strings.ReplaceAll(c.key, "PRIVATE", "ENCRYPTED PRIVATE"), "key: line 1: the key is encrypted"},
-		"old encrypted key":   {c.leaf, string(legacy), "key: line 1: the key is encrypted"},
-		"PKCS #7":             {strings.ReplaceAll(c.leaf, "CERTIFICATE", "PKCS7"), c.key, "openssl pkcs7"},
-		"trusted certificate": {strings.ReplaceAll(c.leaf, "CERTIFICATE", "TRUSTED CERTIFICATE"), c.key, "openssl x509"},
-		"PKCS #12":            {"\x30\x03\x02\x01\x03", c.key, "openssl pkcs12"},
+		"another key":          {c.leaf + c.middle, other.key, "private key does not match"},
+		"root first":           {c.root + c.middle + c.leaf, c.key, "must be first"},
+		"cut behind good ones": {c.leaf + cut, c.key, "line " + lineNumber(c.leaf) + ": the PEM block"},
+		"indented":             {strings.ReplaceAll(c.leaf, "\n", "\n  "), c.key, "indented"},
+		"on one line":          {strings.ReplaceAll(c.leaf, "\n", `\n`), c.key, "on one line"},
+		"an old name":          {strings.ReplaceAll(c.leaf, "CERTIFICATE", "X509 CERTIFICATE"), c.key, "openssl x509"},
+		"nothing":              {"", c.key, "failed to find any PEM data"},
+		"cut":                  {c.root + cut, c.key, "certificate: line " + lineNumber(c.root) + ": the PEM block that begins here is damaged"},
+		"encrypted key":        {c.leaf, strings.ReplaceAll(c.key, "PRIVATE", "ENCRYPTED PRIVATE"), "key: line 1: the key is encrypted"},
+		"old encrypted key":    {c.leaf, string(legacy), "key: line 1: the key is encrypted"},
+		"PKCS #7":              {strings.ReplaceAll(c.leaf, "CERTIFICATE", "PKCS7"), c.key, "openssl pkcs7"},
+		"trusted certificate":  {strings.ReplaceAll(c.leaf, "CERTIFICATE", "TRUSTED CERTIFICATE"), c.key, "openssl x509"},
+		"PKCS #12":             {"\x30\x03\x02\x01\x03", c.key, "openssl pkcs12"},
 	} {
 		if _, err := KeyPair([]byte(test.certificates), []byte(test.key)); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: error is %v, want it to say %q", name, err, test.want)

@@ -52,20 +52,15 @@ func ReadText(name string) (string, error) {
 // byteOrderMark is U+FEFF in UTF-8. Joined files have it in the middle.
 const byteOrderMark = "\ufeff"
 
-// Decode converts text to UTF-8 with LF line ends, from UTF-8 or UTF-16, with or without a byte-order mark, and with
-// Windows line ends.
+// Decode converts text to UTF-8 with LF line ends, from UTF-8, or from UTF-16 with a byte-order mark.
 func Decode(content []byte) (string, error) {
-	plain := encoding.Nop.NewDecoder()
-	if len(content) > 1 && content[0] != 0 && content[1] == 0 {
-		plain = utf.UTF16(utf.LittleEndian, utf.IgnoreBOM).NewDecoder()
-	}
-	decoded, err := (&encoding.Decoder{Transformer: utf.BOMOverride(plain)}).Bytes(content)
+	decoded, err := (&encoding.Decoder{Transformer: utf.BOMOverride(encoding.Nop.NewDecoder())}).Bytes(content)
 	if err != nil {
 		return "", fmt.Errorf("decode text: %w", err)
 	}
 	text := strings.NewReplacer(byteOrderMark, "", "\r\n", "\n", "\r", "\n").Replace(string(decoded))
 	if before, _, found := strings.Cut(text, "\x00"); found {
-		return "", fmt.Errorf("line %d: it contains a NUL, so it is not text: save it as UTF-8", lineAfter(before))
+		return "", fmt.Errorf("line %d: it contains a NUL, so it is UTF-16 without a byte-order mark, or no text: save it as UTF-8", lineAfter(before))
 	}
 	return text, nil
 }
@@ -74,12 +69,15 @@ func Decode(content []byte) (string, error) {
 func lineAfter(text string) int { return strings.Count(text, "\n") + 1 }
 
 // quotes are what people, word processors and env files put around values.
-const quotes = "\"'“”„‘’"
+const quotes = "\"'`“”„‘’"
 
-// Unquote removes white space and quotes around a value. A shell does that, but 'docker run --env-file' and lists in
-// compose files do not.
-func Unquote(value string) string {
-	return Trim(strings.Trim(Trim(value), quotes))
+// ErrQuoted says why a value is refused for which IsQuoted holds.
+var ErrQuoted = errors.New("is in quotes, which only a shell removes: leave them out")
+
+// IsQuoted reports whether a value begins and ends with a quote. 'docker run --env-file' and lists in compose files
+// leave those.
+func IsQuoted(value string) bool {
+	return strings.TrimLeft(value, quotes) != value && strings.TrimRight(value, quotes) != value
 }
 
 // Trim removes white space and invisible characters around a text.
@@ -123,7 +121,7 @@ func Explain(text string, err error) error {
 	return err
 }
 
-// Word returns the single word of a file, such as a token, even if a mail program has broken it into lines.
+// Word returns the single word of a file, such as a token. No error shows it.
 func Word(content []byte) (string, error) {
 	text, err := Decode(content)
 	if err != nil {
@@ -132,6 +130,12 @@ func Word(content []byte) (string, error) {
 	if err := yamltext.CheckFence(text); err != nil {
 		return "", err
 	}
-	word := strings.Join(strings.FieldsFunc(text, isInvisible), "")
-	return Unquote(strings.Trim(word, "`")), nil
+	word := Trim(text)
+	if IsQuoted(word) {
+		return "", fmt.Errorf("the token %w", ErrQuoted)
+	}
+	if strings.ContainsFunc(word, isInvisible) {
+		return "", errors.New("the token has a line break, a space or an invisible character in it: copy it again, on one line")
+	}
+	return word, nil
 }

@@ -29,7 +29,6 @@ func saved(t *testing.T, text string) map[string]string {
 		"joined with byte-order marks": strings.ReplaceAll(text, "\n", "\n\ufeff"),
 		"UTF-16, little-endian":        encode(unicode.UTF16(unicode.LittleEndian, unicode.UseBOM)),
 		"UTF-16, big-endian":           encode(unicode.UTF16(unicode.BigEndian, unicode.UseBOM)),
-		"UTF-16 without its mark":      encode(unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)),
 	}
 }
 
@@ -48,13 +47,16 @@ func TestDecode(t *testing.T) {
 	if _, err := Decode([]byte("a\nb\x00")); err == nil || !strings.Contains(err.Error(), "line 2: it contains a NUL") {
 		t.Errorf("no text: %v", err)
 	}
+	if _, err := Decode([]byte("a\x00b\x00")); err == nil || !strings.Contains(err.Error(), "UTF-16 without a byte-order mark") {
+		t.Errorf("UTF-16 without its mark: %v", err)
+	}
 }
 
 func TestWord(t *testing.T) {
 	const want = "atoll1.id.secret"
 	forms := saved(t, want+"\n")
 	maps.Copy(forms, map[string]string{
-		"no line end": want, "in quotes": `"` + want + "\"\n", "in typographic quotes": "“" + want + "”", "spaces around": " \t" + want + "\u00a0\n\n", "broken by a mail program": "atoll1.id.\nsecret\n",
+		"no line end": want, "spaces around": " \t" + want + "\u00a0\n\n",
 	})
 	for name, content := range forms {
 		if got, err := Word([]byte(content)); got != want || err != nil {
@@ -79,18 +81,12 @@ func TestReadSecret(t *testing.T) {
 	}
 }
 
-func TestWordDropsWhatPastingAdds(t *testing.T) {
-	for _, text := range []string{"`a.b`\n", "“a.b”\u00a0", "\ta.\u200bb", "a.\u00ad\n b"} {
-		if got, err := Word([]byte(text)); got != "a.b" || err != nil {
-			t.Errorf("%q: got %q, %v", text, got, err)
+func TestWordNamesWhatPastingAdds(t *testing.T) {
+	for text, cause := range map[string]string{
+		"`a.b`\n": "in quotes", "“a.b”\u00a0": "in quotes", "\ta.\u200bb": "invisible character", "a.\nb\n": "line break",
+	} {
+		if _, err := Word([]byte(text)); err == nil || !strings.Contains(err.Error(), cause) {
+			t.Errorf("%q: got %v, want %q", text, err, cause)
 		}
-	}
-}
-
-func TestPEMFromAWebPage(t *testing.T) {
-	const block = "-----BEGIN PUBLIC KEY-----\nAAAA\n-----END PUBLIC KEY-----\n"
-	pasted := strings.NewReplacer(" ", "\u00a0", "\n", "\u200b\n").Replace(block)
-	if got, err := PEM([]byte(block + pasted)); string(got) != block+block || err != nil {
-		t.Errorf("got %q, %v", got, err)
 	}
 }

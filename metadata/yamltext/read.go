@@ -79,31 +79,13 @@ func Bool(text string) (value, ok bool) {
 	return false, false
 }
 
-var (
-	dateLayouts = []string{
-		"2006-1-2", "2006/1/2", "2006.1.2", "20060102", "2-1-2006", "2/1/2006", "2.1.2006", "1-2-2006", "1/2/2006", "1.2.2006",
-		"2 Jan 2006", "2-Jan-2006", "2 January 2006", "Jan 2, 2006", "January 2, 2006",
-	}
-	clockLayouts = []string{"", "T15:04:05Z07:00", " 15:04:05Z07:00", "T15:04:05", " 15:04:05", "T15:04", " 15:04"}
-)
-
-// Time reads a date after 1970-01-01, with or without a time of day. As in YAML, a time without a zone is in UTC. It refuses a date
-// that has two readings, like 01/02/2030. The error continues a sentence that begins with the name of the value.
+// Time reads a date after 1970-01-01, which begins at midnight in UTC, or a time of RFC 3339. The error continues a
+// sentence that begins with the name of the value.
 func Time(text string) (time.Time, error) {
-	var readings []time.Time
-	for _, date := range dateLayouts {
-		for _, clock := range clockLayouts {
-			reading, err := time.Parse(date+clock, strings.TrimSpace(text))
-			if err == nil && reading.UnixMilli() > 0 && !slices.ContainsFunc(readings, reading.Equal) {
-				readings = append(readings, reading)
-			}
+	for _, layout := range []string{time.DateOnly, time.RFC3339} {
+		if reading, err := time.Parse(layout, strings.TrimSpace(text)); err == nil && reading.UnixMilli() > 0 {
+			return reading, nil
 		}
 	}
-	switch len(readings) {
-	case 0:
-		return time.Time{}, errors.New("is not a time: write one like 2030-01-31 or 2030-01-31T12:00:00Z")
-	case 1:
-		return readings[0], nil
-	}
-	return time.Time{}, fmt.Errorf("%q is ambiguous: write %s or %s", text, readings[0].Format(time.DateOnly), readings[1].Format(time.DateOnly))
+	return time.Time{}, errors.New("is not a time: write one like 2030-01-31 or 2030-01-31T12:00:00Z")
 }

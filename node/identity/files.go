@@ -58,11 +58,11 @@ func ReadPEM(file string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	blocks, damage := textfile.PEM(content)
-	if len(blocks) == 0 && damage != nil {
-		return nil, fmt.Errorf("%s: %w", file, damage)
+	blocks, err := textfile.PEM(content)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
 	}
-	return blocks, nil // Config.Warnings reports the damage
+	return blocks, nil
 }
 
 // fromFiles are credentials that an operator provides and renews. The cluster does not know their authority.

@@ -125,7 +125,7 @@ func TestJoinTokenFileForms(t *testing.T) {
 	text := token.Encode()
 	file := filepath.Join(t.TempDir(), "token")
 	for name, content := range map[string]string{
-		"as it is": text + "\n", "byte-order mark": "\ufeff" + text + "\r\n", "in quotes": `"` + text + `"`, "broken by a mail program": text[:40] + "\r\n" + text[40:],
+		"as it is": text + "\n", "byte-order mark": "\ufeff" + text + "\r\n",
 		"UTF-16": "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00",
 	} {
 		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {

@@ -22,18 +22,12 @@ func (c *Config) Doubt(doubts ...error) {
 	c.doubts = append(c.doubts[:len(c.doubts):len(c.doubts)], doubts...)
 }
 
-// Doubts returns the recorded faults. Unlike Warnings it reads no files.
+// Doubts returns the recorded faults.
 func (c *Config) Doubts() []error { return c.doubts }
-
-// Warnings returns the faults that the node starts with nevertheless, after Validate has
-// completed the configuration. It reads the files again each time.
-func (c *Config) Warnings() []error {
-	return append(c.doubts[:len(c.doubts):len(c.doubts)], c.damagedFiles()...)
-}
 
 // LogWarnings logs them, and those of DoubtValues.
 func (c *Config) LogWarnings(log zerolog.Logger) {
-	for _, warning := range c.Warnings() {
+	for _, warning := range c.doubts {
 		log.Warn().Err(warning).Msg("fault in this node's configuration")
 	}
 	for _, warning := range c.DoubtValues() {
@@ -124,29 +118,4 @@ func (c *Config) doubtAddresses() {
 	if u, err := url.Parse(c.Auth.Realm); err == nil && u.Host != "" && !isDestination(u.Hostname()) {
 		c.Doubt(fmt.Errorf("auth.realm: clients can't connect to the host in %q", c.Auth.Realm))
 	}
-}
-
-// damagedFiles finds damage in files with certificates and keys that are otherwise usable.
-// Files without anything usable are errors where they are opened.
-func (c *Config) damagedFiles() (found []error) {
-	files := [][2]string{
-		{"registry.tls.cert", c.Registry.TLS.Cert}, {"registry.tls.key", c.Registry.TLS.Key}, {"registry.tls.client-ca", c.Registry.TLS.ClientCA},
-		{"registry.tls.acme.ca", c.Registry.TLS.ACME.CA}, {"auth.ldap.ca", c.Auth.LDAP.CA}, {"cluster.ca", c.Cluster.CA}, {"cluster.cert", c.Cluster.Cert}, {"cluster.key", c.Cluster.Key},
-	}
-	for _, issuer := range c.Auth.Issuers {
-		files = append(files, [2]string{"auth.issuers", issuer.CA})
-	}
-	for _, file := range files {
-		if file[1] == "" {
-			continue
-		}
-		content, err := outside.Read(file[1], textfile.Read)
-		if err != nil {
-			continue
-		}
-		if blocks, damage := textfile.PEM(content); damage != nil && len(blocks) > 0 {
-			found = append(found, fmt.Errorf("%s: %s: %w", file[0], file[1], damage))
-		}
-	}
-	return found
 }

@@ -145,7 +145,7 @@ func orInstalled(dir string) string {
 
 // dataOfEnvironment returns the first folder of ATOLL_DATA, if that is set.
 func dataOfEnvironment() string {
-	first, _, _ := strings.Cut(input.Unquote(os.Getenv("ATOLL_DATA")), ",")
+	first, _, _ := strings.Cut(strings.TrimSpace(os.Getenv("ATOLL_DATA")), ",")
 	return first
 }
 

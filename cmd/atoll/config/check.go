@@ -29,7 +29,7 @@ func Check(ctx context.Context, flags *pflag.FlagSet, environ []string) error {
 		}
 	}
 	invalid := cfg.Validate() // also sets derived values
-	for _, found := range [][]error{separate(invalid), cfg.Warnings(), separate(cfg.Check(ctx))} {
+	for _, found := range [][]error{separate(invalid), cfg.Doubts(), separate(cfg.Check(ctx))} {
 		found = slices.DeleteFunc(found, func(fault error) bool {
 			return slices.ContainsFunc(told, func(key string) bool { return strings.HasPrefix(fault.Error(), key) })
 		})
@@ -60,3 +60,5 @@ func separate(err error) []error {
 	}
 	return parts
 }
+
+func (e settingError) Unwrap() error { return e.error }

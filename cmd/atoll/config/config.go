@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -102,7 +103,10 @@ func LoadWithSources(flags *pflag.FlagSet, environ []string) (settings.Config, S
 			cfg.DoubtValue(layer.source + ": " + err.Error())
 		}
 		found, odd := layer.mergeInto(merged, sources)
-		if doubts = append(doubts, odd...); i > 0 && i < len(layers) {
+		doubts = append(doubts, odd...)
+		// A node with data starts despite faults in later documents, but not without a setting that is merely quoted.
+		isLaterDocument := i > 0 && i < len(layers)
+		if isLaterDocument && !errors.Is(errors.Join(found...), textfile.ErrQuoted) {
 			doubts = append(doubts, found...)
 		} else {
 			faults = append(faults, found...)
@@ -215,8 +219,11 @@ func fileLayers(flags *pflag.FlagSet, environ []string) (layers []layer, doubts 
 	if err != nil {
 		return nil, nil, err
 	}
-	path = cmp.Or(path, lookup(environ, Variable))
-	if path = input.Unquote(path); path == "" {
+	path, err = input.Plain(cmp.Or(path, lookup(environ, Variable)))
+	if err != nil {
+		return nil, nil, fmt.Errorf("--%s or %s: %w", FlagName, Variable, err)
+	}
+	if path == "" {
 		return nil, nil, nil
 	}
 	documents, doubts, err := readConfigFile(path)
@@ -250,7 +257,7 @@ func environmentLayer(environ []string) (layer, error) {
 		TransformFunc: func(variable, value string) (string, any) {
 			key, known := keys[variable]
 			switch {
-			case known && input.Unquote(value) != "":
+			case known && strings.TrimSpace(value) != "":
 				return key, value
 			case known || variable == Variable || kubernetesVariable.MatchString(variable):
 				return "", nil

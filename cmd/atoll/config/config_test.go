@@ -221,10 +221,6 @@ func TestConfigForms(t *testing.T) {
 	want := settings.DefaultConfig()
 	want.Name, want.Data, want.Parity, want.Registry.Listen = "010", []string{"/a", "/b"}, 1, "[::1]:5000"
 	plain := []string{"ATOLL_NAME=010", "ATOLL_DATA=/a,/b", "ATOLL_PARITY=1", "ATOLL_REGISTRY_LISTEN=[::1]:5000"}
-	var quoted []string
-	for _, variable := range plain {
-		quoted = append(quoted, strings.Replace(variable, "=", `="`, 1)+`"`)
-	}
 	for name, form := range map[string]struct {
 		file          string
 		environ, args []string
@@ -236,14 +232,30 @@ func TestConfigForms(t *testing.T) {
 		"number for a name":                 {file: strings.ReplaceAll(text, `"010"`, "010")},
 		"marks of a document":               {file: "---\n" + text + "---\n# nothing more\n"},
 		"a first document without settings": {file: "# ours\n---\n---\n" + text},
-		"values in quotes twice":            {file: strings.ReplaceAll(text, `"010"`, `"'010'"`)},
-		"typographic quotes":                {file: strings.ReplaceAll(text, `"010"`, "“010”")},
 		"environment":                       {environ: plain},
-		"env file with quotes":              {environ: append(quoted, `ATOLL_ZONE=""`, `ATOLL_CAPACITY=''`)},
-		"flags with quotes":                 {args: []string{`--name="010"`, `--data="/a","/b"`, `--parity='1'`, `--registry-listen="[::1]:5000"`}},
 	} {
 		if cfg, err := parse(t, form.file, form.environ, form.args); err != nil || !reflect.DeepEqual(cfg, want) {
 			t.Errorf("%s: configuration is\n%+v, %v, want\n%+v", name, cfg, err, want)
+		}
+	}
+}
+
+// Quotes that were taken for a part of the path would have a node start empty beside its data.
+func TestConfigRefusesQuotes(t *testing.T) {
+	for _, form := range []struct {
+		file          string
+		environ, args []string
+	}{
+		{file: `name: "'010'"`},
+		{file: "name: “010”"},
+		{file: "name: n1\n---\nregistry: {listen: \"'127.0.0.1:5000'\"}"},
+		{file: `data: [/a, "'/b'"]`},
+		{environ: []string{`ATOLL_DATA="/a,/b"`}},
+		{environ: []string{`ATOLL_ZONE=""`}},
+		{args: []string{`--data=/a,"/b"`}},
+	} {
+		if _, err := parse(t, form.file, form.environ, form.args); err == nil || !strings.Contains(err.Error(), "quotes") {
+			t.Errorf("%+v: the error is %v", form, err)
 		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -15,18 +14,6 @@ import (
 // wrong. A new node is refused for what says "refused".
 func TestFormsOfFirstRelease(t *testing.T) {
 	t.Chdir(t.TempDir())
-	certificate, err := identity.MakeRegistryCertificate("tls", []string{"127.0.0.1"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	good, err := os.ReadFile(certificate.Cert)
-	if err != nil {
-		t.Fatal(err)
-	}
-	damaged := string(good) + "-----BEGIN CERTIFICATE-----\nMII\n-----END CERTIFICATE-----\n"
-	if err := os.WriteFile("damaged.crt", []byte(damaged), 0o600); err != nil {
-		t.Fatal(err)
-	}
 	const plain = "registry: {plain-http: true}\n"
 	for name, row := range map[string]struct {
 		recorded, file string
@@ -52,7 +39,6 @@ func TestFormsOfFirstRelease(t *testing.T) {
 		"second document with a wrong value":  {"n1", plain + "parity: 1\n---\nzone: b\nparity: x\n", "parity", 1, `line 5: parity: "x" is not a whole number`, true},
 		"second document without settings":    {"n1", plain + "zone: a\n---\nnotes\n---\nzone: c\n", "zone", "c", "line 4: expected settings", true},
 		"second document that is no YAML":     {"n1", plain + "zone: a\n---\na: b: c\n", "zone", "a", "line 4: mapping values are not allowed", true},
-		"certificate with a damaged block":    {"n1", "registry: {tls: {cert: damaged.crt, key: " + certificate.Key + "}}\n", "registry.tls.cert", "damaged.crt", fmt.Sprintf("registry.tls.cert: damaged.crt: line %d: the PEM block that begins here is damaged", strings.Count(string(good), "\n")+1), false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			folder := t.TempDir()
@@ -83,7 +69,7 @@ func TestFormsOfFirstRelease(t *testing.T) {
 			if got := Values(cfg)[row.key]; !reflect.DeepEqual(got, row.value) {
 				t.Errorf("%s is %v, want %v", row.key, got, row.value)
 			}
-			warnings := cfg.Warnings()
+			warnings := cfg.Doubts()
 			if len(warnings) > 1 || (len(warnings) == 1) != (row.warning != "") || row.warning != "" && !strings.Contains(warnings[0].Error(), row.warning) {
 				t.Errorf("warnings are %v, want %q", warnings, row.warning)
 			}

@@ -12,7 +12,7 @@ import (
 
 // Settings are read as people write them, whatever they are written in.
 func TestPlainSettings(t *testing.T) {
-	for _, text := range []any{true, 1, "true", "True", "TRUE", "1", "yes", "on", "'yes'"} {
+	for _, text := range []any{true, 1, "true", "True", "TRUE", "1", "yes", "on"} {
 		if got, err := input.Bool.Parse(text); got != true || err != nil {
 			t.Errorf("%v is %v, %v", text, got, err)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/metadata/yamltext"
 )
 
@@ -69,9 +70,12 @@ func (k Kind) Allowed() string { return kinds[k].allowed }
 // Parse converts a value from YAML, the environment or the command line to the setting's type.
 func (k Kind) Parse(value any) (any, error) {
 	text, isText := value.(string)
-	if isText && k != List && k != Folders && k != Headers {
-		text = Unquote(text)
-		value = text
+	if isText && k != Headers {
+		plain, err := Plain(text)
+		if err != nil {
+			return nil, err
+		}
+		text, value = plain, plain
 	}
 	parsed, err := kinds[k].parse(value)
 	switch causes := yamltext.Lookalikes(text); {
@@ -79,7 +83,7 @@ func (k Kind) Parse(value any) (any, error) {
 		return parsed, nil
 	case len(causes) > 0 && (k == Issuers || k == Headers): // Their texts are YAML.
 		return nil, Advice("in its value, " + causes[0].Error())
-	case errors.As(err, new(pathError)) || errors.As(err, new(Advice)):
+	case errors.As(err, new(pathError)) || errors.As(err, new(Advice)) || errors.Is(err, textfile.ErrQuoted):
 		return nil, err
 	case value == nil:
 		return nil, fmt.Errorf("no value: expected %s", k.Allowed())
@@ -125,26 +129,32 @@ func parseNumber(text string) (int, error) { return strconv.Atoi(strings.TrimSpa
 
 // parseList accepts a YAML list, or texts separated by commas.
 func parseList(value any) (any, error) {
-	list := []string{}
+	var parts []any
 	switch value := value.(type) {
 	case string:
 		for part := range strings.SplitSeq(value, ",") {
-			if part = Unquote(strings.TrimSpace(part)); part != "" {
-				list = append(list, part)
+			if part = strings.TrimSpace(part); part != "" {
+				parts = append(parts, part)
 			}
 		}
-		return list, nil
 	case []any:
-		for _, part := range value {
-			text, ok := part.(string)
-			if !ok {
-				return nil, errValue
-			}
-			list = append(list, Unquote(text))
-		}
-		return list, nil
+		parts = value
+	default:
+		return nil, errValue
 	}
-	return nil, errValue
+	list := []string{}
+	for _, part := range parts {
+		text, isText := part.(string)
+		if !isText {
+			return nil, errValue
+		}
+		plain, err := Plain(text)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, plain)
+	}
+	return list, nil
 }
 
 func parseBool(value any) (any, error) {

@@ -8,14 +8,18 @@ import (
 	"github.com/atollregistry/atoll/gateway/textfile"
 )
 
-// Unquote removes quotes that 'docker run --env-file' or a list in a compose file leave around a value, unless a file or
-// folder has that very name: a node may keep its data there.
-func Unquote(text string) string {
-	unquoted := textfile.Unquote(text)
-	if unquoted != text && Exists(text) { // No other value is looked for, since its file system may hang.
-		return text
+// Plain returns a value without the white space around it, and refuses one in quotes. If a file or folder has that very
+// name, the value stays as it is: a node may keep its data there.
+func Plain(text string) (string, error) {
+	trimmed := textfile.Trim(text)
+	isQuoted := textfile.IsQuoted(trimmed)
+	switch {
+	case (isQuoted || trimmed != text) && Exists(text): // No other value is looked for, since its file system may hang.
+		return text, nil
+	case isQuoted:
+		return "", fmt.Errorf("its value %w", textfile.ErrQuoted)
 	}
-	return unquoted
+	return trimmed, nil
 }
 
 // Exists reports whether there is a file or folder of that name.

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/config"
-	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/metadata/seal"
@@ -93,7 +93,7 @@ there are errors. Without any file, variable or flag, /etc/atoll.yaml is checked
 // silentConfigFile returns an error if the disk of the configuration file does not answer. Only a start waits for it, since that can't do
 // without. The program behind a pipe may take any time.
 func silentConfigFile(flags *pflag.FlagSet) error {
-	named := input.Unquote(cmp.Or(flags.Lookup(config.FlagName).Value.String(), os.Getenv(config.Variable)))
+	named := strings.TrimSpace(cmp.Or(flags.Lookup(config.FlagName).Value.String(), os.Getenv(config.Variable)))
 	err := outside.Check(named, func(path string) error {
 		info, err := os.Stat(path)
 		if err == nil && info.Mode().IsRegular() {

@@ -120,7 +120,7 @@ func TestRefusals(t *testing.T) {
 		{"webhooks: {pay+cd: {url: 'https://b.test/(hidden)'}}", "f:1: webhook pay+cd: the URL that the cluster keeps"},
 		{"webhooks: {pay+cd: {headers: {a: (hidden)}}}", "f:1: webhook pay+cd: the cluster has no such secret"},
 		{"webhooks: {web+cd: {url: 'https://b.test'}}", "f:1: webhook web+cd: there is no project web"},
-		{"robots: {ci: {secret: {env: SECRET}, expires: 01/02/2099}}", `f:1: robot ci: expires "01/02/2099" is ambiguous`},
+		{"robots: {ci: {secret: {env: SECRET}, expires: 01/02/2099}}", `f:1: robot ci: expires is not a time: write one like`},
 		{"users: {ann: {disabled: maybe}}", "f:1: user ann: disabled must be true or false"},
 		{"```yaml\nusers: {ann: }\n```", "f:1: this line is a code fence"},
 		{"projects:\n web:\n  quota: 1GiB\n   ```", "f:4: this line is a code fence"},
@@ -158,7 +158,7 @@ func TestOtherSpellingsMeanTheSame(t *testing.T) {
 	const form = "projects: {web: {visibility: %s, members: {robot:ci: %s}}}\n" +
 		"robots: {ci: {disabled: %s, secret: {env: SECRET}, expires: %s, description: a * b}}"
 	f := newFixture(t)
-	f.applied(keeping, fmt.Sprintf(form, "PRIVATE", "Owner", `"TRUE"`, "2099/01/31"))
+	f.applied(keeping, fmt.Sprintf(form, "PRIVATE", "Owner", `"TRUE"`, "2099-01-31T00:00:00Z"))
 	f.wantChanges(pruning, fmt.Sprintf(form, "private", "owner", "true", "2099-01-31"))
 	s, err := f.read(t.Context())
 	f.must(err)

@@ -90,7 +90,11 @@ func readKey(path string) (*key, error) {
 	}
 	var lines []string
 	for line := range strings.Lines(text) {
-		if line = textfile.Unquote(line); line != "" && !strings.HasPrefix(line, "#") {
+		line = textfile.Trim(line)
+		if textfile.IsQuoted(line) {
+			return nil, fmt.Errorf("the key in %s %w", path, textfile.ErrQuoted)
+		}
+		if line != "" && !strings.HasPrefix(line, "#") {
 			lines = append(lines, line)
 		}
 	}

@@ -123,7 +123,8 @@ func readCredentials(path string) (*credentials.Credentials, error) {
 			if profiles[profile] == nil {
 				profiles[profile] = map[string]string{}
 			}
-			profiles[profile][strings.TrimPrefix(strings.ToLower(strings.TrimSpace(name)), "aws_")] = textfile.Unquote(value)
+			name = strings.TrimPrefix(strings.ToLower(strings.TrimSpace(name)), "aws_")
+			profiles[profile][name] = strings.Trim(textfile.Trim(value), `"'`) // The file may be one for a shell.
 		}
 	}
 	values := profiles["default"]

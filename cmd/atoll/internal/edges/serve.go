@@ -114,7 +114,11 @@ func readVariables(flags *pflag.FlagSet) (mistakes error) {
 	flags.VisitAll(func(flag *pflag.Flag) {
 		name := variablePrefix + strings.ToUpper(strings.ReplaceAll(flag.Name, "-", "_"))
 		if value := os.Getenv(name); value != "" && !flag.Changed {
-			if err := flag.Value.Set(input.Unquote(value)); err != nil {
+			plain, err := input.Plain(value)
+			if err == nil {
+				err = flag.Value.Set(plain)
+			}
+			if err != nil {
 				mistakes = errors.Join(mistakes, fmt.Errorf("%s: %w", name, err))
 			}
 		}
