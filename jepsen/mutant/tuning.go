@@ -25,7 +25,7 @@ func Tuning() []Patch {
 		set("blobstore/upkeep/repairer.go", "nodeRest = 10 * time.Second", "nodeRest = 2 * time.Second"),
 		set("blobstore/upkeep/repairer.go", "extentRestMin, extentRestMax = 2 * time.Second, 5 * time.Minute",
 			"extentRestMin, extentRestMax = time.Second, 5 * time.Second"),
-		set("blobstore/disk/disk.go", "diskRest = 30 * time.Second", "diskRest = 5 * time.Second"),
+		set("blobstore/disk/state.go", "diskRest = 30 * time.Second", "diskRest = 5 * time.Second"),
 		set("blobstore/disk/hang.go", "= 15 * time.Second, 20 * time.Second", "= 10 * time.Second, 10 * time.Second"),
 		set("blobstore/diskwatch.go", "maxTrial, soundFor = 30 * time.Minute,", "maxTrial, soundFor = 10 * time.Second,"),
 		set("blobstore/upkeep/scrub.go", "scrubPause = time.Minute", "scrubPause = 2 * time.Second"),
