@@ -123,7 +123,7 @@ linters:
     revive:
       rules:
         - name: exported
-          arguments: [disableStutteringCheck]  # node.NodeStatus is a node's status, not a Status of anything
+          arguments: [disableStutteringCheck]  # audit.AuditLog is the audit log, not a Log of anything
         - name: package-comments
     staticcheck:
       checks: ["all", "-ST1000", "-ST1003", "-ST1016", "-QF*"]  # revive checks comments; the rest is taste

@@ -29,7 +29,7 @@ type homes struct {
 	acrossZones bool
 }
 
-// Home implements gateway.Homes. A holder that clients can't reach, or that might be dead, is
+// Home implements redirect.Homes. A holder that clients can't reach, or that might be dead, is
 // no home, unless it is this node, which the client has reached.
 func (h homes) Home(digest string, extents []*atoll.Extent) redirect.Home {
 	urls := map[string]string{}

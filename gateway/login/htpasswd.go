@@ -110,6 +110,8 @@ func parseHash(text string) ([]byte, error) {
 		return nil, errors.New("has its dollar signs doubled, as only compose files need them: write $ for each $$")
 	case err != nil:
 		return nil, errors.New("is not bcrypt: create it with htpasswd -B, and escape its dollar signs in shells and compose files")
+	case len(hash) > bcryptBytes && !strings.ContainsAny(text[bcryptBytes:bcryptBytes+1], " \t#"):
+		return nil, errors.New("is followed by other text: give each user a line")
 	case cost > maxHtpasswdCost:
 		return nil, fmt.Errorf("has cost %d, more than %d", cost, maxHtpasswdCost)
 	}

@@ -53,6 +53,7 @@ func TestParseHtpasswdForms(t *testing.T) {
 		`"alice:` + hash + `"`:               "in quotes",
 		"alice:'" + hash + "'":               "in quotes",
 		strings.ReplaceAll(text, "$", "$$"):  "dollar signs doubled",
+		"alice:" + hash + "bob:" + hash:      "give each user a line",
 		text + "\x00":                        "line 2: it contains a NUL",
 		"alice:y$05$" + hash[7:]:             "escape its dollar signs",
 		"alice:" + hash[:len(hash)-2] + "\n": "is not bcrypt",

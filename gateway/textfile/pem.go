@@ -8,33 +8,48 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 )
 
-const begin = "-----BEGIN "
+const begin = "-----BEGIN"
+
+// beginning also finds the blocks whose dashes or spaces a paste has changed, so that they are refused.
+var beginning = regexp.MustCompile(`\p{Pd}{1,5}BEGIN`)
+
+var errDamaged = errors.New("the PEM block that begins here is damaged, truncated, indented or on one line: " +
+	"copy it again, with its line ends and nothing before or after each line")
 
 // PEM returns the PEM blocks of a file with certificates or keys. A file with one of them may be binary (DER).
 // pem.Decode skips a damaged block silently, so each is decoded by itself, and the error names its line.
 func PEM(content []byte) (blocks []byte, _ error) {
-	var outer asn1.RawValue
-	if rest, err := asn1.Unmarshal(content, &outer); err == nil && len(rest) == 0 && outer.Tag == asn1.TagSequence && outer.IsCompound {
+	if isDER(content) {
 		return fromDER(content)
 	}
 	text, err := Decode(content)
 	if err != nil {
 		return nil, err
 	}
-	pieces := strings.Split(text, begin)
-	line := lineAfter(pieces[0])
-	for _, piece := range pieces[1:] {
-		block, err := parseBlock(begin + piece)
+	starts := beginning.FindAllStringIndex(text, -1)
+	for i, start := range starts {
+		end := len(text)
+		if i+1 < len(starts) {
+			end = starts[i+1][0]
+		}
+		block, err := parseBlock(text[start[0]:end])
 		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", line, err)
+			return nil, fmt.Errorf("line %d: %w", lineAfter(text[:start[0]]), err)
 		}
 		blocks = append(blocks, pem.EncodeToMemory(block)...)
-		line += strings.Count(piece, "\n")
 	}
 	return blocks, nil
+}
+
+// isDER reports whether some bytes are one whole sequence of ASN.1.
+func isDER(content []byte) bool {
+	var outer asn1.RawValue
+	rest, err := asn1.Unmarshal(content, &outer)
+	return err == nil && len(rest) == 0 && outer.Tag == asn1.TagSequence && outer.IsCompound
 }
 
 // parseBlock parses text that begins with its only block.
@@ -42,14 +57,16 @@ func parseBlock(text string) (*pem.Block, error) {
 	block, _ := pem.Decode([]byte(text))
 	switch {
 	case block == nil:
-		return nil, errors.New("the PEM block that begins here is damaged, truncated, indented or on one line: " +
-			"copy it again, with its line ends and nothing before or after each line")
+		return nil, errDamaged
 	case block.Type == "ENCRYPTED PRIVATE KEY", strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED"):
-		return nil, errors.New("the key is encrypted, and a node cannot ask for the passphrase: decrypt it with 'openssl pkey -in FILE -out NEW'")
+		return nil, errors.New("the key is encrypted, and a node cannot ask for the passphrase: " +
+			"decrypt it with 'openssl pkey -in FILE -out NEW', or remove it if this file is only for certificates")
 	case block.Type == "PKCS7", block.Type == "CMS":
 		return nil, errors.New("it is a PKCS #7 bundle: extract the certificates with 'openssl pkcs7 -print_certs -in FILE -out NEW'")
 	case block.Type == "TRUSTED CERTIFICATE", block.Type == "X509 CERTIFICATE":
 		return nil, errors.New("it is a certificate in a form of OpenSSL's own: convert it with 'openssl x509 -in FILE -out NEW'")
+	case (block.Type == "CERTIFICATE" || strings.HasSuffix(block.Type, "PRIVATE KEY")) && !isDER(block.Bytes):
+		return nil, errDamaged // A whole line is missing.
 	}
 	return block, nil
 }
@@ -81,7 +98,7 @@ func KeyPair(certificates, key []byte) (tls.Certificate, error) {
 		return tls.Certificate{}, fmt.Errorf("key: %w", err)
 	}
 	pair, err := tls.X509KeyPair(chain, key)
-	if err != nil && bytes.Count(chain, []byte(begin+"CERTIFICATE")) > 1 {
+	if err != nil && len(key) > 0 && bytes.Count(chain, []byte(begin+" CERTIFICATE")) > 1 {
 		err = fmt.Errorf("%w; the key's certificate must be first in its file, followed by its issuers", err)
 	}
 	return pair, err

@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"errors"
 	"maps"
 	"math/big"
 	"slices"
@@ -93,6 +94,9 @@ func TestKeyPairFaults(t *testing.T) {
 		"another key":          {c.leaf + c.middle, other.key, "private key does not match"},
 		"root first":           {c.root + c.middle + c.leaf, c.key, "must be first"},
 		"cut behind good ones": {c.leaf + cut, c.key, "line " + lineNumber(c.leaf) + ": the PEM block"},
+		"from a web page":      {c.leaf + strings.ReplaceAll(c.middle, " ", "\u00a0"), c.key, "line " + lineNumber(c.leaf) + ": the PEM block"},
+		"a dash is lost":       {c.leaf + c.middle[1:], c.key, "line " + lineNumber(c.leaf) + ": the PEM block"},
+		"a line is lost":       {c.leaf + withoutThirdLine(c.middle), c.key, "line " + lineNumber(c.leaf) + ": the PEM block"},
 		"indented":             {strings.ReplaceAll(c.leaf, "\n", "\n  "), c.key, "indented"},
 		"on one line":          {strings.ReplaceAll(c.leaf, "\n", `\n`), c.key, "on one line"},
 		"an old name":          {strings.ReplaceAll(c.leaf, "CERTIFICATE", "X509 CERTIFICATE"), c.key, "openssl x509"},
@@ -112,3 +116,15 @@ func TestKeyPairFaults(t *testing.T) {
 
 // lineNumber is that of the line behind a text.
 func lineNumber(text string) string { return big.NewInt(int64(lineAfter(text))).String() }
+
+func withoutThirdLine(text string) string {
+	return strings.Join(slices.Delete(strings.Split(text, "\n"), 2, 3), "\n")
+}
+
+func TestKeyInThePlaceOfItsFileIsNotShown(t *testing.T) {
+	for _, key := range []string{newChain(t).key, "AGE-SECRET-KEY-1PGZ9"} {
+		if _, err := Read(key); !errors.Is(err, ErrKeyAsName) || strings.Contains(err.Error(), key) {
+			t.Errorf("the error is %v", err)
+		}
+	}
+}

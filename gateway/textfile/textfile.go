@@ -24,6 +24,9 @@ func Read(name string) ([]byte, error) { return ReadUpTo(name, MaxBytes) }
 
 // ReadUpTo is Read with another limit than MaxBytes.
 func ReadUpTo(name string, limit int) ([]byte, error) {
+	if LooksLikeKey(name) {
+		return nil, fmt.Errorf("the value %w", ErrKeyAsName)
+	}
 	file, err := os.Open(name)
 	if err != nil {
 		return nil, err
@@ -34,6 +37,14 @@ func ReadUpTo(name string, limit int) ([]byte, error) {
 		err = fmt.Errorf("%s has more than %d bytes", name, limit)
 	}
 	return content, err
+}
+
+// ErrKeyAsName says why a name is refused for which LooksLikeKey holds.
+var ErrKeyAsName = errors.New("is a key or a certificate, but must name a file: save it in one, and give that file's path")
+
+// LooksLikeKey reports whether a file's name is rather its content, which no message may show.
+func LooksLikeKey(name string) bool {
+	return strings.Contains(name, begin) || strings.Contains(name, "AGE-SECRET-KEY-")
 }
 
 // ReadText returns the decoded text of a file.
@@ -79,6 +90,9 @@ var ErrQuoted = errors.New("is in quotes, which only a shell removes: leave them
 func IsQuoted(value string) bool {
 	return strings.TrimLeft(value, quotes) != value && strings.TrimRight(value, quotes) != value
 }
+
+// HasQuoteAtAnEnd is IsQuoted for a value that may have lost the other one, as in a list.
+func HasQuoteAtAnEnd(value string) bool { return strings.Trim(value, quotes) != value }
 
 // Trim removes white space and invisible characters around a text.
 func Trim(text string) string { return strings.TrimFunc(text, isInvisible) }

@@ -24,7 +24,7 @@ func ReadSecret(cmd *cobra.Command, flag, path string) (string, error) {
 	return secret, nil
 }
 
-// ReadToken is ReadText for a file with one token, which may have been quoted or broken into lines.
+// ReadToken is ReadText for a file with one token.
 func ReadToken(stdin io.Reader, what, path string, limit int64) (string, error) {
 	text, err := ReadText(stdin, what, path, limit)
 	if err != nil {

@@ -1,6 +1,8 @@
 package config
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -128,14 +130,14 @@ func TestSettingsMatchConfig(t *testing.T) {
 				continue
 			}
 			if !known[key] {
-				t.Errorf("node.Config has %s (field %s), the settings do not", key, field.Name)
+				t.Errorf("settings.Config has %s (field %s), the settings do not", key, field.Name)
 			}
 			delete(known, key)
 		}
 	}
 	walk("", reflect.TypeFor[settings.Config]())
 	for key := range known {
-		t.Errorf("setting %s is not in node.Config", key)
+		t.Errorf("setting %s is not in settings.Config", key)
 	}
 }
 
@@ -251,6 +253,7 @@ func TestConfigRefusesQuotes(t *testing.T) {
 		{file: "name: n1\n---\nregistry: {listen: \"'127.0.0.1:5000'\"}"},
 		{file: `data: [/a, "'/b'"]`},
 		{environ: []string{`ATOLL_DATA="/a,/b"`}},
+		{environ: []string{`ATOLL_DATA="/a`}},
 		{environ: []string{`ATOLL_ZONE=""`}},
 		{args: []string{`--data=/a,"/b"`}},
 	} {
@@ -270,6 +273,12 @@ func TestConfigKeepsOddFolders(t *testing.T) {
 		if cfg, err := parse(t, "", []string{"ATOLL_DATA=" + folder}, nil); err != nil || cfg.Home() != folder {
 			t.Errorf("%s: data is in %q, %v", folder, cfg.Home(), err)
 		}
+	}
+	if err := errors.Join(os.Mkdir(`"a`, 0o700), os.Mkdir(`b"`, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	if cfg, err := parse(t, "", []string{`ATOLL_DATA="a,b"`}, nil); err != nil || cfg.Home() != `"a` {
+		t.Errorf("two folders: data is in %q, %v", cfg.Data, err)
 	}
 }
 
@@ -328,6 +337,16 @@ func TestUntaggedOfZeroIsNotTheDefault(t *testing.T) {
 		cfg, err := Load(flags, []string{variable})
 		if err != nil || (cfg.Collect.UntaggedAge() < 0) != keeps {
 			t.Errorf("with %s the age is %s (%v)", variable, cfg.Collect.UntaggedAge(), err)
+		}
+	}
+}
+
+func TestConfigRefusesWhatIsNoPath(t *testing.T) {
+	for variable, cause := range map[string]string{
+		"ATOLL_DATA=[/a]": "bracket", "ATOLL_BACKUP_KEY_FILE=AGE-SECRET-KEY-1PGZ9": "must name a file",
+	} {
+		if _, err := parse(t, "", []string{variable}, nil); !strings.Contains(fmt.Sprint(err), cause) || strings.Contains(err.Error(), "PGZ9") {
+			t.Errorf("%s: the error is %v", variable, err)
 		}
 	}
 }

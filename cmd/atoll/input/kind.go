@@ -55,7 +55,7 @@ var kinds = [...]struct {
 	Bytes:    {"bytes", scalar(ParseBytes), "a number of bytes, like 1048576, 64MiB or 10GB"},
 	Duration: {"duration", scalar(ParseDuration), "a duration, like 500ms, 30s, 12h or 90d"},
 	Issuers:  {"issuers", parseIssuers, `a list of issuers, like [{issuer: https://login.example, audience: registry, prefix: "sso:"}]`},
-	File:     {"text", scalar(parseText), "the name of a file"},
+	File:     {"text", scalar(parseFileName), "the name of a file"},
 	Folders:  {"list", parseFolders, "a list of folders"},
 	Headers:  {"headers", parseHeaders, `a list of headers, like ["Strict-Transport-Security: max-age=31536000"]`},
 	Keyword:  {"text", scalar(parseKeyword), "a text"},
@@ -70,7 +70,7 @@ func (k Kind) Allowed() string { return kinds[k].allowed }
 // Parse converts a value from YAML, the environment or the command line to the setting's type.
 func (k Kind) Parse(value any) (any, error) {
 	text, isText := value.(string)
-	if isText && k != Headers {
+	if isText && k != Folders && k != Headers { // Each folder is judged by itself, since its name may have a quote.
 		plain, err := Plain(text)
 		if err != nil {
 			return nil, err

@@ -22,6 +22,14 @@ func Plain(text string) (string, error) {
 	return trimmed, nil
 }
 
+// parseFileName refuses a file's content in the place of its name, which every later error would print.
+func parseFileName(text string) (string, error) {
+	if textfile.LooksLikeKey(text) {
+		return "", Advice("its value " + textfile.ErrKeyAsName.Error())
+	}
+	return text, nil
+}
+
 // Exists reports whether there is a file or folder of that name.
 func Exists(path string) bool {
 	_, err := os.Lstat(path)
@@ -33,9 +41,15 @@ type pathError string
 
 func (e pathError) Error() string { return string(e) }
 
-// CheckPath refuses a path with something for a shell to expand, or with a comment, since data would go to a folder named ~.
+// CheckPath refuses a path with something for a shell to expand, with a quote or a bracket, or with a comment, since data would go to a folder named ~.
 // Existing paths are valid.
 func CheckPath(path string) error {
+	if textfile.HasQuoteAtAnEnd(path) && !Exists(path) {
+		return fmt.Errorf("%s %w", path, textfile.ErrQuoted)
+	}
+	if strings.HasPrefix(path, "[") && !Exists(path) {
+		return Advice(fmt.Sprintf("%q begins with a bracket: separate several paths by commas alone", path))
+	}
 	shells := strings.HasPrefix(path, "~") || strings.Contains(path, "$") || strings.Contains(path, " #")
 	if !shells || Exists(path) {
 		return nil
