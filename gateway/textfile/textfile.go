@@ -86,8 +86,11 @@ const quotes = "\"'`“”„‘’"
 var ErrQuoted = errors.New("is in quotes, which only a shell removes: leave them out")
 
 // IsQuoted reports whether a value begins and ends with a quote. 'docker run --env-file' and lists in compose files
-// leave those.
+// leave those. A code fence is no quote, and has a message of its own.
 func IsQuoted(value string) bool {
+	if strings.HasPrefix(value, "```") {
+		return false
+	}
 	return strings.TrimLeft(value, quotes) != value && strings.TrimRight(value, quotes) != value
 }
 
