@@ -137,6 +137,9 @@ func readCredentials(path string) (*credentials.Credentials, error) {
 	if id == "" || secret == "" {
 		return nil, fmt.Errorf("%s needs the lines 'aws_access_key_id = ...' and 'aws_secret_access_key = ...', below [default] if it has several profiles", path)
 	}
+	if slices.ContainsFunc([]string{id, secret, values["session_token"]}, textfile.IsQuoted) {
+		return nil, fmt.Errorf("a value in %s %w", path, textfile.ErrQuoted)
+	}
 	if fips140.Enforced() && len(secret) < minApprovedSecret {
 		return nil, fmt.Errorf("the secret in %s is too short for GODEBUG=fips140=only: use one of %d characters or more", path, minApprovedSecret)
 	}
