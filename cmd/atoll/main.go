@@ -53,7 +53,8 @@ const (
 )
 
 func exitCode(err error) int {
-	if errors.Is(err, identity.ErrRemoved) || errors.Is(err, lineage.ErrSuperseded) || errors.Is(err, node.ErrCopy) || errors.Is(err, node.ErrWritesLost) || errors.Is(err, edge.ErrRefused) {
+	if errors.Is(err, identity.ErrRemoved) || errors.Is(err, lineage.ErrSuperseded) ||
+		errors.Is(err, node.ErrCopy) || errors.Is(err, node.ErrWritesLost) || errors.Is(err, edge.ErrRefused) {
 		return exitRemoved
 	}
 	if errors.Is(err, cluster.ErrUnreadable) || errors.Is(err, cluster.ErrUnanswered) {

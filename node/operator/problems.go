@@ -49,7 +49,10 @@ func (s *Status) noteAlone(records []*atoll.Node, join []string) {
 }
 
 // OwnProblems returns this node's own problems, shortened for its heartbeats.
-func OwnProblems(configFault *ConfigFault, doubts []error, followed map[string]Follower, certificates certificate.Certificates, logins []LoginSource) []string {
+func OwnProblems(
+	configFault *ConfigFault, doubts []error, followed map[string]Follower,
+	certificates certificate.Certificates, logins []LoginSource,
+) []string {
 	own := &Status{Health: HealthOK}
 	own.judgeConfig(configFault)
 	own.judgeOwn(doubts, followed, certificates, nil)

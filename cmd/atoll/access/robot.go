@@ -21,8 +21,10 @@ and those that they were given with 'atoll robot add' or 'atoll robot rights'.
 
 If you have the admin permission for some repositories, you can manage the robots whose
 permissions are limited to those repositories.`,
-		newRobotAddCommand(), newRobotRotateCommand(), newRobotRevokeCommand(), newRobotRightsCommand(), newAccountListCommand(access.KindRobot), newAccountGroupsCommand(access.KindRobot),
-		newAccountDisableCommand(access.KindRobot), newAccountEnableCommand(access.KindRobot), newAccountRemoveCommand(access.KindRobot),
+		newRobotAddCommand(), newRobotRotateCommand(), newRobotRevokeCommand(), newRobotRightsCommand(),
+		newAccountListCommand(access.KindRobot), newAccountGroupsCommand(access.KindRobot),
+		newAccountDisableCommand(access.KindRobot), newAccountEnableCommand(access.KindRobot),
+		newAccountRemoveCommand(access.KindRobot),
 	))
 }
 

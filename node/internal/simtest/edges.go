@@ -77,7 +77,8 @@ func (s *step) enrol(e *edgeHost) {
 	}
 	e.token = token.ID
 	cfg := edge.Config{
-		Join: []string{fmt.Sprint("https://", registryName, ":", settings.DefaultRegistryPort)}, CAFile: s.certificate.CA, TokenFile: scratchFolder(e.name + ".token"),
+		Join:   []string{fmt.Sprint("https://", registryName, ":", settings.DefaultRegistryPort)},
+		CAFile: s.certificate.CA, TokenFile: scratchFolder(e.name + ".token"),
 		Data: scratchFolder(e.name), MaxBytes: 16 << 20, Name: e.name, Listen: e.at(5000), PeerListen: e.at(5300),
 		TLSCert: s.certificate.Cert, TLSKey: s.certificate.Key, ShutdownTimeout: 5 * time.Second,
 		Log: s.logger().With().Str("node", e.name).Logger(), Network: e.plugIn().network(),

@@ -215,7 +215,8 @@ func (f *founder) inviteMachines(ctx context.Context) error {
 		f.say("\nThe cluster has %d nodes. For another one, 'atoll node token create' prints a token.", len(status.Nodes))
 		return nil
 	}
-	token, err := operator.CreateJoinToken(ctx, f.cfg.Home(), operator.JoinTokenRequest{TTL: operator.DefaultJoinTokenTTL, Uses: missing, Description: "first nodes"})
+	request := operator.JoinTokenRequest{TTL: operator.DefaultJoinTokenTTL, Uses: missing, Description: "first nodes"}
+	token, err := operator.CreateJoinToken(ctx, f.cfg.Home(), request)
 	if err != nil {
 		return err
 	}
