@@ -71,15 +71,13 @@ func (p *parts) openGateway(seam func(http.Handler) http.Handler) (err error) {
 		return fmt.Errorf("registry.tls: %w", err)
 	}
 
-	apiConfig := api.Config{
+	a := api.New(api.Config{
 		Release: upgrade.Release(), Policy: p.store.LocalPolicy, Open: auth == nil, OperatorOpen: p.cfg.Auth.EverybodyOperates,
 		Hosts: p.ownHosts, CachedName: func(name string) string { return upstream.Names(p.store.LocalUpstreams()).Prefixed(name) },
 		Unexpected: func(_ context.Context, err error) { logger.Error().Err(err).Msg("API request failed") },
-	}
-	a := api.New(apiConfig)
+	})
 	p.operations = p.newOperations()
 	p.ready.budgetHold = p.operations.BudgetHold
-	p.operations.API = &apiConfig
 	a.Laggards.Nodes = p.nodesBehind
 	p.operations.Unconfirmed = a.Unconfirmed
 	if p.capabilities, err = p.openCapabilities(a, public); err != nil {

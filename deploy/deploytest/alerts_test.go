@@ -36,6 +36,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/addresses"
 	"github.com/atollregistry/atoll/gateway/api/running"
 	"github.com/atollregistry/atoll/gateway/issuertest"
@@ -71,7 +72,7 @@ func push(t *testing.T, c *nodetest.Cluster, tag string) {
 
 func scrub(t *testing.T, m *nodetest.Member) {
 	t.Helper()
-	_, err := operator.StartScrub(t.Context(), m.Config.Home())
+	_, err := m.Call(t.Context(), operator.ScrubOp, api.None{})
 	check(t, err)
 }
 
@@ -315,10 +316,10 @@ func TestAlertsOfANode(t *testing.T) {
 		check(t, err)
 	}
 	setPolicy := func(more string) {
-		_, err := operator.SetPolicy(t.Context(), sound.Home(), access.NewPolicy{Text: `rules: [{repositories: ["**"], subjects: ["robot:ci"], rights: [admin]}]` + "\n" + more})
+		_, err := remote.Call(t.Context(), sound.Home(), access.SetPolicy, api.WithBody(access.NewPolicy{Text: `rules: [{repositories: ["**"], subjects: ["robot:ci"], rights: [admin]}]` + "\n" + more}))
 		check(t, err)
 	}
-	robot, err := operator.CreateAccount(t.Context(), sound.Home(), access.NewAccount{Name: "ci", Kind: "robot"})
+	robot, err := remote.Call(t.Context(), sound.Home(), access.CreateAccount, api.WithBody(access.NewAccount{Name: "ci", Kind: "robot"}))
 	check(t, err)
 	m.User = url.UserPassword("ci", string(robot.Secret))
 	setPolicy("")
@@ -612,10 +613,10 @@ func TestAlertOfAnExpiringSecret(t *testing.T) {
 	needPromtool(t)
 	c := nodetest.Start(t, 1, func(cfg *settings.Config) { cfg.Capacity = capacity })
 	p, home := watch(t, c), c.Members[0].Config.Home()
-	_, err := operator.CreateAccount(t.Context(), home, access.NewAccount{Name: "ci", Kind: "robot", TTL: 13 * day})
+	_, err := remote.Call(t.Context(), home, access.CreateAccount, api.WithBody(access.NewAccount{Name: "ci", Kind: "robot", TTL: 13 * day}))
 	check(t, err)
 	p.expect("a robot's secret ends in 13 days", "AtollRobotSecretExpiring")
-	_, err = operator.RemoveAccount(t.Context(), home, "robot", "ci")
+	_, err = remote.Call(t.Context(), home, access.RemoveAccount, access.OfAccount{Kind: "robot", Name: "ci"})
 	check(t, err)
 	p.expect("the robot is removed")
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
 // awaitWhole waits until each pod is a voter and nothing is amiss, and returns the cluster's id.
@@ -21,7 +22,7 @@ func (k *kubernetes) awaitWhole() (cluster string) {
 	for ordinal, p := range k.pods {
 		k.awaitReady(ordinal)
 		proctest.Eventually(k.t, patience, p.Metadata.Name+" finds the cluster whole", func() bool {
-			status, err := operator.FetchStatus(k.t.Context(), p.volumes["data"])
+			status, err := remote.Call(k.t.Context(), p.volumes["data"], operator.GetStatusOp, operator.Quickly{})
 			check(k.t, err)
 			if cluster != "" && cluster != status.Cluster {
 				k.t.Fatalf("there are two clusters, %s and %s", cluster, status.Cluster)
@@ -49,7 +50,7 @@ func (k *kubernetes) upgrade() {
 func (p *pod) wantRelease(release string) {
 	t := p.k.t
 	t.Helper()
-	status, err := operator.FetchStatus(t.Context(), p.volumes["data"])
+	status, err := remote.Call(t.Context(), p.volumes["data"], operator.GetStatusOp, operator.Quickly{})
 	check(t, err)
 	if !slices.ContainsFunc(status.Nodes, func(n operator.NodeStatus) bool { return n.ID == status.Node && n.Release == release }) {
 		t.Errorf("%s does not run %s: %+v", status.Node, release, status.Nodes)

@@ -52,8 +52,6 @@ type API struct {
 	// searches has the turns of Searching.
 	searches *limit.Limiter
 	bodies   *bodies.Budget
-	// operations are the routes that addAnswer has added, by method and path.
-	operations map[string]Operation
 }
 
 // New returns an API without routes, but for its description.
@@ -71,7 +69,7 @@ func New(cfg Config) *API {
 		"session": {Type: "http", Scheme: "bearer"},
 	}
 	return &API{
-		cfg: cfg, mux: mux, huma: humago.New(mux, description), operations: map[string]Operation{},
+		cfg: cfg, mux: mux, huma: humago.New(mux, description),
 		bodies: bodies.NewBudget("bodies of the API", parsingBytes, errBodiesBusy), searches: newSearchLimit(),
 	}
 }
@@ -183,30 +181,6 @@ func (a *API) addAnswer[In, Out any](route Route, precheck func(huma.Context) er
 		out, err := handle(ctx, in)
 		return &Answer[Out]{Body: out}, err
 	})
-	a.operations[route.Method+" "+route.Path] = func(ctx context.Context, fill func(in any) error) (any, error) {
-		ctx = route.within(ctx)
-		if err := a.check(ctx, route.Needs); err != nil {
-			return nil, err
-		}
-		in := new(In)
-		if err := fill(in); err != nil {
-			return nil, err
-		}
-		return handle(ctx, in)
-	}
-}
-
-// Operation runs a route for a server that reads requests and writes answers in a form of its own. It checks the caller's
-// permissions, has fill set the fields of the route's input, and returns the handler's result and error as they are.
-type Operation func(ctx context.Context, fill func(in any) error) (any, error)
-
-// Operation returns a route whose answer is only a body, by a pattern such as "GET /status". It panics if there is no such route.
-func (a *API) Operation(pattern string) Operation {
-	operation, found := a.operations[pattern]
-	if !found {
-		panic("the API has no route " + pattern)
-	}
-	return operation
 }
 
 // Routes are all that were added.

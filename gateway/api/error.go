@@ -13,6 +13,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/errcode"
 	"github.com/atollregistry/atoll/gateway/internal/bodies"
+	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 )
 
@@ -171,6 +172,10 @@ func (a *API) explain(ctx context.Context, err error) *Error {
 	}
 	if a.cfg.Unexpected != nil {
 		a.cfg.Unexpected(ctx, err)
+	}
+	if CallerOf(ctx).Method == login.MethodOperator { // Whoever can open a node's socket may learn anything about it.
+		cause := brief.Text(err.Error(), maxMessageBytes, "... (cut short)")
+		return &Error{Status: http.StatusInternalServerError, Code: "internal", Message: cause}
 	}
 	return &Error{Status: http.StatusInternalServerError, Code: "internal", Message: "internal error: search the nodes' logs for the request id in this answer's X-Request-Id"}
 }

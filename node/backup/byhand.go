@@ -20,8 +20,7 @@ func (l Location) beginByHand(ctx context.Context, dataDir string, p *place.Plac
 	b := &backup{dataDir: dataDir, client: socket.Client(dataDir), place: p, clock: time.Now}
 	ctx, cancel := context.WithTimeout(ctx, socket.WorkTimeout)
 	defer cancel()
-	err := socket.Ask(ctx, dataDir, http.MethodGet, "/backup/facts", nil, &b.node)
-	if err != nil && !errors.Is(err, socket.ErrOlderRelease) {
+	if err := socket.Ask(ctx, dataDir, http.MethodGet, "/backup/facts", nil, &b.node); err != nil {
 		return nil, err
 	}
 	if len(b.node.Data) > 0 {

@@ -10,10 +10,12 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/consensus/brief"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -41,7 +43,7 @@ func (r *restore) access(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read the policy: %w", err)
 	}
-	own, err := operator.FetchPolicy(ctx, r.dataDir)
+	own, err := remote.Call(ctx, r.dataDir, access.GetPolicy, api.None{})
 	if err != nil {
 		return fmt.Errorf("read the cluster's policy: %w", err)
 	}
@@ -166,7 +168,7 @@ const maxGainsNamed = 20
 // compareRights finds the backup's accounts to which a cluster's own policy gives more than the backup's did. They come back disabled.
 // Anonymous clients can't, so a policy that gives them more is refused.
 func (r *restore) compareRights(ctx context.Context) error {
-	own, err := operator.FetchPolicy(ctx, r.dataDir)
+	own, err := remote.Call(ctx, r.dataDir, access.GetPolicy, api.None{})
 	if err != nil || own.Revision == 0 { // The backup's policy will count.
 		return err
 	}

@@ -9,10 +9,13 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/membertest"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
 
@@ -31,7 +34,13 @@ func openCluster(t *testing.T) *cluster {
 	if err != nil {
 		t.Fatal(err)
 	}
-	operations := &operator.Operations{Log: zerolog.Nop(), Store: c.store, Registry: http.NotFoundHandler()}
+	operations := &operator.Operations{Log: zerolog.Nop(), Store: c.store}
+	routes := api.New(api.Config{})
+	operations.Register(routes)
+	operations.Registry = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx := api.WithCaller(r.Context(), login.Identity{Method: login.MethodOperator}, api.Client{})
+		routes.ServeHTTP(w, r.WithContext(ctx))
+	})
 	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: operations.Handler(), ReadHeaderTimeout: time.Minute}}
 	server.Start()
 	t.Cleanup(server.Close)
@@ -40,7 +49,7 @@ func openCluster(t *testing.T) *cluster {
 
 func (c *cluster) create(t *testing.T, made access.NewAccount) access.Secret {
 	t.Helper()
-	answer, err := operator.CreateAccount(t.Context(), c.dir, made)
+	answer, err := remote.Call(t.Context(), c.dir, access.CreateAccount, api.WithBody(made))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +58,7 @@ func (c *cluster) create(t *testing.T, made access.NewAccount) access.Secret {
 
 func (c *cluster) setPolicy(t *testing.T, text string) {
 	t.Helper()
-	if _, err := operator.SetPolicy(t.Context(), c.dir, access.NewPolicy{Text: text}); err != nil {
+	if _, err := remote.Call(t.Context(), c.dir, access.SetPolicy, api.WithBody(access.NewPolicy{Text: text})); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -113,7 +122,7 @@ func TestAccessIsRestored(t *testing.T) {
 	if !next.logsIn(t, "alice", password, 0) || !next.logsIn(t, "ci", secret, 0) || next.logsIn(t, "ci", secret, 2*time.Hour) {
 		t.Error("who could log in can't, or for longer")
 	}
-	check, err := operator.CheckPolicy(t.Context(), next.dir, "user:alice", "team-a/app", nil)
+	check, err := remote.Call(t.Context(), next.dir, access.CheckPolicy, access.CheckPolicyInput{Subject: "user:alice", Repository: "team-a/app"})
 	if err != nil || check.Rights != "pull, push" {
 		t.Errorf("alice may %+v (%v)", check, err)
 	}
@@ -158,7 +167,7 @@ func TestOwnRightsAreRestored(t *testing.T) {
 	if err := r.access(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if check, err := operator.CheckPolicy(t.Context(), next.dir, "robot:ci", "team/app", nil); err != nil || check.Rights != "pull, push" {
+	if check, err := remote.Call(t.Context(), next.dir, access.CheckPolicy, access.CheckPolicyInput{Subject: "robot:ci", Repository: "team/app"}); err != nil || check.Rights != "pull, push" {
 		t.Errorf("the robot may %+v (%v)", check, err)
 	}
 }

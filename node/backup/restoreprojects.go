@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -15,7 +14,7 @@ import (
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/operator/socket"
+	"github.com/atollregistry/atoll/node/operator/remote"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -45,10 +44,7 @@ func (r *restore) checkProjects(ctx context.Context) error {
 }
 
 func (r *restore) clusterLevel(ctx context.Context) (uint32, error) {
-	upgrade, err := operator.FetchUpgrade(ctx, r.dataDir)
-	if errors.Is(err, socket.ErrOlderRelease) {
-		return metadata.OldestLevel, nil
-	}
+	upgrade, err := remote.Call(ctx, r.dataDir, operator.GetUpgradeOp, api.None{})
 	if err != nil {
 		return 0, err
 	}

@@ -2,25 +2,20 @@ package backup
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"net/http"
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/upstreams"
+	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
 // checkUpstreams refuses a cluster with an upstream whose prefix the backup's own repositories have. They would become cached
 // ones, whose tags follow that upstream.
 func (r *restore) checkUpstreams(ctx context.Context) error {
-	response, body, err := r.do(ctx, http.MethodGet, api.Prefix+upstreams.ListUpstreams.Path, nil, nil)
-	if err != nil || response.StatusCode == http.StatusNotFound { // The first release has neither the API nor upstreams.
-		return err
-	}
-	var list api.List[upstreams.Upstream]
-	if response.StatusCode != http.StatusOK || json.Unmarshal(body, &list) != nil {
-		return fmt.Errorf("list upstreams: the node answered %s: %.200s", response.Status, body)
+	list, err := remote.Call(ctx, r.dataDir, upstreams.ListUpstreams, api.Page{})
+	if err != nil {
+		return fmt.Errorf("list upstreams: %w", err)
 	}
 	return eachRepository(ctx, r.archive.Store, func(repository string) error {
 		for _, upstream := range list.Items {

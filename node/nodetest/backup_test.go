@@ -20,9 +20,9 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/backup"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	"github.com/atollregistry/atoll/node/settings"
@@ -66,10 +66,10 @@ func testBackupAndRestore(t *testing.T) {
 	pushAllKinds(t, c, 1)
 	// Tags that must not move are no obstacle to bringing them back.
 	keep := access.NewPolicy{Text: "rules: []\nimmutable: [{repositories: ['**'], tags: ['*']}]"}
-	if _, err := operator.SetPolicy(t.Context(), c.Members[0].Config.Home(), keep); err != nil {
+	if _, err := c.Members[0].Call(t.Context(), access.SetPolicy, api.WithBody(keep)); err != nil {
 		t.Fatal(err)
 	}
-	robot, err := operator.CreateAccount(t.Context(), c.Members[1].Config.Home(), access.NewAccount{Name: "ci", Kind: access.KindRobot})
+	robot, err := c.Members[1].Call(t.Context(), access.CreateAccount, api.WithBody(access.NewAccount{Name: "ci", Kind: access.KindRobot}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/backup"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
 )
 
@@ -33,7 +33,7 @@ func testBackupBringsHistory(t *testing.T) {
 		must(nil, old.DeleteRepository(ctx, repository))
 	}
 	must(nil, old.FlushPulls(ctx))
-	must(operator.SetPolicy(ctx, c.Members[0].Config.Home(), access.NewPolicy{Text: "rules: []\nquotas: [{repositories: [kept], bytes: 1}]"}))
+	must(c.Members[0].Call(ctx, access.SetPolicy, api.WithBody(access.NewPolicy{Text: "rules: []\nquotas: [{repositories: [kept], bytes: 1}]"})))
 	must(backup.Backup(ctx, c.Members[0].Config.Home(), to, true, false))
 
 	restored := Start(t, 1)

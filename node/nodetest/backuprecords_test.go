@@ -19,11 +19,11 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/node/backup"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -148,7 +148,7 @@ func fillTheRest(t *testing.T, c *Cluster) {
 	m, store, ctx := c.Members[0], c.Members[0].running().Metadata(), t.Context()
 	c.setPolicy(`{rules: [], immutable: [{repositories: [b], tags: ["semver:any"]}], quotas: [{repositories: [b], tags: 9}], retention: [{repositories: [none], keep: {labels: [keep]}}]}`)
 	c.Token(1)
-	_, accountErr := operator.CreateAccount(ctx, m.Config.Home(), access.NewAccount{Name: "ci", Kind: access.KindRobot})
+	_, accountErr := m.Call(ctx, access.CreateAccount, api.WithBody(access.NewAccount{Name: "ci", Kind: access.KindRobot}))
 	const nowhere, all = "https://registry.invalid", "**"
 	upload, uploadErr := store.NewUpload(ctx, "b", "user:ann", 9)
 	err := errors.Join(accountErr, uploadErr,

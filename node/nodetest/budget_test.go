@@ -41,8 +41,8 @@ func testNewVolumeHoldsTheBudget(t *testing.T) {
 		push(t, c, "a/image", fmt.Sprint("v", seed), seed, c.Members...)
 	}
 	c.awaitUnreadyPods()
-	slow := operator.RepairChange{BytesPerSecond: new(uint64(1 << 20)), Concurrency: new(uint32(1))}
-	if _, err := operator.ChangeRepair(t.Context(), n2.Config.Home(), slow); err != nil {
+	slow := operator.ChangeRepairInput{BytesPerSecond: fmt.Sprint(1 << 20), Concurrency: "1"}
+	if _, err := n2.Call(t.Context(), operator.ChangeRepairOp, slow); err != nil {
 		t.Fatal(err)
 	}
 

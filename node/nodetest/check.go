@@ -241,7 +241,7 @@ func (c *Cluster) logViews() {
 	ctx, cancel := context.WithTimeout(context.Background(), FormTimeout)
 	defer cancel()
 	for _, m := range c.Members {
-		status, err := operator.FetchStatus(ctx, m.Config.Home())
+		status, err := m.Call(ctx, operator.GetStatusOp, operator.Quickly{})
 		if err != nil {
 			c.t.Logf("%s gives no status: %v", m.Config.Name, err)
 			continue

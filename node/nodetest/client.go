@@ -2,6 +2,7 @@ package nodetest
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -14,6 +15,9 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
 // requestTimeout bounds one request of the client. It is longer than any wait
@@ -56,6 +60,11 @@ func Bytes(seed uint64, n int) []byte {
 	content := make([]byte, n)
 	_, _ = rand.NewChaCha8(key).Read(content) // never fails
 	return content
+}
+
+// Call calls a route of the API by the member's socket.
+func (m *Member) Call[In, Out any](ctx context.Context, op api.Op[In, Out], in In) (*Out, error) {
+	return remote.Call(ctx, m.Config.Home(), op, in)
 }
 
 // Do sends one request to a member and returns the answer with its body read.

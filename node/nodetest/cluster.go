@@ -16,6 +16,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -139,7 +140,8 @@ func (c *Cluster) token(uses int, member string) string {
 	c.t.Helper()
 	var faults []error
 	for _, m := range c.Members {
-		token, err := operator.CreateJoinToken(context.Background(), m.Config.Home(), operator.JoinTokenRequest{TTL: time.Hour, Uses: uses, Member: member})
+		in := operator.CreateJoinTokenInput{TTL: "1h", Uses: strconv.Itoa(uses), Member: member}
+		token, err := m.Call(context.Background(), operator.CreateJoinTokenOp, in)
 		if err == nil {
 			return token.Token
 		}
@@ -382,7 +384,7 @@ func (m *Member) ended() <-chan struct{} {
 
 // Status asks the node for its view of the cluster.
 func (m *Member) Status() (*operator.Status, error) {
-	return operator.FetchStatus(context.Background(), m.Config.Home())
+	return m.Call(context.Background(), operator.GetStatusOp, operator.Quickly{})
 }
 
 // Eventually waits until check returns nil and fails the test if that takes

@@ -39,7 +39,7 @@ func testCollection(t *testing.T) {
 		}
 	}
 	c.Eventually(grace+FormTimeout, "the blobs that only v2 had, and the stray one, to be due", func() error {
-		collection, err := operator.Collect(t.Context(), n2.Config.Home(), true)
+		collection, err := n2.Call(t.Context(), operator.CollectOp, operator.CollectInput{DryRun: true})
 		if err != nil {
 			return err
 		}
@@ -48,7 +48,7 @@ func testCollection(t *testing.T) {
 		}
 		return nil
 	})
-	collection, err := operator.Collect(t.Context(), n2.Config.Home(), false)
+	collection, err := n2.Call(t.Context(), operator.CollectOp, operator.CollectInput{})
 	if err != nil || collection.Dropped != 6 {
 		t.Fatalf("collection is %+v, not 3 links and 3 blobs (%v)", collection, err)
 	}

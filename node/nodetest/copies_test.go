@@ -161,7 +161,7 @@ func testContinueWithoutALostVoter(t *testing.T) {
 	snapshot := copyOf(t, n2)
 	n2.Start()
 	n2.WaitReady()
-	if _, err := operator.Continue(t.Context(), n2.Config.Home(), []string{"n1"}); err == nil || !strings.Contains(err.Error(), "has a leader") {
+	if _, err := n2.Call(t.Context(), operator.ContinueOp, operator.ContinueInput{Without: []string{"n1"}}); err == nil || !strings.Contains(err.Error(), "has a leader") {
 		t.Errorf("in a healthy cluster: %v", err)
 	}
 	push(t, c, "app", "v1", 1, n2)
@@ -179,10 +179,10 @@ func testContinueWithoutALostVoter(t *testing.T) {
 		}
 		return nil
 	})
-	if _, err := operator.Continue(t.Context(), n3.Config.Home(), []string{"n2"}); err == nil || !strings.Contains(err.Error(), "--without n1") {
+	if _, err := n3.Call(t.Context(), operator.ContinueOp, operator.ContinueInput{Without: []string{"n2"}}); err == nil || !strings.Contains(err.Error(), "--without n1") {
 		t.Errorf("without the wrong node: %v", err)
 	}
-	if done, err := operator.Continue(t.Context(), n3.Config.Home(), []string{"n1"}); err != nil || fmt.Sprint(*done) != "{[n1] [n2]}" {
+	if done, err := n3.Call(t.Context(), operator.ContinueOp, operator.ContinueInput{Without: []string{"n1"}}); err != nil || fmt.Sprint(*done) != "{[n1] [n2]}" {
 		t.Fatalf("%v, %v", done, err)
 	}
 	n2.WaitReady()

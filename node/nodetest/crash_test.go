@@ -207,7 +207,7 @@ func (x *crashTrial) prepare(operation crashOperation) {
 		}
 	}
 	// Those that were deleted long enough ago.
-	if _, err := operator.Collect(x.t.Context(), x.subject.Config.Home(), false); err != nil {
+	if _, err := x.subject.Call(x.t.Context(), operator.CollectOp, operator.CollectInput{}); err != nil {
 		x.t.Fatal(err)
 	}
 	x.nextImage()

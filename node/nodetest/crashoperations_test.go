@@ -8,7 +8,9 @@ import (
 	"os"
 	"slices"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
 const (
@@ -100,8 +102,8 @@ func (x *crashTrial) mend() error {
 func (x *crashTrial) scrub() (found uint64, err error) {
 	via := x.another(x.victim).Config.Home()
 	err = x.until(x.victim, "all nodes scrub", func() error {
-		scrubs, err := operator.StartScrub(context.Background(), via)
-		for _, s := range scrubs {
+		scrubs, err := remote.Call(context.Background(), via, operator.ScrubOp, api.None{})
+		for _, s := range *scrubs {
 			if s.Error != "" { // it has not begun
 				err = fmt.Errorf("%+v", s)
 			}
@@ -112,12 +114,12 @@ func (x *crashTrial) scrub() (found uint64, err error) {
 		return 0, err
 	}
 	err = x.until(x.victim, "all nodes have scrubbed", func() error {
-		scrubs, err := operator.FetchScrub(context.Background(), via)
+		scrubs, err := remote.Call(context.Background(), via, operator.GetScrubOp, api.None{})
 		if err != nil {
 			return err
 		}
 		found = 0
-		for _, s := range scrubs {
+		for _, s := range *scrubs {
 			if s.Error != "" || s.Running {
 				return fmt.Errorf("%+v", s)
 			}
@@ -131,11 +133,11 @@ func (x *crashTrial) scrub() (found uint64, err error) {
 // drain empties the subject and has it take shards again.
 func (x *crashTrial) drain() error {
 	via, name := x.roles[roleHelper].Config.Home(), x.subject.Config.Name
-	if _, err := operator.StartDrain(context.Background(), via, name); err != nil {
+	if _, err := remote.Call(context.Background(), via, operator.DrainOp, operator.DrainInput{Node: name}); err != nil {
 		return err
 	}
 	err := x.until(x.victim, "the node is empty", func() error {
-		drain, err := operator.FetchDrain(context.Background(), via, name)
+		drain, err := remote.Call(context.Background(), via, operator.GetDrainOp, operator.AboutNode{Node: name})
 		if err == nil && (!drain.Draining || drain.Shards > 0) {
 			err = fmt.Errorf("drain is %+v", drain)
 		}
@@ -144,7 +146,7 @@ func (x *crashTrial) drain() error {
 	if err != nil {
 		return err
 	}
-	_, err = operator.CancelDrain(context.Background(), via, name)
+	_, err = remote.Call(context.Background(), via, operator.DrainOp, operator.DrainInput{Node: name, Cancel: true})
 	return err
 }
 
@@ -154,7 +156,7 @@ func (x *crashTrial) collect() error {
 		return err
 	}
 	return x.until(x.victim, "nothing is left to collect", func() error {
-		found, err := operator.Collect(context.Background(), x.subject.Config.Home(), true)
+		found, err := x.subject.Call(context.Background(), operator.CollectOp, operator.CollectInput{DryRun: true})
 		if err != nil {
 			return err
 		}
@@ -168,7 +170,7 @@ func (x *crashTrial) collect() error {
 			return nil
 		}
 		if due > 0 {
-			_, err = operator.Collect(context.Background(), x.subject.Config.Home(), false)
+			_, err = x.subject.Call(context.Background(), operator.CollectOp, operator.CollectInput{})
 		}
 		return errors.Join(err, fmt.Errorf("%d are due, and %d later", due, later))
 	})

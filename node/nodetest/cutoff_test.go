@@ -11,9 +11,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
-	"github.com/atollregistry/atoll/node/operator/socket"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -23,13 +21,13 @@ func TestStaleRefusalHasAWarning(t *testing.T) { nettest.Run(t, testStaleRefusal
 func testStaleRefusalHasAWarning(t *testing.T) {
 	c := Start(t, 3, func(cfg *settings.Config) { cfg.Auth.Enabled = true })
 	leader, stale := leaderAndFollower(c)
-	admin, err := operator.CreateAccount(t.Context(), leader.Config.Home(), access.NewAccount{Name: "admin", Kind: access.KindRobot, Groups: []string{"admins"}})
+	admin, err := leader.Call(t.Context(), access.CreateAccount, api.WithBody(access.NewAccount{Name: "admin", Kind: access.KindRobot, Groups: []string{"admins"}}))
 	mustSucceed(t, err)
 	stale.User = url.UserPassword("admin", string(admin.Secret))
 	blob, err := c.PushBlob("app", []byte("layer"), stale)
 	mustSucceed(t, err)
 	c.Isolate(stale)
-	made, err := operator.CreateAccount(t.Context(), leader.Config.Home(), access.NewAccount{Name: "ci", Kind: access.KindRobot})
+	made, err := leader.Call(t.Context(), access.CreateAccount, api.WithBody(access.NewAccount{Name: "ci", Kind: access.KindRobot}))
 	mustSucceed(t, err)
 	stale.User = url.UserPassword("ci", string(made.Secret))
 	for _, path := range []string{"/token?service=atoll", "/v2/app/manifests/" + Digest(nil)} {
@@ -89,9 +87,7 @@ func testHalfDoneRemovalSaysSo(t *testing.T) {
 		removed = c.Members[3]
 	}
 	armed.Store(true)
-	client := socket.Node(asked.Config.Home())
-	client.Base += api.Prefix
-	_, err := operator.RemoveNodeOp.Call(t.Context(), client.Call, operator.RemoveNodeInput{Node: removed.Config.Name, Force: true})
+	_, err := removeNode(t.Context(), asked.Config.Home(), removed.Config.Name, true)
 	wantError(t, err, "the node was removed, but is still in the Raft group")
 	if status := api.StatusOf(err); status != http.StatusServiceUnavailable {
 		t.Errorf("the answer has the status %d, want 503", status)

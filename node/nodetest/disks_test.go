@@ -16,6 +16,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/settings"
 )
@@ -85,7 +86,7 @@ func testDiskDies(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		repair, err := operator.FetchRepair(t.Context(), n2.Config.Home())
+		repair, err := n2.Call(t.Context(), operator.GetRepairOp, api.None{})
 		if err != nil {
 			return err
 		}

@@ -56,7 +56,7 @@ func testPushedAgain(t *testing.T) {
 	}
 	c.Forget(digest)
 	c.Eventually(FormTimeout, "the blob to be collected and to wait for the sweep", func() error {
-		collection, err := operator.Collect(t.Context(), m.Config.Home(), false)
+		collection, err := m.Call(t.Context(), operator.CollectOp, operator.CollectInput{})
 		if err != nil || collection.Unrecorded.Shards != uint64(len(first)) || collection.Unrecorded.Bytes < 3<<20 {
 			return fmt.Errorf("collection is %+v, %w", collection, err)
 		}

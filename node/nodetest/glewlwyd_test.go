@@ -23,8 +23,8 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/settings"
 )
@@ -221,7 +221,7 @@ func TestLogInAtGlewlwyd(t *testing.T) {
 	c.addUser("root", "password of root", "admins")
 	m.User = url.UserPassword("root", "password of root")
 	rules := `rules: [{repositories: ["**"], subjects: ["group:admins"], rights: [admin]}, {repositories: ["**"], subjects: ["group:sso:staff"], rights: [pull]}]`
-	if _, err := operator.SetPolicy(t.Context(), m.Config.Home(), access.NewPolicy{Text: rules}); err != nil {
+	if _, err := m.Call(t.Context(), access.SetPolicy, api.WithBody(access.NewPolicy{Text: rules})); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := c.PushImage("team/app", "v1", nil, m); err != nil {

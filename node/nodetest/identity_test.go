@@ -26,6 +26,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/recovery"
@@ -238,7 +239,7 @@ func testClusterWithJoinTokens(t *testing.T) {
 	}
 	n2.Crash()
 	c.Eventually(FormTimeout, "the node is removed", func() error {
-		removal, err := operator.Remove(t.Context(), n1.Config.Home(), "n2", true)
+		removal, err := removeNode(t.Context(), n1.Config.Home(), "n2", true)
 		if err == nil && !removal.Removed {
 			err = errors.New(removal.Refusal)
 		}
@@ -314,7 +315,7 @@ func (m *Member) rotated(state string) *operator.AuthorityStatus {
 	m.cluster.t.Helper()
 	var last *operator.AuthorityStatus
 	m.cluster.Eventually(FormTimeout, "the authority is "+state, func() (err error) {
-		last, err = operator.FetchAuthority(m.cluster.t.Context(), m.Config.Home())
+		last, err = m.Call(m.cluster.t.Context(), operator.GetAuthorityOp, api.None{})
 		if err == nil && last.State != state {
 			err = fmt.Errorf("it is %s, waiting for %v", last.State, last.Waiting)
 		}
@@ -333,17 +334,17 @@ func testAuthorityRotation(t *testing.T) {
 	unused := c.Token(1)
 	l := c.startLoad()
 	asked := c.Members[1]
-	if _, err := operator.RotateAuthority(t.Context(), asked.Config.Home()); err != nil {
+	if _, err := asked.Call(t.Context(), operator.RotateAuthorityOp, api.None{}); err != nil {
 		t.Fatal(err)
 	}
-	_, err := operator.RotateAuthority(t.Context(), asked.Config.Home())
+	_, err := asked.Call(t.Context(), operator.RotateAuthorityOp, api.None{})
 	if err != nil { // it may be over by now
 		wantError(t, err, "is already being rotated")
 	}
 	for crash := range 2 {
 		leader := c.Leader()
 		l.without(leader)
-		if status, err := operator.FetchAuthority(t.Context(), leader.Config.Home()); crash == 0 && (err != nil || status.State == "settled") {
+		if status, err := leader.Call(t.Context(), operator.GetAuthorityOp, api.None{}); crash == 0 && (err != nil || status.State == "settled") {
 			t.Fatalf("the rotation must be under way when the leader dies: %+v, %v", status, err)
 		}
 		leader.Crash()
@@ -397,14 +398,14 @@ func testAwayDuringRotation(t *testing.T) {
 	away := c.Members[2]
 	id := away.running().ID()
 	away.Stop()
-	if _, err := operator.RotateAuthority(t.Context(), c.Members[0].Config.Home()); err != nil {
+	if _, err := c.Members[0].Call(t.Context(), operator.RotateAuthorityOp, api.None{}); err != nil {
 		t.Fatal(err)
 	}
 	waiting := c.Members[0].rotated("spreading")
 	if len(waiting.Waiting) == 0 || !strings.Contains(strings.Join(waiting.Waiting, " "), "node n3") {
 		t.Errorf("it waits for %v", waiting.Waiting)
 	}
-	_, err := operator.CreateJoinToken(t.Context(), c.Members[0].Config.Home(), operator.JoinTokenRequest{TTL: time.Hour, Uses: 1})
+	_, err := c.Members[0].Call(t.Context(), operator.CreateJoinTokenOp, operator.CreateJoinTokenInput{})
 	wantError(t, err, "wait until 'atoll cluster ca status' shows that the new CA signs")
 	c.Members[0].rotated("settled") // once n3 is down
 
@@ -484,7 +485,7 @@ func testRejoinAfterRotation(t *testing.T) {
 	chosen.recoverCluster(anyStep)
 	chosen.Start()
 	chosen.WaitReady()
-	if _, err := operator.RotateAuthority(t.Context(), chosen.Config.Home()); err != nil {
+	if _, err := chosen.Call(t.Context(), operator.RotateAuthorityOp, api.None{}); err != nil {
 		t.Fatal(err)
 	}
 	chosen.rotated("settled")

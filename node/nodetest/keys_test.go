@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/redirect"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/settings"
@@ -65,7 +66,7 @@ func testKeysAreRotated(t *testing.T) {
 		}
 		m.wantStatus(http.StatusOK, http.MethodHead, signed, nil, nil)
 	}
-	rotated, err := operator.RotateKeys(t.Context(), c.Members[1].Config.Home())
+	rotated, err := c.Members[1].Call(t.Context(), operator.RotateKeysOp, api.None{})
 	if err != nil || rotated.TokenKey < 2 {
 		t.Fatalf("%+v, %v", rotated, err)
 	}

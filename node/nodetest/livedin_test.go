@@ -11,6 +11,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/settings"
@@ -101,7 +102,8 @@ func testGrownClusterConvertsItsBlobs(t *testing.T) {
 	n1 := c.Members[0]
 	digest := n1.pushSeeded("app", "v1", 1, 300<<10)
 	pause := func(paused bool) {
-		_, err := operator.ChangeRepair(t.Context(), n1.Config.Home(), operator.RepairChange{RebalancePaused: &paused})
+		change := operator.ChangeRepairInput{RebalancePaused: fmt.Sprint(paused)}
+		_, err := n1.Call(t.Context(), operator.ChangeRepairOp, change)
 		c.must(err)
 	}
 	pause(true)
@@ -189,7 +191,7 @@ func testMaintenance(t *testing.T) {
 		return nil
 	})
 	asked.awaitStatus("health ok", planned.Config.Name+" is in maintenance until")
-	if repair, err := operator.FetchRepair(t.Context(), asked.Config.Home()); err != nil || repair.Done+repair.DownShards > 0 {
+	if repair, err := asked.Call(t.Context(), operator.GetRepairOp, api.None{}); err != nil || repair.Done+repair.DownShards > 0 {
 		t.Errorf("repair has begun: %+v, %v", repair, err)
 	}
 

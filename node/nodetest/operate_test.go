@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -14,8 +15,10 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -54,32 +57,32 @@ func testDrainAndRemoveTheLeader(t *testing.T) {
 	if victim == c.Members[0] {
 		data = c.Members[1].Config.Home()
 	}
-	_, err := operator.StartDrain(t.Context(), data, "n9")
+	_, err := remote.Call(t.Context(), data, operator.DrainOp, operator.DrainInput{Node: "n9"})
 	wantError(t, err, `no node "n9": its nodes are`)
-	removal, err := operator.Remove(t.Context(), data, name, false)
+	removal, err := removeNode(t.Context(), data, name, false)
 	if err != nil || removal.Removed || !strings.Contains(removal.Refusal, "drain") {
 		t.Fatalf("removal of a node that holds shards: %+v, %v", removal, err)
 	}
-	if drain, err := operator.StartDrain(t.Context(), victimData, name); err != nil || !drain.Draining || drain.Shards == 0 {
+	if drain, err := remote.Call(t.Context(), victimData, operator.DrainOp, operator.DrainInput{Node: name}); err != nil || !drain.Draining || drain.Shards == 0 {
 		t.Fatalf("drain is %+v, %v", drain, err)
 	}
-	if drain, err := operator.CancelDrain(t.Context(), data, name); err != nil || drain.Draining {
+	if drain, err := remote.Call(t.Context(), data, operator.DrainOp, operator.DrainInput{Node: name, Cancel: true}); err != nil || drain.Draining {
 		t.Fatalf("cancelled drain is %+v, %v", drain, err)
 	}
 
 	l := c.startLoad()
-	if _, err := operator.StartDrain(t.Context(), data, name); err != nil {
+	if _, err := remote.Call(t.Context(), data, operator.DrainOp, operator.DrainInput{Node: name}); err != nil {
 		t.Fatal(err)
 	}
 	c.Eventually(settleTimeout, "the node is empty", func() error {
-		drain, err := operator.FetchDrain(t.Context(), data, name)
+		drain, err := remote.Call(t.Context(), data, operator.GetDrainOp, operator.AboutNode{Node: name})
 		if err == nil && (!drain.Draining || drain.Shards > 0) {
 			err = fmt.Errorf("drain is %+v", drain)
 		}
 		return err
 	})
 	l.without(victim)
-	removal, err = operator.Remove(t.Context(), data, name, false)
+	removal, err = removeNode(t.Context(), data, name, false)
 	if err != nil || !removal.Removed {
 		t.Fatalf("removal of an empty node: %+v, %v", removal, err)
 	}
@@ -91,7 +94,7 @@ func testDrainAndRemoveTheLeader(t *testing.T) {
 	victim.wantRemovedEnd()
 	c.drop(victim)
 	left := c.Leader()
-	_, err = operator.StartDrain(t.Context(), left.Config.Home(), left.Config.Name)
+	_, err = left.Call(t.Context(), operator.DrainOp, operator.DrainInput{Node: left.Config.Name})
 	wantError(t, err, "can't hold its shards")
 	c.Check()
 }
@@ -107,7 +110,7 @@ func testTwoDrainsAtOnce(t *testing.T) {
 		var both sync.WaitGroup
 		for i := range errs {
 			both.Go(func() {
-				_, errs[i] = operator.StartDrain(t.Context(), c.Members[i].Config.Home(), c.Members[i].Config.Name)
+				_, errs[i] = c.Members[i].Call(t.Context(), operator.DrainOp, operator.DrainInput{Node: c.Members[i].Config.Name})
 			})
 		}
 		both.Wait()
@@ -120,7 +123,7 @@ func testTwoDrainsAtOnce(t *testing.T) {
 			t.Errorf("round %d: neither is drained: %v", round, errs)
 		}
 		for _, m := range c.Members[:2] {
-			if _, err := operator.CancelDrain(t.Context(), c.Members[2].Config.Home(), m.Config.Name); err != nil {
+			if _, err := c.Members[2].Call(t.Context(), operator.DrainOp, operator.DrainInput{Node: m.Config.Name, Cancel: true}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -137,7 +140,7 @@ func testRemoveDeadNode(t *testing.T) {
 	dead, other := c.Members[2], c.Members[1]
 	data, name := c.Members[0].Config.Home(), dead.Config.Name
 	remove := func(name string, force bool) (*operator.Removal, error) {
-		return operator.Remove(t.Context(), data, name, force)
+		return removeNode(t.Context(), data, name, force)
 	}
 	dead.Crash()
 	c.Eventually(FormTimeout, "the removal is refused for what would be lost", func() error {
@@ -211,16 +214,16 @@ func TestRepairRateIsSetOrAuto(t *testing.T) {
 		home := Start(t, 1).Members[0].Config.Home()
 		auto := operator.RepairSettings{BytesPerSecond: 64 << 20, AutoRate: true, Concurrency: 4}
 		for _, step := range []struct {
-			change operator.RepairChange
+			change operator.ChangeRepairInput
 			want   operator.RepairSettings
 		}{
-			{operator.RepairChange{Concurrency: new(uint32(4))}, auto}, // This stores the default, as earlier releases did.
-			{operator.RepairChange{BytesPerSecond: new(uint64(64 << 20))}, operator.RepairSettings{BytesPerSecond: 64 << 20, Concurrency: 4}},
-			{operator.RepairChange{Concurrency: new(uint32(4))}, operator.RepairSettings{BytesPerSecond: 64 << 20, Concurrency: 4}},
-			{operator.RepairChange{BytesPerSecond: new(uint64(0))}, operator.RepairSettings{Concurrency: 4}},
-			{operator.RepairChange{AutoRate: true}, auto},
+			{operator.ChangeRepairInput{Concurrency: "4"}, auto}, // This stores the default, as earlier releases did.
+			{operator.ChangeRepairInput{BytesPerSecond: "67108864"}, operator.RepairSettings{BytesPerSecond: 64 << 20, Concurrency: 4}},
+			{operator.ChangeRepairInput{Concurrency: "4"}, operator.RepairSettings{BytesPerSecond: 64 << 20, Concurrency: 4}},
+			{operator.ChangeRepairInput{BytesPerSecond: "0"}, operator.RepairSettings{Concurrency: 4}},
+			{operator.ChangeRepairInput{BytesPerSecond: "auto"}, auto},
 		} {
-			got, err := operator.ChangeRepair(t.Context(), home, step.change)
+			got, err := remote.Call(t.Context(), home, operator.ChangeRepairOp, step.change)
 			if err != nil || got.Settings != step.want {
 				t.Fatalf("repair is %+v, want the settings %+v (%v)", got, step.want, err)
 			}
@@ -239,16 +242,17 @@ func testRepairIsShownAndChangedAnywhere(t *testing.T) {
 	for i, m := range c.Members {
 		rate, concurrency, paused := uint64(i+1)<<20, uint32(i+1), i%2 == 0
 		want := operator.RepairSettings{BytesPerSecond: rate, Concurrency: concurrency, RebalancePaused: paused}
-		got, err := operator.ChangeRepair(t.Context(), m.Config.Home(), operator.RepairChange{BytesPerSecond: &rate, Concurrency: &concurrency, RebalancePaused: &paused})
+		got, err := m.Call(t.Context(), operator.ChangeRepairOp, operator.ChangeRepairInput{
+			BytesPerSecond: fmt.Sprint(rate), Concurrency: fmt.Sprint(concurrency), RebalancePaused: fmt.Sprint(paused),
+		})
 		if err != nil || got.Settings != want {
 			t.Fatalf("settings changed through %s are %+v, want %+v (%v)", m.Config.Name, got.Settings, want, err)
 		}
-		zero := uint32(0)
-		_, err = operator.ChangeRepair(t.Context(), m.Config.Home(), operator.RepairChange{Concurrency: &zero})
+		_, err = m.Call(t.Context(), operator.ChangeRepairOp, operator.ChangeRepairInput{Concurrency: "0"})
 		wantError(t, err, "concurrency is 0")
 		for _, other := range c.Members {
 			c.Eventually(FormTimeout, other.Config.Name+" knows it", func() error {
-				repair, err := operator.FetchRepair(t.Context(), other.Config.Home())
+				repair, err := other.Call(t.Context(), operator.GetRepairOp, api.None{})
 				if err == nil && (repair.Settings != want || repair.Leader != c.Leader().Config.Name) {
 					err = fmt.Errorf("repair is %+v", repair)
 				}
@@ -324,4 +328,14 @@ func (l *logBook) has(words string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return strings.Contains(l.all.String(), words)
+}
+
+// removeNode asks until the removal no longer waits for a repair, as 'atoll node remove' does.
+func removeNode(ctx context.Context, home, name string, force bool) (*operator.Removal, error) {
+	for {
+		removal, err := remote.Call(ctx, home, operator.RemoveNodeOp, operator.RemoveNodeInput{Node: name, Force: force})
+		if err != nil || removal.Waits == nil {
+			return removal, err
+		}
+	}
 }

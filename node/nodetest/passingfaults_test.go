@@ -19,6 +19,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
@@ -132,7 +133,7 @@ func testStallOfAllNodesStartsNoRepair(t *testing.T) {
 	n1.awaitStatus("of node n1 is out of service", "of node n3 is out of service")
 	end()
 	n1.awaitStatus("health ok")
-	repair, err := operator.FetchRepair(t.Context(), n1.Config.Home())
+	repair, err := n1.Call(t.Context(), operator.GetRepairOp, api.None{})
 	c.must(err)
 	if now := n1.shardsOnDisk(0); now != before || repair.DegradedExtents > 0 {
 		t.Errorf("the disk with the metadata had %d shards and has %d; %d extents are degraded", before, now, repair.DegradedExtents)

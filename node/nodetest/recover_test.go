@@ -232,7 +232,7 @@ func testRecoverTwoOfFive(t *testing.T) {
 		}
 	}
 	for _, m := range c.Members[2:] { // one after the other: none waits for the voters that are lost
-		removal, err := operator.Remove(t.Context(), chosen.Config.Home(), m.Config.Name, true)
+		removal, err := removeNode(t.Context(), chosen.Config.Home(), m.Config.Name, true)
 		if err != nil || !removal.Removed {
 			t.Errorf("removal of a lost node is %+v, %v", removal, err)
 		}

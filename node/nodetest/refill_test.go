@@ -198,7 +198,7 @@ func testRemovalWaitsForTheRepair(t *testing.T) {
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	removal, err := operator.Remove(ctx, n1.Config.Home(), "n3", false)
+	removal, err := removeNode(ctx, n1.Config.Home(), "n3", false)
 	if err != nil || removal.Removed || len(removal.Lost) != 1 || !slices.Equal(removal.Lost[0].Images, []string{"app:v1"}) {
 		t.Fatalf("the removal is %+v (%v)", removal, err)
 	}
@@ -207,7 +207,7 @@ func testRemovalWaitsForTheRepair(t *testing.T) {
 		t.Errorf("while n3 is not down yet, the refill is %+v, with %s", task, faults)
 	}
 
-	removal, err = operator.Remove(ctx, n1.Config.Home(), "n3", true)
+	removal, err = removeNode(ctx, n1.Config.Home(), "n3", true)
 	if err != nil || !removal.Removed {
 		t.Fatalf("the removal by force is %+v (%v)", removal, err)
 	}
@@ -265,7 +265,7 @@ func testRemovedNodeReturnsWithItsShards(t *testing.T) {
 	former := n3.running().ID()
 	loseShards(t, n1.extentsOf(t, Digest(layer)), n1)
 	n3.Stop()
-	_, err := operator.Remove(t.Context(), n1.Config.Home(), "n3", true)
+	_, err := removeNode(t.Context(), n1.Config.Home(), "n3", true)
 	c.must(err)
 	n1.awaitStatus("lack a layer: app:v1")
 	n3.Start()

@@ -16,6 +16,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/datafolder"
@@ -257,7 +258,7 @@ func testRescueAfterALostRotation(t *testing.T) {
 	n1, n2 := c.Members[0], c.Members[1]
 	var fresh string
 	c.rollBack(n1, []*Member{n2}, func() {
-		_, err := operator.RotateAuthority(t.Context(), n1.Config.Home())
+		_, err := n1.Call(t.Context(), operator.RotateAuthorityOp, api.None{})
 		c.must(err)
 		n1.rotated("settled")
 		fresh = n1.pushSeeded("app", "fresh", 1, 100)
@@ -273,7 +274,7 @@ func testRescueAfterALostRotation(t *testing.T) {
 	n1.Start()
 	n1.WaitReady()
 	c.WaitWhole()
-	_, err = operator.RotateAuthority(t.Context(), n2.Config.Home())
+	_, err = n2.Call(t.Context(), operator.RotateAuthorityOp, api.None{})
 	c.must(err)
 	n1.rotated("settled")
 	c.Check()

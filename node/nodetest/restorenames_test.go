@@ -13,10 +13,10 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/backup"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -53,9 +53,9 @@ func testRestoreGivesNothingAway(t *testing.T) {
 	from.pushSeeded("former", "v2", 7, size)
 	leak := from.pushSeeded("leak", "v1", 1, size)
 	old := from.running().Metadata()
-	_, err = operator.CreateAccount(ctx, from.Config.Home(), access.NewAccount{Name: "leaked", Kind: access.KindRobot})
+	_, err = from.Call(ctx, access.CreateAccount, api.WithBody(access.NewAccount{Name: "leaked", Kind: access.KindRobot}))
 	from.cluster.must(err)
-	_, err = operator.CreateAccount(ctx, from.Config.Home(), access.NewAccount{Name: "ci", Kind: access.KindRobot})
+	_, err = from.Call(ctx, access.CreateAccount, api.WithBody(access.NewAccount{Name: "ci", Kind: access.KindRobot}))
 	past := from.pushSeeded("app", "past", 5, size)
 	from.cluster.must(err, old.DeleteManifest(ctx, "app", past, nil), old.PutRuling(ctx, &proto.Ruling{Id: "lifted", Repositories: "**", Digest: Digest(nil), Ban: true, Reason: "a mistake"}))
 	from.cluster.must(old.DeleteManifest(ctx, "leak", leak, nil), old.DeleteRepository(ctx, "former"),

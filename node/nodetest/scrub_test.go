@@ -8,7 +8,9 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
 // scrubAll has all members read all their shards, and returns how many they found
@@ -16,16 +18,16 @@ import (
 func (c *Cluster) scrubAll() (found uint64) {
 	c.t.Helper()
 	via := c.Members[0].Config.Home()
-	if _, err := operator.StartScrub(context.Background(), via); err != nil {
+	if _, err := remote.Call(context.Background(), via, operator.ScrubOp, api.None{}); err != nil {
 		c.t.Fatal(err)
 	}
 	c.Eventually(settleTimeout, "all nodes have scrubbed", func() error {
-		scrubs, err := operator.FetchScrub(context.Background(), via)
+		scrubs, err := remote.Call(context.Background(), via, operator.GetScrubOp, api.None{})
 		if err != nil {
 			return err
 		}
 		found = 0
-		for _, s := range scrubs {
+		for _, s := range *scrubs {
 			if s.Error != "" || s.Running {
 				return fmt.Errorf("%+v", s)
 			}

@@ -203,7 +203,7 @@ func crashAtEachStep(t *testing.T, after bool) {
 	if len(first.inTheClear(t, first.Config.Home())) == 0 {
 		t.Error("the search finds none of the old copies")
 	}
-	_, err = operator.RotateKeys(t.Context(), first.Config.Home())
+	_, err = first.Call(t.Context(), operator.RotateKeysOp, api.None{})
 	mustSucceed(t, err)
 
 	newID, newKey := seal.NewKeyLine()

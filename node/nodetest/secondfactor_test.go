@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/issuertest"
 	"github.com/atollregistry/atoll/gateway/slapdtest"
 	"github.com/atollregistry/atoll/metadata"
@@ -100,6 +101,6 @@ func TestPasswordsDoNotOperate(t *testing.T) {
 	for _, login := range []string{sso, m.session(sso), ops} {
 		want(http.StatusOK, "", login, "GET /api/v1/keys", "")
 	}
-	_, err = operator.RotateKeys(t.Context(), m.Config.Home())
+	_, err = m.Call(t.Context(), operator.RotateKeysOp, api.None{})
 	must(err)
 }

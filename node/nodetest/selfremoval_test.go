@@ -28,7 +28,7 @@ func TestMachineThatRemovedItselfMayBeSwitchedOff(t *testing.T) {
 				removed = leader
 			}
 			others[1].Crash()
-			removal, err := operator.Remove(t.Context(), removed.Config.Home(), removed.Config.Name, false)
+			removal, err := removeNode(t.Context(), removed.Config.Home(), removed.Config.Name, false)
 			if err != nil || !removal.Removed {
 				t.Fatalf("the removal is %+v: %v", removal, err)
 			}

@@ -14,7 +14,6 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/standbys"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/settings"
@@ -35,7 +34,7 @@ func requireLogins(c *Cluster) {
 func addRestrictedImages(t *testing.T, c *Cluster) (logins []*url.Userinfo) {
 	m, store, ctx := c.Members[0], c.Members[0].running().Metadata(), t.Context()
 	for _, name := range []string{"member", "outsider", "removed"} {
-		created, err := operator.CreateAccount(ctx, m.Config.Home(), access.NewAccount{Name: name, Kind: access.KindRobot})
+		created, err := m.Call(ctx, access.CreateAccount, api.WithBody(access.NewAccount{Name: name, Kind: access.KindRobot}))
 		mustSucceed(t, err)
 		logins = append(logins, url.UserPassword(name, string(created.Secret)))
 	}

@@ -9,7 +9,9 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
 // waitStatus returns the member's first status that is as wanted.
@@ -76,7 +78,7 @@ func testStatusOfAnOutage(t *testing.T) {
 	if response, _, err := n1.Do("GET", "/v2/app/manifests/v1", nil, nil); err != nil || response.StatusCode != http.StatusServiceUnavailable {
 		t.Errorf("a tag during the outage: %v, %v", response, err)
 	}
-	if repair, err := operator.FetchRepair(t.Context(), n1.Config.Home()); err != nil || !strings.Contains(repair.Blocked, "without a quorum") {
+	if repair, err := n1.Call(t.Context(), operator.GetRepairOp, api.None{}); err != nil || !strings.Contains(repair.Blocked, "without a quorum") {
 		t.Errorf("repair during the outage: %+v, %v", repair, err)
 	}
 
@@ -102,23 +104,23 @@ func testStatusAndCommandsKnowZones(t *testing.T) {
 		t.Errorf("with redundancy auto: %+v", s)
 	}
 	n3.wantSamples("atoll_survives_zone 0", "atoll_survives_zone_expected 1", `atoll_node_info{name="n5",role="witness",zone=""} 1`)
-	_, err := operator.Collect(ctx, witness.Config.Home(), false)
+	_, err := witness.Call(ctx, operator.CollectOp, operator.CollectInput{})
 	wantError(t, err, "a witness collects no garbage")
 
 	n3.protectZones()
 	n3.waitSurvives("any one zone")
-	_, err = operator.StartDrain(ctx, home, "n9")
+	_, err = remote.Call(ctx, home, operator.DrainOp, operator.DrainInput{Node: "n9"})
 	wantError(t, err, "its nodes are n1, n2, n3, n4, n5")
-	if drain, err := operator.CancelDrain(ctx, home, "n1"); err != nil || !strings.Contains(drain.Warning, "is not draining") {
+	if drain, err := remote.Call(ctx, home, operator.DrainOp, operator.DrainInput{Node: "n1", Cancel: true}); err != nil || !strings.Contains(drain.Warning, "is not draining") {
 		t.Errorf("without a drain to cancel: %+v, %v", drain, err)
 	}
-	drain, err := operator.StartDrain(ctx, home, "n1")
+	drain, err := remote.Call(ctx, home, operator.DrainOp, operator.DrainInput{Node: "n1"})
 	if err != nil || !strings.Contains(drain.Warning, "the loss of zone b would stop pushes") {
 		t.Errorf("the drain of one node of a room: %+v, %v", drain, err)
 	}
-	_, err = operator.StartDrain(ctx, home, "n2")
+	_, err = remote.Call(ctx, home, operator.DrainOp, operator.DrainInput{Node: "n2"})
 	wantError(t, err, "the setting redundancy is zone")
-	if drain, err := operator.CancelDrain(ctx, home, "n1"); err != nil || drain.Warning != "" {
+	if drain, err := remote.Call(ctx, home, operator.DrainOp, operator.DrainInput{Node: "n1", Cancel: true}); err != nil || drain.Warning != "" {
 		t.Fatalf("the cancelled drain: %+v, %v", drain, err)
 	}
 
@@ -126,26 +128,26 @@ func testStatusAndCommandsKnowZones(t *testing.T) {
 	n3.waitSurvives("any one zone")
 	n1.Stop()
 	c.Eventually(FormTimeout, "the rest of the room may stop", func() error {
-		check, err := operator.CheckStop(ctx, n2.Config.Home())
+		check, err := n2.Call(ctx, operator.CheckStopOp, operator.CheckStopInput{})
 		if err == nil && !check.Ready {
 			err = fmt.Errorf("%q", check.Reasons)
 		}
 		return err
 	})
-	if check, err := operator.CheckStop(ctx, home); err != nil || !slices.Contains(check.Reasons, "node n1 does not answer") {
+	if check, err := remote.Call(ctx, home, operator.CheckStopOp, operator.CheckStopInput{}); err != nil || !slices.Contains(check.Reasons, "node n1 does not answer") {
 		t.Errorf("may a node of the other room stop? %+v, %v", check, err)
 	}
 
 	n2.Crash()
 	c.Eventually(settleTimeout, "a drain warns that a zone is away", func() error {
-		_, cancelErr := operator.CancelDrain(ctx, home, witness.Config.Name)
-		drain, err := operator.StartDrain(ctx, home, witness.Config.Name)
+		_, cancelErr := remote.Call(ctx, home, operator.DrainOp, operator.DrainInput{Node: witness.Config.Name, Cancel: true})
+		drain, err := remote.Call(ctx, home, operator.DrainOp, operator.DrainInput{Node: witness.Config.Name})
 		if cancelErr != nil || err != nil || !strings.Contains(drain.Warning, "no node answers in zone a") {
 			return fmt.Errorf("drain is %+v, %v, %v", drain, cancelErr, err)
 		}
 		return nil
 	})
-	_, err = operator.StartDrain(ctx, home, "n4")
+	_, err = remote.Call(ctx, home, operator.DrainOp, operator.DrainInput{Node: "n4"})
 	wantError(t, err, "first bring back what does not answer: n1 and n2")
 }
 

@@ -8,9 +8,10 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/backup"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
 // A restored cluster gets the old administrator at once, and the old backups' folder when it is told to.
@@ -22,11 +23,11 @@ func TestSuccessor(t *testing.T) {
 	home := successor.c.Members[0].Config.Home()
 	for _, n := range []*nights{old, successor} {
 		for name, description := range map[string]string{"admin": access.MadeByInit, "changed": access.MadeByInit, "alice": ""} {
-			_, err := operator.CreateAccount(t.Context(), n.c.Members[0].Config.Home(), access.NewAccount{Name: name, Kind: access.KindUser, Description: description})
+			_, err := n.c.Members[0].Call(t.Context(), access.CreateAccount, api.WithBody(access.NewAccount{Name: name, Kind: access.KindUser, Description: description}))
 			n.must(err)
 		}
 	}
-	_, err := operator.ChangeAccount(t.Context(), home, "changed", access.AccountChange{Kind: access.KindUser, Password: new(access.Secret)})
+	_, err := remote.Call(t.Context(), home, access.ChangeAccount, access.ChangeAccountInput{Name: "changed", Body: access.AccountChange{Kind: access.KindUser, Password: new(access.Secret)}})
 	old.must(err)
 	blob, _ := old.blob(1000)
 	old.pass("", "good")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/settings"
 	"github.com/atollregistry/atoll/node/verify"
 )
@@ -115,7 +116,7 @@ func testStopCheckOfAnotherNode(t *testing.T) {
 	}
 	data, name := others[0].Config.Home(), leader.Config.Name
 	c.Eventually(FormTimeout, "the leader can be stopped", func() error {
-		check, err := operator.CheckStopOf(t.Context(), data, name)
+		check, err := remote.Call(t.Context(), data, operator.CheckStopOp, operator.CheckStopInput{Node: name})
 		if err == nil && (!check.Ready || check.Node != name) {
 			err = fmt.Errorf("%+v", check)
 		}
@@ -125,12 +126,12 @@ func testStopCheckOfAnotherNode(t *testing.T) {
 		t.Errorf("%s still leads", name)
 	}
 	others[1].Crash()
-	if check, err := operator.CheckStopOf(t.Context(), data, name); err != nil || check.Ready {
+	if check, err := remote.Call(t.Context(), data, operator.CheckStopOp, operator.CheckStopInput{Node: name}); err != nil || check.Ready {
 		t.Errorf("while another is down: %+v, %v", check, err)
 	}
-	_, err := operator.CheckStopOf(t.Context(), data, others[1].Config.Name)
+	_, err := remote.Call(t.Context(), data, operator.CheckStopOp, operator.CheckStopInput{Node: others[1].Config.Name})
 	wantError(t, err, "does not answer")
-	_, err = operator.CheckStopOf(t.Context(), data, "n9")
+	_, err = remote.Call(t.Context(), data, operator.CheckStopOp, operator.CheckStopInput{Node: "n9"})
 	wantError(t, err, `no node "n9"`)
 	others[1].Start()
 	others[1].WaitReady()

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
@@ -18,7 +19,7 @@ func testStopCheck(t *testing.T) {
 	c := Start(t, 3)
 	leader := c.Leader()
 	check := func(m *Member, want bool) error {
-		answer, err := operator.CheckStop(t.Context(), m.Config.Home())
+		answer, err := m.Call(t.Context(), operator.CheckStopOp, operator.CheckStopInput{})
 		if err == nil && (answer.Ready != want || want != (len(answer.Reasons) == 0)) {
 			err = fmt.Errorf("check of node %s is %+v", m.Config.Name, answer)
 		}
@@ -46,21 +47,21 @@ func TestUpgradeIsHeld(t *testing.T) { nettest.Run(t, testUpgradeIsHeld) }
 func testUpgradeIsHeld(t *testing.T) {
 	c := Start(t, 3)
 	for i, held := range []bool{true, false} {
-		say := operator.HoldUpgrade
+		say := operator.HoldUpgradeOp
 		if !held {
-			say = operator.ResumeUpgrade
+			say = operator.ResumeUpgradeOp
 		}
-		if answer, err := say(t.Context(), c.Members[i].Config.Home()); err != nil || answer.Held != held {
+		if answer, err := c.Members[i].Call(t.Context(), say, api.None{}); err != nil || answer.Held != held {
 			t.Errorf("node %d was told, and answers %+v, %v", i+1, answer, err)
 		}
 		for _, m := range c.Members {
-			answer, err := operator.FetchUpgrade(t.Context(), m.Config.Home())
+			answer, err := m.Call(t.Context(), operator.GetUpgradeOp, api.None{})
 			if err != nil || answer.Held != held || answer.Next != 0 || len(answer.Nodes) != 3 {
 				t.Errorf("node %s says %+v, %v; want held %v", m.Config.Name, answer, err, held)
 			}
 		}
 	}
-	if _, err := operator.FinishUpgrade(t.Context(), c.Members[2].Config.Home()); err != nil {
+	if _, err := c.Members[2].Call(t.Context(), operator.FinishUpgradeOp, api.None{}); err != nil {
 		t.Errorf("to finish what is finished: %v", err)
 	}
 	c.Check()
@@ -78,7 +79,7 @@ func testStopCheckWaitsForLinksOfOthers(t *testing.T) {
 	others := slices.DeleteFunc(slices.Clone(c.Members), func(m *Member) bool { return m == leader })
 	await := func(what string, done func(*operator.StopCheck) bool) {
 		c.Eventually(FormTimeout, what, func() error {
-			answer, err := operator.CheckStop(t.Context(), leader.Config.Home())
+			answer, err := leader.Call(t.Context(), operator.CheckStopOp, operator.CheckStopInput{})
 			if err == nil && !done(answer) {
 				err = fmt.Errorf("%+v", answer)
 			}

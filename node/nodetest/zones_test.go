@@ -114,7 +114,7 @@ func testThreeZones(t *testing.T) {
 
 	drained := c.inZones("a")[0]
 	c.Eventually(settleTimeout, "a node is drained", func() error {
-		drain, err := operator.StartDrain(t.Context(), via.Config.Home(), drained.Config.Name)
+		drain, err := via.Call(t.Context(), operator.DrainOp, operator.DrainInput{Node: drained.Config.Name})
 		if err == nil && drain.Shards > 0 {
 			err = fmt.Errorf("drain is %+v", drain)
 		}

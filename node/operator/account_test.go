@@ -14,10 +14,13 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/membertest"
 	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	"github.com/atollregistry/atoll/node/operator/trail"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -47,11 +50,8 @@ func openOfficeWith(t *testing.T, others access.ExternalIdentities) *office {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := &Operations{
-		Log: zerolog.New(zerolog.SyncWriter(o.written)), Store: o.store, External: others,
-		Registry: http.NotFoundHandler(),
-	}
-	server := &http.Server{Handler: a.Handler(), ConnContext: socket.WithCaller, ReadHeaderTimeout: time.Minute}
+	a := &Operations{Log: zerolog.New(zerolog.SyncWriter(o.written)), Store: o.store, External: others}
+	server := &http.Server{Handler: socketOf(a), ConnContext: socket.WithCaller, ReadHeaderTimeout: time.Minute}
 	done := make(chan error, 1)
 	go func() { done <- server.Serve(listener) }()
 	t.Cleanup(func() {
@@ -65,9 +65,24 @@ func openOfficeWith(t *testing.T, others access.ExternalIdentities) *office {
 	return o
 }
 
+// socketOf returns the handler of a socket, with the API in the place of a node's whole gateway.
+func socketOf(o *Operations) http.Handler {
+	routes := api.New(api.Config{})
+	o.Register(routes)
+	o.Registry = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx := api.WithCaller(r.Context(), login.Identity{Method: login.MethodOperator}, api.Client{})
+		routes.ServeHTTP(w, r.WithContext(ctx))
+	})
+	return o.Handler()
+}
+
+func (o *office) call[In, Out any](t *testing.T, op api.Op[In, Out], in In) (*Out, error) {
+	return remote.Call(t.Context(), o.dir, op, in)
+}
+
 func (o *office) create(t *testing.T, made access.NewAccount) *access.AccountAnswer {
 	t.Helper()
-	answer, err := CreateAccount(t.Context(), o.dir, made)
+	answer, err := o.call(t, access.CreateAccount, api.WithBody(made))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +91,7 @@ func (o *office) create(t *testing.T, made access.NewAccount) *access.AccountAns
 
 func (o *office) change(t *testing.T, name string, change access.AccountChange) *access.AccountAnswer {
 	t.Helper()
-	answer, err := ChangeAccount(t.Context(), o.dir, name, change)
+	answer, err := o.call(t, access.ChangeAccount, access.ChangeAccountInput{Name: name, Body: change})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -122,7 +137,7 @@ func TestUserFromFirstToLast(t *testing.T) {
 		t.Error("the password was not changed, or what was logged in goes on")
 	}
 	o.change(t, "alice", access.AccountChange{Kind: access.KindUser, AddGroups: []string{"c"}, RemoveGroups: []string{"a"}})
-	account, err := FetchAccount(t.Context(), o.dir, access.KindUser, "alice")
+	account, err := o.call(t, access.GetAccount, access.OfAccount{Kind: access.KindUser, Name: "alice"})
 	if err != nil || !slices.Equal(account.Groups, []string{"b", "c"}) {
 		t.Errorf("groups are %q (%v)", account.Groups, err)
 	}
@@ -134,10 +149,10 @@ func TestUserFromFirstToLast(t *testing.T) {
 	if answer := o.change(t, "alice", access.AccountChange{Kind: access.KindUser, Disabled: &no}); answer.Account.Disabled {
 		t.Error("the user is not enabled")
 	}
-	if _, err := RemoveAccount(t.Context(), o.dir, access.KindUser, "alice"); err != nil {
+	if _, err := o.call(t, access.RemoveAccount, access.OfAccount{Kind: access.KindUser, Name: "alice"}); err != nil {
 		t.Fatal(err)
 	}
-	if accounts, err := FetchAccounts(t.Context(), o.dir, access.KindUser); err != nil || len(accounts) != 0 {
+	if accounts, err := o.call(t, access.ListAccounts, access.OfKind{Kind: access.KindUser}); err != nil || len(*accounts) != 0 {
 		t.Errorf("accounts are %v (%v)", accounts, err)
 	}
 }
@@ -184,7 +199,7 @@ func TestRobotHasOnlySoManySecrets(t *testing.T) {
 	for range metadata.MaxSecrets - 1 {
 		o.change(t, "ci", access.AccountChange{Kind: access.KindRobot, Rotate: &access.Rotation{Keep: time.Hour}})
 	}
-	_, err := ChangeAccount(t.Context(), o.dir, "ci", access.AccountChange{Kind: access.KindRobot, Rotate: &access.Rotation{Keep: time.Hour}})
+	_, err := o.call(t, access.ChangeAccount, access.ChangeAccountInput{Name: "ci", Body: access.AccountChange{Kind: access.KindRobot, Rotate: &access.Rotation{Keep: time.Hour}}})
 	if err == nil || !strings.Contains(err.Error(), "atoll robot revoke ci") {
 		t.Errorf("one secret too many: %v", err)
 	}
@@ -200,13 +215,22 @@ func TestMistakesWithAccounts(t *testing.T) {
 	o := openOffice(t)
 	o.create(t, access.NewAccount{Name: "alice", Kind: access.KindUser})
 	o.create(t, access.NewAccount{Name: "ci", Kind: access.KindRobot})
-	create := func(made access.NewAccount) error { _, err := CreateAccount(t.Context(), o.dir, made); return err }
-	change := func(name string, c access.AccountChange) error {
-		_, err := ChangeAccount(t.Context(), o.dir, name, c)
+	create := func(made access.NewAccount) error {
+		_, err := o.call(t, access.CreateAccount, api.WithBody(made))
 		return err
 	}
-	remove := func(kind, name string) error { _, err := RemoveAccount(t.Context(), o.dir, kind, name); return err }
-	fetch := func(kind, name string) error { _, err := FetchAccount(t.Context(), o.dir, kind, name); return err }
+	change := func(name string, c access.AccountChange) error {
+		_, err := o.call(t, access.ChangeAccount, access.ChangeAccountInput{Name: name, Body: c})
+		return err
+	}
+	remove := func(kind, name string) error {
+		_, err := o.call(t, access.RemoveAccount, access.OfAccount{Kind: kind, Name: name})
+		return err
+	}
+	fetch := func(kind, name string) error {
+		_, err := o.call(t, access.GetAccount, access.OfAccount{Kind: kind, Name: name})
+		return err
+	}
 	short, none := access.Secret("short"), access.Secret("")
 	for _, test := range []struct {
 		err  error
@@ -251,14 +275,14 @@ func TestTypedSecretsAreNotWrittenDown(t *testing.T) {
 	const password = "Hunter22-and-more"
 	var errs []error
 	keep := func(_ any, err error) { errs = append(errs, err) }
-	keep(ChangeAccount(t.Context(), o.dir, "ci", access.AccountChange{Kind: access.KindRobot, Revoke: password}))
-	keep(ChangeAccount(t.Context(), o.dir, password, access.AccountChange{Kind: access.KindUser, Password: new(access.Secret)}))
-	keep(RemoveAccount(t.Context(), o.dir, access.KindUser, password))
-	keep(CreateAccount(t.Context(), o.dir, access.NewAccount{Name: password + "*", Kind: access.KindUser}))
-	keep(CreateAccount(t.Context(), o.dir, access.NewAccount{Name: "bob", Kind: access.KindUser, Groups: []string{password + "*"}}))
-	keep(ChangeAccount(t.Context(), o.dir, "ci", access.AccountChange{Kind: access.KindRobot, RemoveGroups: []string{password}}))
-	keep(ChangeAccount(t.Context(), o.dir, "ci", access.AccountChange{Kind: access.KindRobot, AddGroups: []string{password + "*"}}))
-	keep(nil, RevokeJoinToken(t.Context(), o.dir, password))
+	keep(o.call(t, access.ChangeAccount, access.ChangeAccountInput{Name: "ci", Body: access.AccountChange{Kind: access.KindRobot, Revoke: password}}))
+	keep(o.call(t, access.ChangeAccount, access.ChangeAccountInput{Name: password, Body: access.AccountChange{Kind: access.KindUser, Password: new(access.Secret)}}))
+	keep(o.call(t, access.RemoveAccount, access.OfAccount{Kind: access.KindUser, Name: password}))
+	keep(o.call(t, access.CreateAccount, api.WithBody(access.NewAccount{Name: password + "*", Kind: access.KindUser})))
+	keep(o.call(t, access.CreateAccount, api.WithBody(access.NewAccount{Name: "bob", Kind: access.KindUser, Groups: []string{password + "*"}})))
+	keep(o.call(t, access.ChangeAccount, access.ChangeAccountInput{Name: "ci", Body: access.AccountChange{Kind: access.KindRobot, RemoveGroups: []string{password}}}))
+	keep(o.call(t, access.ChangeAccount, access.ChangeAccountInput{Name: "ci", Body: access.AccountChange{Kind: access.KindRobot, AddGroups: []string{password + "*"}}}))
+	keep(o.call(t, RevokeJoinTokenOp, RevokeJoinTokenInput{ID: password}))
 	for _, err := range errs {
 		if err == nil || !strings.Contains(err.Error(), password) {
 			t.Errorf("whoever typed it is told: %v", err)
@@ -292,15 +316,15 @@ func TestNamesOfPeopleAndMailboxes(t *testing.T) {
 		if got := o.change(t, name, access.AccountChange{Kind: access.KindUser, AddGroups: []string{"Ops"}, RemoveGroups: []string{"TEAM A"}}); !slices.Equal(got.Account.Groups, []string{"ops"}) {
 			t.Errorf("%q is in %q", name, got.Account.Groups)
 		}
-		if got, err := FetchAccount(t.Context(), o.dir, access.KindUser, name); err != nil || got.Name != made.Account.Name {
+		if got, err := o.call(t, access.GetAccount, access.OfAccount{Kind: access.KindUser, Name: name}); err != nil || got.Name != made.Account.Name {
 			t.Errorf("%q: %+v, %v", name, got, err)
 		}
 		o.setPolicy(t, access.NewPolicy{Text: "rules:\n- {repositories: [a], subjects: ['user:" + name + "'], rights: [push]}\n"})
-		if got, err := CheckPolicy(t.Context(), o.dir, "user:"+strings.ToUpper(name), "a", nil); err != nil || got.Rights != "pull, push" || got.Account != "enabled" {
+		if got, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{Subject: "user:" + strings.ToUpper(name), Repository: "a"}); err != nil || got.Rights != "pull, push" || got.Account != "enabled" {
 			t.Errorf("%q: %+v, %v", name, got, err)
 		}
 		o.change(t, name, access.AccountChange{Kind: access.KindUser, Disabled: &yes})
-		if _, err := RemoveAccount(t.Context(), o.dir, access.KindUser, name); err != nil {
+		if _, err := o.call(t, access.RemoveAccount, access.OfAccount{Kind: access.KindUser, Name: name}); err != nil {
 			t.Errorf("%q: %v", name, err)
 		}
 	}
@@ -324,7 +348,7 @@ func TestOperatorIsWarned(t *testing.T) {
 	warned(o.change(t, "chief", access.AccountChange{Kind: access.KindRobot, Disabled: &yes}), "") // there is another one
 	warned(o.change(t, "root", access.AccountChange{Kind: access.KindRobot, RemoveGroups: []string{"admins"}, Force: true}), "no account would be left")
 	warned(o.change(t, "root", access.AccountChange{Kind: access.KindRobot, AddGroups: []string{"admins"}}), "")
-	if _, err := RemoveAccount(t.Context(), o.dir, access.KindRobot, "root"); err == nil || !strings.Contains(err.Error(), "--force") {
+	if _, err := o.call(t, access.RemoveAccount, access.OfAccount{Kind: access.KindRobot, Name: "root"}); err == nil || !strings.Contains(err.Error(), "--force") {
 		t.Errorf("the removal of the last operator: %v", err)
 	}
 }
@@ -339,10 +363,10 @@ func TestChangesAreWrittenDownWithoutSecrets(t *testing.T) {
 	robot := o.create(t, access.NewAccount{Name: "ci", Kind: access.KindRobot})
 	rotated := o.change(t, "ci", access.AccountChange{Kind: access.KindRobot, Rotate: &access.Rotation{}})
 	made := o.change(t, "alice", access.AccountChange{Kind: access.KindUser, Password: new(access.Secret)})
-	if _, err := ChangeAccount(t.Context(), o.dir, "nobody", access.AccountChange{Kind: access.KindUser, Password: &chosen}); err == nil {
+	if _, err := o.call(t, access.ChangeAccount, access.ChangeAccountInput{Name: "nobody", Body: access.AccountChange{Kind: access.KindUser, Password: &chosen}}); err == nil {
 		t.Error("nobody has a password")
 	}
-	if _, err := RemoveAccount(t.Context(), o.dir, access.KindRobot, "ci"); err != nil {
+	if _, err := o.call(t, access.RemoveAccount, access.OfAccount{Kind: access.KindRobot, Name: "ci"}); err != nil {
 		t.Fatal(err)
 	}
 	var actions []string
@@ -376,14 +400,14 @@ func TestAccountsWithoutQuorum(t *testing.T) {
 	o := openOffice(t)
 	o.create(t, access.NewAccount{Name: "ci", Kind: access.KindRobot})
 	o.log.SetDown(true)
-	if _, err := CreateAccount(t.Context(), o.dir, access.NewAccount{Name: "bob", Kind: access.KindRobot}); err == nil {
+	if _, err := o.call(t, access.CreateAccount, api.WithBody(access.NewAccount{Name: "bob", Kind: access.KindRobot})); err == nil {
 		t.Error("an account is made without a quorum")
 	}
-	if _, err := FetchAccounts(t.Context(), o.dir, access.KindUser); err == nil {
+	if _, err := o.call(t, access.ListAccounts, access.OfKind{Kind: access.KindUser}); err == nil {
 		t.Error("accounts are listed without a quorum")
 	}
 	o.log.SetDown(false)
-	if accounts, err := FetchAccounts(t.Context(), o.dir, access.KindRobot); err != nil || len(accounts) != 1 {
+	if accounts, err := o.call(t, access.ListAccounts, access.OfKind{Kind: access.KindRobot}); err != nil || len(*accounts) != 1 {
 		t.Errorf("robots are %v (%v)", accounts, err)
 	}
 }
@@ -399,8 +423,8 @@ func TestVeryManyAccounts(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	accounts, err := FetchAccounts(t.Context(), o.dir, access.KindUser)
-	if err != nil || len(accounts) != many {
-		t.Errorf("%d accounts (%v)", len(accounts), err)
+	accounts, err := o.call(t, access.ListAccounts, access.OfKind{Kind: access.KindUser})
+	if err != nil || len(*accounts) != many {
+		t.Errorf("%d accounts (%v)", len(*accounts), err)
 	}
 }

@@ -10,8 +10,7 @@ import (
 	"github.com/atollregistry/atoll/node/verify"
 )
 
-// Register adds the operations to the JSON API, as routes.go declares them. The socket also serves some of them by
-// their old paths (oldpaths.go), and has a few routes of its own (handler.go).
+// Register adds the operations to the JSON API. The socket also has a few routes of its own (handler.go).
 func (o *Operations) Register(a *api.API) {
 	g := api.Group{API: a, Trail: &o.Trail}
 	GetStatusOp.HandlePointer(g, func(ctx context.Context, in *Quickly) (*Status, error) {
@@ -43,7 +42,7 @@ func (o *Operations) Register(a *api.API) {
 		if err != nil {
 			return nil, err
 		}
-		return o.ChangeRepair(ctx, change)
+		return o.changeRepair(ctx, change)
 	})
 	MeasureLinksOp.Handle(g, func(ctx context.Context, _ *api.None) ([]Link, error) {
 		return o.measureLinks(ctx), nil

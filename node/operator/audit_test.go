@@ -13,6 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/audit"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/identity"
@@ -38,17 +39,18 @@ func TestOperatorIsAudited(t *testing.T) {
 	defer audit.Close()
 	a := &Operations{
 		Audit: audit, Log: zerolog.Nop(), Store: m.Store,
-		Machine: m.Log.Machine, Registry: http.NotFoundHandler(),
-		Peers: peers.New(m.Folder.Identity.ID, nil, m.Store.LocalNodes, zerolog.Nop()),
+		Machine: m.Log.Machine,
+		Peers:   peers.New(m.Folder.Identity.ID, nil, m.Store.LocalNodes, zerolog.Nop()),
 	}
+	handler := socketOf(a)
 	ask := func(method, path string) int {
 		answer := httptest.NewRecorder()
-		a.Handler().ServeHTTP(answer, httptest.NewRequest(method, path, nil))
+		handler.ServeHTTP(answer, httptest.NewRequest(method, path, nil))
 		return answer.Code
 	}
-	ask(http.MethodPost, "/keys/rotate")
+	ask(http.MethodPost, api.Prefix+"/keys/rotate")
 	ask(http.MethodGet, "/backup")
-	ask(http.MethodPost, "/remove?node=n7&force=true")
+	ask(http.MethodPost, api.Prefix+"/remove?node=n7&force=true")
 	written, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -65,7 +67,7 @@ func TestOperatorIsAudited(t *testing.T) {
 	ask(http.MethodGet, "/backup") // finds out that it can't be written down
 	for _, path := range []string{"/keys/rotate", "/ca/rotate", "/tokens?ttl=1h&uses=1"} {
 		before := m.Log.Count()
-		if got := ask(http.MethodPost, path); got != http.StatusConflict || m.Log.Count() != before {
+		if got := ask(http.MethodPost, api.Prefix+path); got != http.StatusConflict || m.Log.Count() != before {
 			t.Errorf("%s while nothing can be written down: status %d, %d proposals", path, got, m.Log.Count()-before)
 		}
 	}

@@ -10,10 +10,6 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// collectTimeout bounds one collection on request. The leader's own rounds collect the
-// rest.
-const collectTimeout = 10 * time.Minute
-
 // Collection is the result of a garbage collection on request.
 type Collection struct {
 	// DryRun says that nothing was removed.

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -14,8 +15,9 @@ import (
 func TestCollectRefusesWhatItDoesNotUnderstand(t *testing.T) {
 	for _, query := range []string{"?dry-run=yes", "?dry-run=2", "?dry-run=tru"} {
 		answer := httptest.NewRecorder()
-		(&Operations{Registry: http.NotFoundHandler()}).Handler().ServeHTTP(answer, httptest.NewRequest(http.MethodPost, "/collect"+query, nil))
-		if answer.Code != http.StatusBadRequest {
+		request := httptest.NewRequest(http.MethodPost, api.Prefix+"/collect"+query, nil)
+		socketOf(&Operations{}).ServeHTTP(answer, request)
+		if answer.Code != http.StatusUnprocessableEntity {
 			t.Errorf("%s was answered %d", query, answer.Code)
 		}
 	}

@@ -100,8 +100,3 @@ func (o *Operations) continueWithout(ctx context.Context, without []string) (*Co
 	}
 	return &Continuation{Without: silent, RolledBack: rolledBack}, nil
 }
-
-// Continue lets the nodes that were rolled back elect a leader without the named voters.
-func Continue(ctx context.Context, where string, without []string) (*Continuation, error) {
-	return ask(ctx, where, socket.WorkTimeout, ContinueOp, ContinueInput{Without: without})
-}

@@ -9,13 +9,12 @@ import (
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
 
-// Handler serves the operator's socket: the registry with its API, the old paths of the API's operations, and the routes that only
-// the socket has. Those bypass all permissions or expose memory, so they require access to the data folder.
+// Handler serves the operator's socket: the registry with its API, and the routes that only the socket has. Those
+// bypass all permissions or expose memory, so they require access to the data folder.
 func (o *Operations) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/v2/", access.MarkRestores(o.Registry))
 	mux.Handle("/api/", o.Registry)
-	o.handleOldPaths(mux)
 
 	mux.HandleFunc("POST /verify", o.serveVerify)
 	mux.HandleFunc("GET /backup", o.serveBackup)

@@ -53,7 +53,7 @@ type JoinTokenRequest struct {
 	Description string
 }
 
-// decodeJoinTokenRequest is the reverse of encode. Error: socket.Malformed.
+// decodeJoinTokenRequest reads the parameters of a request. Error: socket.Malformed.
 func decodeJoinTokenRequest(in *CreateJoinTokenInput) (JoinTokenRequest, error) {
 	request := JoinTokenRequest{Member: in.Member, Description: in.Description}
 	var err error

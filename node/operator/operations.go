@@ -32,9 +32,6 @@ import (
 // Operations are what an operator can do through one node. Those that change access or membership are logged with who asked
 // (socket.Caller) and how they ended.
 type Operations struct {
-	// API is what the routes of the first release know of the registry's names. It may be nil.
-	API *api.Config
-
 	access.Access
 	Self    *atoll.Node
 	Machine *metadata.Machine

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/settings"
@@ -22,7 +23,7 @@ rules:
 
 func (o *office) setPolicy(t *testing.T, next access.NewPolicy) *access.PolicyChange {
 	t.Helper()
-	change, err := SetPolicy(t.Context(), o.dir, next)
+	change, err := o.call(t, access.SetPolicy, api.WithBody(next))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +38,7 @@ func withIssuer() access.ExternalIdentities {
 func TestPolicyIsShownAndSet(t *testing.T) {
 	t.Parallel()
 	o := openOffice(t)
-	current, err := FetchPolicy(t.Context(), o.dir)
+	current, err := o.call(t, access.GetPolicy, api.None{})
 	if err != nil || current.Revision != 0 || current.Updated != nil || current.Text != string(policy.Default().GetText()) {
 		t.Fatalf("policy of a new cluster is %+v (%v)", current, err)
 	}
@@ -52,7 +53,7 @@ func TestPolicyIsShownAndSet(t *testing.T) {
 	if !change.Changed || change.Revision != 1 || change.Diff != dry.Diff || o.store.LocalPolicy().Revision() != 1 {
 		t.Errorf("change is %+v", change)
 	}
-	if current, err = FetchPolicy(t.Context(), o.dir); err != nil || current.Text != teamPolicy || current.Revision != 1 || current.Updated == nil {
+	if current, err = o.call(t, access.GetPolicy, api.None{}); err != nil || current.Text != teamPolicy || current.Revision != 1 || current.Updated == nil {
 		t.Errorf("policy is %+v (%v)", current, err)
 	}
 	if change := o.setPolicy(t, access.NewPolicy{Text: teamPolicy + "# more words\n"}); !change.Changed || change.Diff != "" || change.Revision != 2 {
@@ -67,8 +68,14 @@ func TestMistakesWithThePolicy(t *testing.T) {
 	t.Parallel()
 	o := openOffice(t)
 	wrong := uint64(7)
-	set := func(next access.NewPolicy) error { _, err := SetPolicy(t.Context(), o.dir, next); return err }
-	check := func(subject string) error { _, err := CheckPolicy(t.Context(), o.dir, subject, "app", nil); return err }
+	set := func(next access.NewPolicy) error {
+		_, err := o.call(t, access.SetPolicy, api.WithBody(next))
+		return err
+	}
+	check := func(subject string) error {
+		_, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{Subject: subject, Repository: "app"})
+		return err
+	}
 	for _, test := range []struct {
 		err  error
 		says string
@@ -125,7 +132,7 @@ func TestPolicyIsAskedAboutWhatCanBe(t *testing.T) {
 	o := openOffice(t)
 	o.setPolicy(t, access.NewPolicy{Text: teamPolicy + "immutable: [{repositories: ['**'], tags: ['1.*']}]\n"})
 	o.create(t, access.NewAccount{Name: "alice", Kind: access.KindUser, Groups: []string{"team-a"}})
-	check, err := CheckPolicy(t.Context(), o.dir, "user:alice", "registry.example.net/team-a/app:1.2", nil)
+	check, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{Subject: "user:alice", Repository: "registry.example.net/team-a/app:1.2"})
 	if err != nil || check.Repository != "team-a/app" || check.Tag != "1.2" || !check.Kept || check.Rights != "pull, push" {
 		t.Errorf("an image: %+v, %v", check, err)
 	}
@@ -137,17 +144,17 @@ func TestPolicyIsAskedAboutWhatCanBe(t *testing.T) {
 		{"user:sso:ann", "app", "team-a", "no other issuer configured"},
 		{"user:alice", "app", "_team", `"group:_team" can't exist`},
 	} {
-		if check, err := CheckPolicy(t.Context(), o.dir, c.subject, c.image, []string{c.group}); err == nil || !strings.Contains(err.Error(), c.says) {
+		if check, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{Subject: c.subject, Repository: c.image, Groups: []string{c.group}}); err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s in %s: %+v, %v", c.subject, c.image, check, err)
 		}
 	}
 	o = openOfficeWith(t, withIssuer())
 	for _, subject := range []string{"user:_alice", "user:sso:ann"} {
-		if _, err := CheckPolicy(t.Context(), o.dir, subject, "app", []string{"sso:devs"}); err != nil {
+		if _, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{Subject: subject, Repository: "app", Groups: []string{"sso:devs"}}); err != nil {
 			t.Errorf("%s: %v", subject, err)
 		}
 	}
-	if _, err := CheckPolicy(t.Context(), o.dir, "user:gh:ann", "app", nil); err == nil || !strings.Contains(err.Error(), "begin with sso:") {
+	if _, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{Subject: "user:gh:ann", Repository: "app"}); err == nil || !strings.Contains(err.Error(), "begin with sso:") {
 		t.Errorf("an issuer that is not known: %v", err)
 	}
 }
@@ -171,7 +178,7 @@ func TestPolicyIsExplained(t *testing.T) {
 		{"robot:root", "app", nil, "nothing", "enabled", 0},
 		{"anonymous", "app", nil, "nothing", "", 0},
 	} {
-		check, err := CheckPolicy(t.Context(), o.dir, test.subject, test.repository, test.groups)
+		check, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{Subject: test.subject, Repository: test.repository, Groups: test.groups})
 		if err != nil {
 			t.Errorf("%s: %v", test.subject, err)
 			continue

@@ -59,8 +59,8 @@ type RepairSettings struct {
 	Reencode bool `json:"reencode"`
 }
 
-// RepairChange says which settings to change; nil leaves one as it is.
-type RepairChange struct {
+// repairChange says which settings to change; nil leaves one as it is.
+type repairChange struct {
 	BytesPerSecond  *uint64
 	Concurrency     *uint32
 	RebalancePaused *bool
@@ -69,10 +69,10 @@ type RepairChange struct {
 	AutoRate bool
 }
 
-// autoRate is the value of bytes-per-second for RepairChange.AutoRate.
+// autoRate is the value of bytes-per-second for repairChange.AutoRate.
 const autoRate = "auto"
 
-func (c RepairChange) input() ChangeRepairInput {
+func (c repairChange) input() ChangeRepairInput {
 	input := ChangeRepairInput{
 		BytesPerSecond: textOrEmpty(c.BytesPerSecond), Concurrency: textOrEmpty(c.Concurrency),
 		RebalancePaused: textOrEmpty(c.RebalancePaused), Reencode: textOrEmpty(c.Reencode),
@@ -90,8 +90,8 @@ func textOrEmpty[T any](value *T) string {
 	return fmt.Sprint(*value)
 }
 
-// decodeRepairChange is the reverse of encode. Error: socket.Malformed.
-func decodeRepairChange(query url.Values) (change RepairChange, err error) {
+// decodeRepairChange reads the parameters of a change. Error: socket.Malformed.
+func decodeRepairChange(query url.Values) (change repairChange, err error) {
 	for key, values := range query {
 		text := values[0]
 		var number uint64
@@ -117,13 +117,13 @@ func decodeRepairChange(query url.Values) (change RepairChange, err error) {
 			err = errors.New("unknown setting")
 		}
 		if err != nil {
-			return RepairChange{}, socket.Malformed(fmt.Sprintf("%s=%q: %v", key, text, err))
+			return repairChange{}, socket.Malformed(fmt.Sprintf("%s=%q: %v", key, text, err))
 		}
 	}
 	return change, nil
 }
 
-func (c RepairChange) apply(settings *atoll.Settings) {
+func (c repairChange) apply(settings *atoll.Settings) {
 	if c.AutoRate {
 		settings.RepairBytesPerSecond = metadata.DefaultRepairBytesPerSecond
 	} else if c.BytesPerSecond != nil {
@@ -140,8 +140,8 @@ func (c RepairChange) apply(settings *atoll.Settings) {
 	}
 }
 
-// ChangeRepair changes the repair settings and returns the new status. Concurrent changes of other settings are kept.
-func (o *Operations) ChangeRepair(ctx context.Context, change RepairChange) (repair *Repair, err error) {
+// changeRepair changes the repair settings and returns the new status. Concurrent changes of other settings are kept.
+func (o *Operations) changeRepair(ctx context.Context, change repairChange) (repair *Repair, err error) {
 	defer func() {
 		o.RecordChange(ctx, "repair change", "cluster", ChangeRepairOp.Request(change.input()).Query.Encode(), err)
 	}()

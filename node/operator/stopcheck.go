@@ -12,7 +12,6 @@ import (
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/node/operator/socket"
-	"github.com/atollregistry/atoll/node/peers"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -195,27 +194,4 @@ func votersWithout(members []consensus.Member, well map[string]bool) (left, need
 		}
 	}
 	return left, voters/2 + 1
-}
-
-// checkOlder judges by the status of a node whose release lacks the stop check, as in the first upgrade.
-func checkOlder(ctx context.Context, where string) (*StopCheck, error) {
-	status, err := FetchStatus(ctx, where)
-	if err != nil {
-		return nil, err
-	}
-	check := &StopCheck{Node: status.Node, Reasons: append([]string{}, status.Problems...)}
-	voters := 0
-	for _, node := range status.Nodes {
-		if node.Voter {
-			voters++
-		}
-		if since := time.Duration(node.LastContactMS) * time.Millisecond; since > peers.PromptFor { // it may have just died
-			check.Reasons = append(check.Reasons, fmt.Sprintf("node %s has not answered for %s", node.ID, since.Round(time.Second)))
-		}
-	}
-	if voters < 3 {
-		check.Reasons = append(check.Reasons, noMajority(voters-1, voters/2+1))
-	}
-	check.Ready = len(check.Reasons) == 0
-	return check, nil
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
 )
 
@@ -132,10 +131,11 @@ func newAccountListCommand(kind string) *cobra.Command {
 		Short: "List all " + kind + "s",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			accounts, err := cli.AskWith(cmd, operator.FetchAccounts, kind)
+			all, err := cli.Run(cmd, access.ListAccounts, access.OfKind{Kind: kind})
 			if err != nil {
 				return err
 			}
+			accounts := *all
 			if cmd.Flags().Changed("unused") {
 				accounts = slices.DeleteFunc(accounts, func(a access.Account) bool { return time.Since(*cmp.Or(a.LastUsed, &a.Created)) < unused })
 			}
@@ -172,13 +172,7 @@ take effect with the next request.`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			change := access.AccountChange{Kind: kind, AddGroups: added, RemoveGroups: removed, Force: force}
-			answer, err := cli.Ask(cli.Data(cmd), func(folder string) (*access.AccountAnswer, error) {
-				if len(added)+len(removed) > 0 {
-					return operator.ChangeAccount(cmd.Context(), folder, args[0], change)
-				}
-				account, err := operator.FetchAccount(cmd.Context(), folder, kind, args[0])
-				return &access.AccountAnswer{Account: account}, err
-			})
+			answer, err := changeGroups(cmd, args[0], change)
 			if err != nil {
 				return err
 			}
@@ -191,10 +185,20 @@ take effect with the next request.`,
 	return cli.WithData(cmd)
 }
 
+// changeGroups only reads the account if the change names no group.
+func changeGroups(cmd *cobra.Command, name string, change access.AccountChange) (*access.AccountAnswer, error) {
+	if len(change.AddGroups)+len(change.RemoveGroups) > 0 {
+		return changeAccount(cmd, name, change)
+	}
+	account, err := cli.Run(cmd, access.GetAccount, access.OfAccount{Name: name, Kind: change.Kind})
+	if err != nil {
+		return nil, err
+	}
+	return &access.AccountAnswer{Account: *account}, nil
+}
+
 func changeAccount(cmd *cobra.Command, name string, change access.AccountChange) (*access.AccountAnswer, error) {
-	return cli.Ask(cli.Data(cmd), func(folder string) (*access.AccountAnswer, error) {
-		return operator.ChangeAccount(cmd.Context(), folder, name, change)
-	})
+	return cli.Run(cmd, access.ChangeAccount, access.ChangeAccountInput{Name: name, Body: change})
 }
 
 // changeAndTell changes an account, and says what is done.

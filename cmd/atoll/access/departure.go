@@ -1,7 +1,6 @@
 package access
 
 import (
-	"context"
 	"fmt"
 	"io"
 
@@ -9,7 +8,6 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
 )
 
@@ -44,7 +42,7 @@ seen, their webhooks, and its roles in projects. --disable-robots disables those
 too. You can repeat that after an interruption, and when the ` + kind + ` is gone.`
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		d.Name = args[0]
-		done, err := depart(cmd.Context(), cli.Data(cmd), d)
+		done, err := cli.Run(cmd, access.Depart, api.WithBody(d))
 		if err != nil {
 			return err
 		}
@@ -58,30 +56,6 @@ too. You can repeat that after an interruption, and when the ` + kind + ` is gon
 		cli.AddForceFlag(cmd, &d.Force)
 	}
 	return cli.ForCluster(cmd)
-}
-
-// depart asks by the routes that every release has, unless a flag needs the newer one.
-func depart(ctx context.Context, data string, d access.Departure) (*access.Departed, error) {
-	if d.DisableRobots || d.DryRun || d.Force {
-		return cli.Do(ctx, data, access.Depart, api.WithBody(d))
-	}
-	if d.Action == access.DepartLogout {
-		ended, err := cli.Ask(data, func(folder string) (*access.LoginsEnded, error) { return operator.EndLogins(ctx, folder, d.Name) })
-		if err != nil {
-			return nil, err
-		}
-		return &access.Departed{Name: d.Name, Sessions: ended.Sessions, Leftovers: ended.Leftovers, Warnings: ended.Warnings()}, nil
-	}
-	answer, err := cli.Ask(data, func(folder string) (*access.AccountAnswer, error) {
-		if d.Action == access.DepartRemove {
-			return operator.RemoveAccount(ctx, folder, d.Kind, d.Name)
-		}
-		return operator.ChangeAccount(ctx, folder, d.Name, access.AccountChange{Kind: d.Kind, Disabled: new(true)})
-	})
-	if err != nil {
-		return nil, err
-	}
-	return &access.Departed{Name: answer.Account.Name, Leftovers: answer.Leftovers, Warnings: answer.Warnings}, nil
 }
 
 // departureLine says what has happened to whoever leaves.

@@ -59,7 +59,7 @@ clients that store a token, such as docker, must log in again. Passwords and rob
 secrets stay valid. With registry.tls.acme, a new registry certificate is ordered, too.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			rotated, err := cli.Ask(cli.Data(cmd), func(folder string) (*operator.KeysRotated, error) { return operator.RotateKeys(cmd.Context(), folder) })
+			rotated, err := cli.Run(cmd, operator.RotateKeysOp, api.None{})
 			if err != nil {
 				return err
 			}

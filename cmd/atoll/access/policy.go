@@ -19,7 +19,6 @@ import (
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
 )
 
@@ -38,9 +37,7 @@ func newPolicyShowCommand() *cobra.Command {
 		Short: "Print the policy",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			current, err := cli.Ask(cli.Data(cmd), func(folder string) (*access.Policy, error) {
-				return operator.FetchPolicy(cmd.Context(), folder)
-			})
+			current, err := cli.Run(cmd, access.GetPolicy, api.None{})
 			if err != nil {
 				return err
 			}
@@ -176,9 +173,8 @@ func checkPolicy(ctx context.Context, data string, args, groups []string) (*acce
 		}
 		return checkOwn()
 	}
-	check, err := cli.Ask(data, func(folder string) (*access.PolicyCheck, error) {
-		return operator.CheckPolicy(ctx, folder, args[0], args[1], groups)
-	})
+	question := access.CheckPolicyInput{Subject: args[0], Repository: args[1], Groups: groups}
+	check, err := cli.Do(ctx, data, access.CheckPolicy, question)
 	if err != nil && len(groups) == 0 && cli.IsRemote(data) { // Those who are no operators may still name themselves.
 		if own, ownErr := checkOwn(); ownErr == nil && own.Subject == args[0] {
 			return own, nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
 )
@@ -42,9 +43,9 @@ func newRobotAddCommand() *cobra.Command {
 			"  atoll robot add shop+ci --push 'shop/**'    # belongs to the project shop",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			answer, err := cli.AskWith(cmd, operator.CreateAccount, access.NewAccount{
+			answer, err := cli.Run(cmd, access.CreateAccount, api.WithBody(access.NewAccount{
 				Name: args[0], Kind: access.KindRobot, Groups: groups, Description: description, TTL: time.Duration(ttl), Rules: own.rules(), Secret: secret.Secret,
-			})
+			}))
 			if err != nil {
 				return err
 			}

@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/metadata/yamltext"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
 )
 
@@ -55,7 +55,7 @@ a link instead, by which the user sets the password. It works once.`,
 			if made.Password, err = pipedPassword(cmd, passwordStdin); err != nil {
 				return err
 			}
-			answer, err := cli.AskWith(cmd, operator.CreateAccount, made)
+			answer, err := cli.Run(cmd, access.CreateAccount, api.WithBody(made))
 			if err != nil {
 				return err
 			}

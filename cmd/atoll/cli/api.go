@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -45,11 +46,6 @@ func RunLong[In, Out any](cmd *cobra.Command, op api.Op[In, Out], in In) (*Out, 
 	return sendUnbounded[Out](cmd.Context(), Data(cmd), op.Request(in))
 }
 
-// AskWith is Run for a function of the operator's client, which also reaches nodes of the first release.
-func AskWith[In, Out any](cmd *cobra.Command, ask func(ctx context.Context, where string, in In) (Out, error), in In) (Out, error) {
-	return Ask(Data(cmd), func(where string) (Out, error) { return ask(cmd.Context(), where, in) })
-}
-
 // Show is Run, and prints the answer by tell, or as JSON.
 func Show[In, Out any](cmd *cobra.Command, op api.Op[In, Out], in In, tell func(io.Writer, *Out) error) error {
 	answer, err := Run(cmd, op, in)
@@ -62,6 +58,20 @@ func Show[In, Out any](cmd *cobra.Command, op api.Op[In, Out], in In, tell func(
 // Do calls a route of a registry, or of the first node of a folder that runs. What the API refuses is an *api.Error.
 func Do[In, Out any](ctx context.Context, data string, op api.Op[In, Out], in In) (*Out, error) {
 	return send[Out](ctx, data, op.Request(in))
+}
+
+// DoBriefly is Do for a route that a node answers from memory. It gives up sooner on a node that hangs.
+func DoBriefly[In, Out any](ctx context.Context, data string, op api.Op[In, Out], in In) (*Out, error) {
+	return DoWithin(ctx, socket.AnswerTimeout, data, op, in)
+}
+
+// DoWithin is Do with a timeout of the caller's choice.
+func DoWithin[In, Out any](
+	ctx context.Context, timeout time.Duration, data string, op api.Op[In, Out], in In,
+) (*Out, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return sendUnbounded[Out](ctx, data, op.Request(in))
 }
 
 func send[T any](ctx context.Context, data string, request api.Request) (*T, error) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
@@ -33,7 +34,11 @@ func newAuthorityStatusCommand() *cobra.Command {
 		Short: "Show the CA, the nodes' certificates and the progress of a replacement",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return show(cmd, operator.FetchAuthority, printAuthority)
+			status, err := cli.DoBriefly(cmd.Context(), cli.Data(cmd), operator.GetAuthorityOp, api.None{})
+			if err != nil {
+				return err
+			}
+			return cli.Print(cmd, status, func(w io.Writer) error { return printAuthority(w, status) })
 		},
 	})
 }
@@ -50,7 +55,11 @@ as down. A node that stays down needs a new join token to come back with its dat
 join tokens become invalid.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return show(cmd, operator.RotateAuthority, func(w io.Writer, status *operator.AuthorityStatus) error {
+			status, err := cli.DoBriefly(cmd.Context(), cli.Data(cmd), operator.RotateAuthorityOp, api.None{})
+			if err != nil {
+				return err
+			}
+			return cli.Print(cmd, status, func(w io.Writer) error {
 				fmt.Fprintln(w, "replacing the certificate authority: 'atoll cluster ca status' shows progress")
 				if !wait {
 					return nil
@@ -74,7 +83,7 @@ func waitAuthority(ctx context.Context, w io.Writer, data string, last *operator
 		if loop.Sleep(ctx, rotatePoll) != nil {
 			return fmt.Errorf("stopped waiting; the change continues: %w", ctx.Err())
 		}
-		status, err := cli.Ask(data, func(folder string) (*operator.AuthorityStatus, error) { return operator.FetchAuthority(ctx, folder) })
+		status, err := cli.DoBriefly(ctx, data, operator.GetAuthorityOp, api.None{})
 		if err != nil {
 			if failed++; failed > drainPatience {
 				return errors.Join(errors.New("the node stopped answering; the change continues"), err)

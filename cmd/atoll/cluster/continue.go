@@ -30,7 +30,7 @@ Run it on the machine of a voter that is running. Then remove the missing node w
 			if len(without) == 0 {
 				return errors.New("name the voters that are gone for good with --without: 'atoll status' shows which don't answer")
 			}
-			done, err := cli.AskWith(cmd, operator.Continue, without)
+			done, err := cli.Run(cmd, operator.ContinueOp, operator.ContinueInput{Without: without})
 			if err != nil {
 				return err
 			}

@@ -44,7 +44,7 @@ if the cluster would survive less without the node.`,
 			if err := confirmDeparture(cmd, args[0]); err != nil {
 				return err
 			}
-			d, err := cli.AskWith(cmd, operator.StartDrain, args[0])
+			d, err := cli.Run(cmd, operator.DrainOp, operator.DrainInput{Node: args[0]})
 			if err != nil {
 				return err
 			}
@@ -82,7 +82,7 @@ func waitDrain(ctx context.Context, w io.Writer, data string, last *operator.Dra
 		if loop.Sleep(ctx, drainPoll) != nil {
 			return fmt.Errorf("stopped waiting; the drain continues: %w", ctx.Err())
 		}
-		d, err := cli.Ask(data, func(folder string) (*operator.Drain, error) { return operator.FetchDrain(ctx, folder, last.Node) })
+		d, err := cli.Do(ctx, data, operator.GetDrainOp, operator.AboutNode{Node: last.Node})
 		if err != nil {
 			if failed++; failed > drainPatience {
 				return err
@@ -109,7 +109,7 @@ func drainLeft(d *operator.Drain) string {
 }
 
 func cancelDrain(cmd *cobra.Command, name string) error {
-	d, err := cli.AskWith(cmd, operator.CancelDrain, name)
+	d, err := cli.Run(cmd, operator.DrainOp, operator.DrainInput{Node: name, Cancel: true})
 	if err != nil {
 		return err
 	}

@@ -70,9 +70,13 @@ type collected struct {
 	text   string
 }
 
+// collectTimeout bounds one collection on request. The leader's own rounds collect the rest.
+const collectTimeout = 10 * time.Minute
+
 // collectDue collects what is past its grace.
 func collectDue(cmd *cobra.Command, dryRun bool) (collected, error) {
-	collection, err := cli.AskWith(cmd, operator.Collect, dryRun)
+	in := operator.CollectInput{DryRun: dryRun}
+	collection, err := cli.DoWithin(cmd.Context(), collectTimeout, cli.Data(cmd), operator.CollectOp, in)
 	if err != nil {
 		return collected{}, err
 	}

@@ -11,23 +11,20 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
 // showLinks is 'atoll status --links'.
 func showLinks(cmd *cobra.Command, check bool) error {
-	links, err := cli.Ask(cli.Data(cmd), func(where string) ([]operator.Link, error) {
-		links, err := operator.MeasureLinksOp.Call(cmd.Context(), remote.Sender(where), api.None{})
-		return *links, err
-	})
+	links, err := cli.RunLong(cmd, operator.MeasureLinksOp, api.None{})
 	if err != nil && check {
 		return fmt.Errorf("%w: %w", ErrUnanswered, err)
 	}
 	if err != nil {
 		return err
 	}
-	err = cli.Print(cmd, links, func(w io.Writer) error { return printLinks(w, links) })
-	if err == nil && check && slices.ContainsFunc(links, func(link operator.Link) bool { return link.Error != "" || link.Slow }) {
+	err = cli.Print(cmd, links, func(w io.Writer) error { return printLinks(w, *links) })
+	isBad := func(link operator.Link) bool { return link.Error != "" || link.Slow }
+	if err == nil && check && slices.ContainsFunc(*links, isBad) {
 		return errors.New("some links are slow, don't work, or could not be measured: see docs/troubleshooting.md#pulls-or-pushes-are-slow")
 	}
 	return err

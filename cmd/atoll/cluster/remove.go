@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"strings"
@@ -30,20 +29,33 @@ no node is removed that still has the only copy of some data, or writes that wai
 			if err := confirmDeparture(cmd, args[0]); err != nil {
 				return err
 			}
-			remove := func(ctx context.Context, where string) (*operator.Removal, error) {
-				return operator.RemoveAndTell(ctx, where, args[0], force, tellRebuild(cmd.ErrOrStderr()))
+			removal, err := remove(cmd, operator.RemoveNodeInput{Node: args[0], Force: force})
+			if err != nil {
+				return err
 			}
-			return show(cmd, remove, printRemoval)
+			return cli.Print(cmd, removal, func(w io.Writer) error { return printRemoval(w, removal) })
 		},
 	}
 	cmd.Flags().BoolVar(&force, "force", false, "don't wait for a drain or a repair, and give up data that only this node has")
 	return cli.ForCluster(cli.WithConfirmation(cmd))
 }
 
+// remove asks for a node's removal, and tells the progress while that waits for the repair of a dead node's shards.
+func remove(cmd *cobra.Command, in operator.RemoveNodeInput) (*operator.Removal, error) {
+	tell := tellRebuild(cmd.ErrOrStderr())
+	for {
+		removal, err := cli.Run(cmd, operator.RemoveNodeOp, in)
+		if err != nil || removal.Waits == nil {
+			return removal, err
+		}
+		tell(removal.Waits) // The node has waited before it answered.
+	}
+}
+
 // confirmDeparture asks a person first if the cluster survives less without a node.
 func confirmDeparture(cmd *cobra.Command, name string) error {
 	return cli.Confirm(cmd, func() ([]string, error) {
-		drain, err := cli.AskWith(cmd, operator.FetchDrain, name)
+		drain, err := cli.Run(cmd, operator.GetDrainOp, operator.AboutNode{Node: name})
 		if err != nil || drain.Without == "" {
 			return nil, err
 		}

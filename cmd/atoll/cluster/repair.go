@@ -13,6 +13,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
@@ -30,18 +31,18 @@ leave of the links.`,
 		Example: "  atoll cluster repair --rate 64MiB\n  atoll cluster repair --rate auto",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var change operator.RepairChange
+			var change operator.ChangeRepairInput
 			if rate == "auto" {
-				change.AutoRate = true
+				change.BytesPerSecond = rate
 			} else if cmd.Flags().Changed("rate") {
 				bytes, err := input.ParseBytes(rate)
 				if err != nil {
 					return fmt.Errorf("--rate: %q is not %s, or auto", rate, input.Bytes.Allowed())
 				}
-				change.BytesPerSecond = new(uint64(bytes))
+				change.BytesPerSecond = fmt.Sprint(uint64(bytes))
 			}
 			if cmd.Flags().Changed("concurrency") {
-				change.Concurrency = &concurrency
+				change.Concurrency = fmt.Sprint(concurrency)
 			}
 			repair, err := changeRepair(cmd.Context(), cli.Data(cmd), change)
 			if err != nil {
@@ -71,12 +72,12 @@ nodes to emptier ones. --pause stops both for the whole cluster until --resume.
 			if err := cli.NotBoth(cmd, "pause", "resume"); err != nil {
 				return err
 			}
-			var change operator.RepairChange
+			var change operator.ChangeRepairInput
 			if pause || resume {
-				change.RebalancePaused = &pause
+				change.RebalancePaused = fmt.Sprint(pause)
 			}
 			if cmd.Flags().Changed("reencode") {
-				change.Reencode = &reencode
+				change.Reencode = fmt.Sprint(reencode)
 			}
 			repair, err := changeRepair(cmd.Context(), cli.Data(cmd), change)
 			if err != nil {
@@ -96,13 +97,11 @@ nodes to emptier ones. --pause stops both for the whole cluster until --resume.
 }
 
 // changeRepair makes the change, if any, and returns the state of repair.
-func changeRepair(ctx context.Context, data string, change operator.RepairChange) (*operator.Repair, error) {
-	return cli.Ask(data, func(folder string) (*operator.Repair, error) {
-		if change == (operator.RepairChange{}) {
-			return operator.FetchRepair(ctx, folder)
-		}
-		return operator.ChangeRepair(ctx, folder, change)
-	})
+func changeRepair(ctx context.Context, data string, change operator.ChangeRepairInput) (*operator.Repair, error) {
+	if change == (operator.ChangeRepairInput{}) {
+		return cli.Do(ctx, data, operator.GetRepairOp, api.None{})
+	}
+	return cli.Do(ctx, data, operator.ChangeRepairOp, change)
 }
 
 // printRepair prints the state of repair as text.

@@ -13,6 +13,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
@@ -49,20 +50,23 @@ command waits for them. It fails if they found damage, or if a node did not answ
 
 // scrub returns the nodes' progress. With now it starts them and waits until they have finished.
 func scrub(ctx context.Context, data string, now bool) ([]operator.Scrub, error) {
-	ask := operator.FetchScrub
+	op := operator.GetScrubOp
 	if now {
-		ask = operator.StartScrub
+		op = operator.ScrubOp
 	}
 	isRunning := func(s operator.Scrub) bool { return s.Running }
 	for {
-		scrubs, err := cli.Ask(data, func(folder string) ([]operator.Scrub, error) { return ask(ctx, folder) })
-		if err != nil || !now || !slices.ContainsFunc(scrubs, isRunning) {
-			return scrubs, err
+		scrubs, err := cli.DoBriefly(ctx, data, op, api.None{})
+		if err != nil {
+			return nil, err
+		}
+		if !now || !slices.ContainsFunc(*scrubs, isRunning) {
+			return *scrubs, nil
 		}
 		if loop.Sleep(ctx, scrubPoll) != nil {
 			return nil, fmt.Errorf("stopped waiting; the scrub continues: %w", ctx.Err())
 		}
-		ask = operator.FetchScrub
+		op = operator.GetScrubOp
 	}
 }
 

@@ -73,7 +73,7 @@ func changeSetting(cmd *cobra.Command, name, value string) error {
 // confirmNoZones asks a person first if the cluster survives the loss of a zone now.
 func confirmNoZones(cmd *cobra.Command) error {
 	return cli.Confirm(cmd, func() ([]string, error) {
-		status, err := cli.Ask(cli.Data(cmd), func(where string) (*operator.Status, error) { return operator.FetchStatus(cmd.Context(), where) })
+		status, err := cli.DoBriefly(cmd.Context(), cli.Data(cmd), operator.GetStatusOp, operator.Quickly{})
 		if err != nil || status.Survives == nil || !status.Survives.Zone {
 			return nil, err
 		}

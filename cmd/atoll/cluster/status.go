@@ -18,6 +18,8 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/remote"
+	"github.com/atollregistry/atoll/node/operator/socket"
 )
 
 // NewStatusCommand returns the command 'atoll status'.
@@ -103,7 +105,7 @@ func fetchStatus(ctx context.Context, dir string) (*operator.Status, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithTimeout(ctx, socket.AnswerTimeout)
 	defer cancel() // ends the other requests
 	type answer struct {
 		status *operator.Status
@@ -112,7 +114,7 @@ func fetchStatus(ctx context.Context, dir string) (*operator.Status, error) {
 	answers := make(chan answer, len(folders))
 	for _, folder := range folders {
 		go func() { // ends with ctx
-			status, err := operator.FetchStatus(ctx, folder)
+			status, err := remote.Call(ctx, folder, operator.GetStatusOp, operator.Quickly{})
 			answers <- answer{status, err}
 		}()
 	}
@@ -132,7 +134,7 @@ func fetchStatus(ctx context.Context, dir string) (*operator.Status, error) {
 	return nil, errors.Join(faults...)
 }
 
-// printStatus prints a status as text. That of an earlier release lacks some lines.
+// printStatus prints a status as text.
 func printStatus(w io.Writer, s *operator.Status) error {
 	var text strings.Builder
 	line := func(label, value string) { fmt.Fprintf(&text, "%-8s %s\n", label, value) }
@@ -273,13 +275,4 @@ func seen(ms int64) string {
 		return "now"
 	}
 	return (time.Duration(ms) * time.Millisecond).Round(time.Second).String() + " ago"
-}
-
-// show is cli.Show for a question that a function asks.
-func show[T any](cmd *cobra.Command, ask func(ctx context.Context, where string) (T, error), tell func(io.Writer, T) error) error {
-	answer, err := cli.Ask(cli.Data(cmd), func(where string) (T, error) { return ask(cmd.Context(), where) })
-	if err != nil {
-		return err
-	}
-	return cli.Print(cmd, answer, func(w io.Writer) error { return tell(w, answer) })
 }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
@@ -22,7 +24,9 @@ the number of nodes. A new node sends the token's secret only to nodes of this c
 }
 
 func newTokenCreateCommand() *cobra.Command {
-	var request operator.JoinTokenRequest
+	var request operator.CreateJoinTokenInput
+	var ttl time.Duration
+	var uses int
 	cmd := &cobra.Command{
 		Use:   "create",
 		Short: "Create a join token",
@@ -33,7 +37,9 @@ token-file or token.`,
   atoll serve --name n4 --join n1:5100 --token-file n4.token`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			token, err := cli.AskWith(cmd, operator.CreateJoinToken, request)
+			request.TTL = ttl.String()
+			request.Uses = strconv.Itoa(uses)
+			token, err := cli.DoBriefly(cmd.Context(), cli.Data(cmd), operator.CreateJoinTokenOp, request)
 			if err != nil {
 				return notAccessTokens(err, "add NAME")
 			}
@@ -41,8 +47,8 @@ token-file or token.`,
 			return cli.Printf(cmd, token, "%s\n", token.Token)
 		},
 	}
-	cmd.Flags().Var(input.NewDurationFlag(&request.TTL, operator.DefaultJoinTokenTTL), "ttl", "lifetime, at most 30d")
-	cmd.Flags().IntVar(&request.Uses, "uses", 1, "number of nodes that it admits, at most 100")
+	cmd.Flags().Var(input.NewDurationFlag(&ttl, operator.DefaultJoinTokenTTL), "ttl", "lifetime, at most 30d")
+	cmd.Flags().IntVar(&uses, "uses", 1, "number of nodes that it admits, at most 100")
 	cmd.Flags().StringVar(&request.Member, "member", "", "readmit this member with its data, after its certificate expired or the CA was replaced while it was down (default: admit new nodes only)")
 	cmd.Flags().StringVar(&request.Description, "description", "", "note for 'atoll node token list'; \"\" for none")
 	return cli.WithJSON(cmd)
@@ -55,9 +61,7 @@ func newTokenListCommand() *cobra.Command {
 		Long:  `List join tokens, newest first, without their secrets. Those that have ended are shown for another week.`,
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			tokens, err := cli.Ask(cli.Data(cmd), func(folder string) ([]operator.JoinTokenInfo, error) {
-				return operator.ListJoinTokens(cmd.Context(), folder)
-			})
+			tokens, err := cli.DoBriefly(cmd.Context(), cli.Data(cmd), operator.ListJoinTokensOp, api.None{})
 			if err != nil {
 				return notAccessTokens(err, "list")
 			}
@@ -66,7 +70,7 @@ func newTokenListCommand() *cobra.Command {
 			}
 			table := cli.NewTable(cmd.OutOrStdout())
 			fmt.Fprintln(table, "ID\tSTATE\tUSES LEFT\tEXPIRES\tNODES\tDESCRIPTION")
-			for _, token := range tokens {
+			for _, token := range *tokens {
 				fmt.Fprintf(table, "%s\t%s\t%d\t%s\t%s\t%s\n", token.ID, token.State, token.Uses, token.Expires.Local().Format(time.DateTime), strings.Join(token.Nodes, ","), cli.OneLine(token.Description))
 			}
 			return table.Flush()
@@ -82,9 +86,8 @@ func newTokenRevokeCommand() *cobra.Command {
 		Example: "  atoll node token revoke 3f9a1c2e",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id := operator.JoinTokenID(args[0])
-			_, err := cli.Ask(cli.Data(cmd), func(folder string) (struct{}, error) {
-				return struct{}{}, operator.RevokeJoinToken(cmd.Context(), folder, id)
-			})
+			in := operator.RevokeJoinTokenInput{ID: id}
+			_, err := cli.DoBriefly(cmd.Context(), cli.Data(cmd), operator.RevokeJoinTokenOp, in)
 			if err == nil {
 				fmt.Fprintf(cmd.OutOrStdout(), "revoked join token %s\n", id)
 			}

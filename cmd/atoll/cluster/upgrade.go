@@ -13,7 +13,9 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
 // NewUpgradeCommand returns the command 'atoll upgrade'.
@@ -29,22 +31,24 @@ run for 24 hours. Until then you can go back to the previous release; afterwards
 release refuses the data.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return show(cmd, operator.FetchUpgrade, writeUpgrade)
+			return cli.Show(cmd, operator.GetUpgradeOp, api.None{}, writeUpgrade)
 		},
 	}
 	cli.AddDataFlag(cmd.PersistentFlags(), new(string))
 	cmd.PersistentFlags().Bool("json", false, "print JSON")
 	for _, sub := range []struct {
 		use, short string
-		do         func(ctx context.Context, where string) (*operator.Upgrade, error)
+		op         api.Op[api.None, operator.Upgrade]
 	}{
-		{"hold", "Hold the upgrade at the current level, so that you can still downgrade", operator.HoldUpgrade},
-		{"resume", "End a hold", operator.ResumeUpgrade},
-		{"finish", "Begin the next level now instead of after 24 hours", operator.FinishUpgrade},
+		{"hold", "Hold the upgrade at the current level, so that you can still downgrade", operator.HoldUpgradeOp},
+		{"resume", "End a hold", operator.ResumeUpgradeOp},
+		{"finish", "Begin the next level now instead of after 24 hours", operator.FinishUpgradeOp},
 	} {
 		cmd.AddCommand(&cobra.Command{
 			Use: sub.use, Short: sub.short, Args: cobra.NoArgs,
-			RunE: func(cmd *cobra.Command, _ []string) error { return show(cmd, sub.do, writeUpgrade) },
+			RunE: func(cmd *cobra.Command, _ []string) error {
+				return cli.Show(cmd, sub.op, api.None{}, writeUpgrade)
+			},
 		})
 	}
 	cmd.AddCommand(newStopCheckCommand(), newReplicasCommand(), newChartCertsCommand())
@@ -157,7 +161,7 @@ func awaitStop(cmd *cobra.Command, data string, args []string, wait time.Duratio
 // checkStop asks about the node that the arguments name, or else the one with the data folder.
 func checkStop(ctx context.Context, data string, args []string) (*operator.StopCheck, error) {
 	if len(args) > 0 {
-		return cli.Ask(data, func(where string) (*operator.StopCheck, error) { return operator.CheckStopOf(ctx, where, args[0]) })
+		return cli.Do(ctx, data, operator.CheckStopOp, operator.CheckStopInput{Node: args[0]})
 	}
 	places, err := cli.Places(data)
 	switch {
@@ -168,5 +172,5 @@ func checkStop(ctx context.Context, data string, args []string) (*operator.StopC
 	case len(places) > 1:
 		return nil, fmt.Errorf("%s has several nodes: name the one to stop, or set --data to its data folder", data)
 	}
-	return operator.CheckStop(ctx, places[0])
+	return remote.Call(ctx, places[0], operator.CheckStopOp, operator.CheckStopInput{})
 }

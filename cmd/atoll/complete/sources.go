@@ -23,7 +23,7 @@ import (
 const maxNames = 100
 
 func nodes(ctx context.Context, q question) (names []string, err error) {
-	status, err := cli.Ask(q.data, func(where string) (*operator.Status, error) { return operator.FetchStatus(ctx, where) })
+	status, err := cli.Do(ctx, q.data, operator.GetStatusOp, operator.Quickly{})
 	if err != nil {
 		return nil, err
 	}
@@ -35,8 +35,11 @@ func nodes(ctx context.Context, q question) (names []string, err error) {
 
 func accounts(kind string) source {
 	return func(ctx context.Context, q question) (names []string, err error) {
-		found, err := cli.Ask(q.data, func(where string) ([]access.Account, error) { return operator.FetchAccounts(ctx, where, kind) })
-		for _, account := range found {
+		found, err := cli.Do(ctx, q.data, access.ListAccounts, access.OfKind{Kind: kind})
+		if err != nil {
+			return nil, err
+		}
+		for _, account := range *found {
 			names = append(names, account.Name)
 		}
 		return names, err
@@ -45,9 +48,10 @@ func accounts(kind string) source {
 
 // secrets returns the ids of a robot's secrets.
 func secrets(ctx context.Context, q question) (ids []string, err error) {
-	robot, err := cli.Ask(q.data, func(where string) (access.Account, error) {
-		return operator.FetchAccount(ctx, where, access.KindRobot, q.before[0])
-	})
+	robot, err := cli.Do(ctx, q.data, access.GetAccount, access.OfAccount{Name: q.before[0], Kind: access.KindRobot})
+	if err != nil {
+		return nil, err
+	}
 	for _, secret := range robot.Secrets {
 		ids = append(ids, secret.ID)
 	}
@@ -70,8 +74,11 @@ func subjects(ctx context.Context, q question) ([]string, error) {
 }
 
 func joinTokens(ctx context.Context, q question) (ids []string, err error) {
-	tokens, err := cli.Ask(q.data, func(where string) ([]operator.JoinTokenInfo, error) { return operator.ListJoinTokens(ctx, where) })
-	for _, token := range tokens {
+	tokens, err := cli.Do(ctx, q.data, operator.ListJoinTokensOp, api.None{})
+	if err != nil {
+		return nil, err
+	}
+	for _, token := range *tokens {
 		if token.State == "active" {
 			ids = append(ids, token.ID)
 		}

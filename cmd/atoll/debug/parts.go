@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -53,11 +52,7 @@ func clusterParts(name, where string) (parts []part) {
 	} {
 		parts = append(parts, part{name: name + "/" + asked[0] + ".json", get: func(ctx context.Context, w io.Writer) error {
 			var answer json.RawMessage
-			err := remote.SendAPI(ctx, where, http.MethodGet, asked[1], nil, &answer)
-			if errors.Is(err, socket.ErrOlderRelease) && !remote.IsServer(where) { // which has some of them without the API
-				err = socket.Ask(ctx, where, http.MethodGet, asked[1], nil, &answer)
-			}
-			if err != nil {
+			if err := remote.SendAPI(ctx, where, http.MethodGet, asked[1], nil, &answer); err != nil {
 				return err
 			}
 			return cli.PrintJSON(w, answer)

@@ -9,8 +9,9 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
 const (
@@ -50,16 +51,17 @@ func (d *cluster) makeAdmin(ctx context.Context) (password string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, doorTimeout)
 	defer cancel()
 	for _, n := range d.nodes {
-		var accounts []access.Account
-		if accounts, err = operator.FetchAccounts(ctx, n.plan.data, access.KindUser); err != nil {
+		var accounts *[]access.Account
+		accounts, err = remote.Call(ctx, n.plan.data, access.ListAccounts, access.OfKind{Kind: access.KindUser})
+		if err != nil {
 			continue // not ready; another node is
 		}
-		if slices.ContainsFunc(accounts, func(a access.Account) bool { return a.Name == adminName }) {
+		if slices.ContainsFunc(*accounts, func(a access.Account) bool { return a.Name == adminName }) {
 			return "", nil
 		}
-		answer, err := operator.CreateAccount(ctx, n.plan.data, access.NewAccount{
+		answer, err := remote.Call(ctx, n.plan.data, access.CreateAccount, api.WithBody(access.NewAccount{
 			Name: adminName, Kind: access.KindUser, Groups: []string{adminGroup}, Description: "created by atoll dev",
-		})
+		}))
 		if err != nil {
 			return "", err
 		}

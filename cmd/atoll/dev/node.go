@@ -12,6 +12,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/dev/balancer"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
 // askTimeout bounds a request to a node's socket.
@@ -125,7 +126,7 @@ func (n *clusterNode) adopt(ctx context.Context) bool {
 func (n *clusterNode) ask(ctx context.Context) (pid int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	status, err := operator.FetchStatus(ctx, n.plan.data)
+	status, err := remote.Call(ctx, n.plan.data, operator.GetStatusOp, operator.Quickly{})
 	if err != nil {
 		return 0, err
 	}

@@ -82,7 +82,7 @@ func (d *datedFile) date(ctx context.Context, selections []transfer.Selection) e
 			part := copies.ImportedFile{Time: d.Notice().Time, Images: images, DryRun: d.options.DryRun}
 			verdict, err := cli.Do(ctx, d.data, copies.DateImport, copies.DateImportInput{Repository: selection.To, Body: part})
 			switch {
-			case isEarlierRelease(err), err == nil && verdict.NotUpgraded:
+			case err == nil && verdict.NotUpgraded:
 				d.notUpgraded = true
 				return nil
 			case isRefused(err): // The other repositories go on.

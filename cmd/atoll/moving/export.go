@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,12 +18,10 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/direct"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
 	"github.com/atollregistry/atoll/consensus/durable"
-	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/copies"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/gateway/transfer/layout"
-	"github.com/atollregistry/atoll/node/operator/socket"
 )
 
 type exportFlags struct {
@@ -188,23 +185,16 @@ func writeLayout(name string, fill func(*layout.Writer) error) error {
 	return durable.SyncFolder(filepath.Dir(name))
 }
 
-// exportNotice returns the time and the bans for an export. A cluster of an earlier release has none.
+// exportNotice returns the time and the bans for an export.
 func exportNotice(cmd *cobra.Command, selections []transfer.Selection) (notice layout.ExportNotice, _ error) {
 	for _, selection := range selections {
 		part, err := cli.Run(cmd, copies.GetExportNotice, copies.OfRepository{Repository: selection.From})
-		if isEarlierRelease(err) {
-			cli.PrintWarnings(cmd.ErrOrStderr(), []string{"the file carries no time and no bans until this cluster is upgraded"})
-			return layout.ExportNotice{}, nil
-		} else if err != nil {
+		if err != nil {
 			return notice, fmt.Errorf("%s: %w", selection.From, err)
 		}
 		notice.Add(part)
 	}
 	return notice, nil
-}
-
-func isEarlierRelease(err error) bool {
-	return errors.Is(err, socket.ErrOlderRelease) || api.StatusOf(err) == http.StatusNotFound
 }
 
 func warnOfWithdrawn(cmd *cobra.Command, notice layout.ExportNotice) {

@@ -19,6 +19,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/dev/balancer"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
 // releasedCluster is run as operators run one, each node by the program that the test
@@ -285,7 +286,7 @@ func (c *releasedCluster) operateOn(n *releasedNode, args ...string) string {
 // statuses asks every node how the cluster is, as this program's atoll status does.
 func (c *releasedCluster) statuses() (all []*operator.Status, err error) {
 	for _, n := range c.nodes {
-		status, err := operator.FetchStatus(c.t.Context(), n.data)
+		status, err := remote.Call(c.t.Context(), n.data, operator.GetStatusOp, operator.Quickly{})
 		if err != nil {
 			return nil, fmt.Errorf("status of %s: %w", n.name, err)
 		}

@@ -13,7 +13,9 @@ import (
 
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
 // Sizes that are stored in different ways: in the state of every node, whole on two of them,
@@ -200,7 +202,7 @@ func (content *releasedContent) push(t *testing.T, client *registryClient) {
 
 func (c *releasedCluster) repairSettings() operator.RepairSettings {
 	c.t.Helper()
-	repair, err := operator.FetchRepair(c.t.Context(), c.nodes[0].data)
+	repair, err := remote.Call(c.t.Context(), c.nodes[0].data, operator.GetRepairOp, api.None{})
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -34,10 +35,23 @@ type Failure struct {
 	// StatusCode and Status are those of HTTP, as in 404 and "404 Not Found".
 	StatusCode int
 	Status     string
-	// Said is the API's error. It is nil if the answer came from elsewhere: an old path of the socket, a proxy or another server.
+	// Said is the API's error. It is nil if the answer came from a proxy, another server or a socket's own route.
 	Said *api.Error
 	// Text is the body.
 	Text string
+}
+
+// ErrNoRoute explains a Failure for which LacksRoute is true. It has no status, so no caller takes it for a missing
+// image or account.
+var ErrNoRoute = errors.New("it does not know this request, since it runs another release: " +
+	"upgrade it, or use the program of its release ('atoll upgrade' shows the nodes' releases)")
+
+// LacksRoute reports whether a node has no route with the request's method and path.
+func (f Failure) LacksRoute() bool {
+	if f.Said != nil {
+		return f.Said.Code == "route_unknown" || f.Said.Code == "method_unknown"
+	}
+	return f.StatusCode == http.StatusNotFound && f.Text == "404 page not found" // as http.ServeMux answers
 }
 
 type noticeKey struct{}

@@ -25,7 +25,7 @@ const (
 // disableRounds bounds how often a departure looks again for robots: until it is disabled, each can make more.
 const disableRounds = 10
 
-// Departure takes away the access of a user or robot. It has a route of its own, since an older node would ignore a parameter for a dry run.
+// Departure takes away the access of a user or robot.
 type Departure struct {
 	Kind          string `json:"kind" enum:"user,robot"`
 	Name          string `json:"name" doc:"The account's name. For a logout, the user's name in the policy, with the prefix."`
@@ -89,7 +89,7 @@ func (o *Access) leaver(ctx context.Context, d Departure) (who policy.Subject, m
 	}
 	switch record, err := o.accounts().Account(ctx, d.Name); {
 	case errors.Is(err, metadata.ErrAccountUnknown):
-		missing = NoAccount(d.Kind, d.Name)
+		missing = noAccount(d.Kind, d.Name)
 	case err != nil:
 		return who, nil, err
 	default:

@@ -23,7 +23,7 @@ func (o *Access) Account(ctx context.Context, kind, name string) (Account, error
 		err = checkKind(record, kind)
 	}
 	if errors.Is(err, metadata.ErrAccountUnknown) {
-		err = NoAccount(kind, name)
+		err = noAccount(kind, name)
 	}
 	if err != nil {
 		return Account{}, err
@@ -183,7 +183,7 @@ func (o *Access) changeAccount(ctx context.Context, name string, change AccountC
 		return o.invite(ctx, record, change.Invite, answer, change.Password != nil)
 	})
 	if errors.Is(err, metadata.ErrAccountUnknown) {
-		return nil, NoAccount(change.Kind, name)
+		return nil, noAccount(change.Kind, name)
 	}
 	if err != nil {
 		return nil, explainAccess(err)
@@ -242,7 +242,7 @@ func (o *Access) removeAccount(ctx context.Context, kind, name string) (*Account
 		err = o.deleteWithRights(ctx, metadata.SubjectOf(record), remove, answer)
 	}
 	if errors.Is(err, metadata.ErrAccountUnknown) {
-		return nil, NoAccount(kind, name)
+		return nil, noAccount(kind, name)
 	}
 	if err != nil {
 		return nil, explainAccess(err)
@@ -284,8 +284,8 @@ func checkKind(record *atoll.Account, kind string) error {
 	return nil
 }
 
-// NoAccount says that there is no account of a kind with a name, which may be a secret that somebody has typed.
-func NoAccount(kind, name string) error {
+// noAccount says that there is no account of a kind with a name, which may be a secret that somebody has typed.
+func noAccount(kind, name string) error {
 	return trail.RefuseTyped("there is no "+kind+" ", name, ": 'atoll "+kind+" list' shows them all")
 }
 

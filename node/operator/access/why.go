@@ -168,7 +168,7 @@ func (o *Access) identityFor(ctx context.Context, a *api.API, account string, im
 	case err != nil:
 		return caller, err
 	case check.Account == "" && (kind == KindRobot || !o.outsiders().canBeUser(name)):
-		return caller, NoAccount(kind, name)
+		return caller, noAccount(kind, name)
 	case check.Account == "":
 		answer.Reason = o.whyLineIsIgnored(name)
 	case check.Account == "disabled":

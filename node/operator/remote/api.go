@@ -2,16 +2,22 @@ package remote
 
 import (
 	"context"
-	"fmt"
-	"net/http"
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/client"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
 
+// Call calls a route of a registry, or of the node with a data folder, and waits for socket.WorkTimeout at most. The
+// answer is never nil. Errors: those of Ask.
+func Call[In, Out any](ctx context.Context, where string, op api.Op[In, Out], in In) (*Out, error) {
+	ctx, cancel := context.WithTimeout(ctx, socket.WorkTimeout)
+	defer cancel()
+	return op.Call(ctx, Sender(where), in)
+}
+
 // AskAPI puts a question to the API of a registry, or of the node with a data folder, whose socket has the same. path comes
-// after api.Prefix. Errors: those of Ask; socket.ErrOlderRelease.
+// after api.Prefix. Errors: those of Ask.
 func AskAPI(ctx context.Context, where, method, path string, into any) error {
 	return SendAPI(ctx, where, method, path, nil, into)
 }
@@ -22,12 +28,7 @@ func SendAPI(ctx context.Context, where, method, path string, body, into any) er
 		return Ask(ctx, where, method, path, body, into)
 	}
 	node := socket.Node(where)
-	node.Explain = func(f client.Failure) error {
-		if f.Said == nil && f.StatusCode == http.StatusNotFound {
-			return fmt.Errorf("ask %s: %w", node.Name, socket.ErrOlderRelease)
-		}
-		return explain(node.Name, f)
-	}
+	node.Explain = func(f client.Failure) error { return explain(node.Name, f) }
 	return node.Call(ctx, method, api.Prefix+path, body, into)
 }
 

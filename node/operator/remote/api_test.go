@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/client"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
 
@@ -21,8 +22,10 @@ func answers(w http.ResponseWriter, r *http.Request) {
 		(&api.Error{Status: http.StatusNotFound, Code: "manifest_unknown", Message: "v1: manifest unknown"}).Write(w)
 	case r.URL.Path == "/api/v1/repositories" && r.URL.Query().Get("search") == "a":
 		w.Write([]byte(`{"items": ["app"]}`))
+	case r.URL.Path == "/api/v1/newer":
+		api.New(api.Config{}).ServeHTTP(w, r)
 	default:
-		http.NotFound(w, r) // as a release answers that has no API
+		http.NotFound(w, r) // as another server answers
 	}
 }
 
@@ -53,8 +56,14 @@ func TestAskAPI(t *testing.T) {
 	if err := AskAPI(t.Context(), server.URL, http.MethodGet, "/secret", nil); !errors.Is(err, ErrNoLogin) {
 		t.Errorf("what takes a login: %v", err)
 	}
-	if err := AskAPI(t.Context(), dir, http.MethodGet, "/nothing", nil); !errors.Is(err, socket.ErrOlderRelease) {
-		t.Errorf("what an older release lacks: %v", err)
+	for _, where := range []string{server.URL, dir} {
+		err := AskAPI(t.Context(), where, http.MethodGet, "/newer", nil)
+		if !errors.Is(err, client.ErrNoRoute) || api.StatusOf(err) == http.StatusNotFound {
+			t.Errorf("%s: a route that the API lacks: %v", where, err)
+		}
+	}
+	if err := socket.Ask(t.Context(), dir, http.MethodGet, "/newer", nil, nil); !errors.Is(err, client.ErrNoRoute) {
+		t.Errorf("a route that the socket lacks: %v", err)
 	}
 	node.Close()
 	if err := AskAPI(t.Context(), dir, http.MethodGet, "/repositories", nil); !errors.Is(err, syscall.ECONNREFUSED) {

@@ -21,9 +21,9 @@ import (
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
 
-// Ask puts a question to the API of a registry, with the login that is kept for it, and decodes the answer. path and body are as
-// for the operator's socket. Who has not logged in asks as nobody, who may do what the policy says. Errors: ErrNoLogin,
-// socket.Refusal, *api.Error.
+// Ask puts a question to the API of a registry, with the login that is kept for it, and decodes the answer. path comes
+// after api.Prefix. Who has not logged in asks as nobody, who may do what the policy says. Errors: ErrNoLogin,
+// socket.Refusal, client.ErrNoRoute, *api.Error.
 func Ask(ctx context.Context, server, method, path string, body, into any) error {
 	login, missing := find(server)
 	authorization := ""
@@ -145,7 +145,9 @@ func withoutURL(err error) error {
 func explain(whom string, f client.Failure) error {
 	switch {
 	case f.Said == nil:
-		return fmt.Errorf("ask %s: it answered %s, and may be no atoll registry or one of an older release", whom, f.Status)
+		return fmt.Errorf("ask %s: it answered %s, and may be no atoll registry", whom, f.Status)
+	case f.LacksRoute():
+		return fmt.Errorf("ask %s: %w", whom, client.ErrNoRoute)
 	case f.StatusCode == http.StatusConflict, f.StatusCode == http.StatusForbidden:
 		return socket.Refusal(f.Said.Message)
 	}

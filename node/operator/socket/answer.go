@@ -3,9 +3,7 @@ package socket
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
-	"strconv"
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
@@ -65,18 +63,4 @@ func Read(w http.ResponseWriter, r *http.Request, into any) error {
 		return Malformed("can't decode the request, is the command of another release? " + err.Error())
 	}
 	return nil
-}
-
-// Flag reads a boolean parameter, false if absent. A typo must not count as either value.
-// Error: Malformed.
-func Flag(r *http.Request, name string) (bool, error) {
-	text := r.URL.Query().Get(name)
-	if text == "" {
-		return false, nil
-	}
-	flag, err := strconv.ParseBool(text)
-	if err != nil {
-		return false, Malformed(fmt.Sprintf("%s=%q is neither true nor false", name, text))
-	}
-	return flag, nil
 }

@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api/client"
@@ -26,25 +25,22 @@ const (
 	ErrorBytes = 64 << 10
 )
 
-// ErrOlderRelease says that the node does not know the request.
-var ErrOlderRelease = errors.New("it runs an older release, which does not know this command: run the command on a node with the new release")
-
 // errNotOperator says that this user may not open the socket.
 var errNotOperator = fmt.Errorf("permission denied for the user with the id %d: run this command as the node's user or as root, for example with sudo", os.Getuid())
 
-// Node returns a client for the node with this data folder. Its paths are those of the socket, which has the API below api.Prefix.
+// Node returns a client for the routes that only the socket of the node with this data folder has.
 func Node(dataDir string) client.Client {
 	return client.Client{
 		Name: "node in " + dataDir, Base: "http://admin",
 		Transport: func(r *http.Request) (*http.Response, error) { return Do(dataDir, r) },
 		Explain: func(f client.Failure) error {
 			switch {
+			case f.LacksRoute():
+				return fmt.Errorf("ask node in %s: %w", dataDir, client.ErrNoRoute)
 			case f.Said != nil:
 				return fmt.Errorf("ask node in %s: %w", dataDir, f.Said)
 			case f.StatusCode == http.StatusConflict:
 				return Refusal(f.Text)
-			case f.StatusCode == http.StatusNotFound && strings.HasPrefix(f.Text, "404 page not found"):
-				return fmt.Errorf("ask node in %s: %w", dataDir, ErrOlderRelease)
 			}
 			return fmt.Errorf("ask node in %s: it answered %s: %s", dataDir, f.Status, f.Text)
 		},

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -71,6 +72,12 @@ type lateError struct{ error }
 
 // Unwrap returns the underlying error.
 func (e lateError) Unwrap() error { return e.error }
+
+// APIError implements api.Known. The cause alone would tell the caller that nothing was changed.
+func (e lateError) APIError() *api.Error {
+	message := "the change was made, but its result can't be read now: 'atoll status' shows what is wrong"
+	return &api.Error{Status: http.StatusServiceUnavailable, Code: "unavailable", Message: message}
+}
 
 // AfterChange wraps err in a lateError; nil stays nil.
 func AfterChange(err error) error {

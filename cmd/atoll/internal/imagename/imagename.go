@@ -120,7 +120,7 @@ func ask(cmd *cobra.Command, text string, use reference.Use) (api.ResolvedName, 
 	switch status := api.StatusOf(err); {
 	case err == nil:
 		return *resolved, nil
-	case status == http.StatusNotFound, status == http.StatusServiceUnavailable: // an earlier release, or a node without a quorum
+	case status == http.StatusServiceUnavailable: // a node without a quorum
 		return resolveByLists(cmd, text, use)
 	}
 	return api.ResolvedName{}, err
@@ -133,7 +133,8 @@ func resolveByLists(cmd *cobra.Command, text string, use reference.Use) (api.Res
 		return slices.ContainsFunc(listed, func(r contents.Repository) bool { return strings.HasPrefix(r.Name+"/", name+"/") })
 	})
 	if use == reference.ToRule && reference.MayHaveHost(resolved.Name) && strings.ContainsAny(resolved.Name, ":@") {
-		return api.ResolvedName{}, fmt.Errorf("this node has an earlier release or no quorum, and could take %s for another image: give its digest alone", text)
+		return api.ResolvedName{}, fmt.Errorf("this node has no quorum, and could take %s for another image: "+
+			"give its digest alone", text)
 	}
 	return resolved, err
 }

@@ -51,7 +51,7 @@ func newShowCommand() *cobra.Command {
 				return err
 			}
 			shown := ShownProject{Project: p}
-			// A node of an earlier release lacks the route, and the project is worth showing without the totals.
+			// The project is worth showing without the totals.
 			totals, err := cli.Run(cmd, vulnerabilities.GetVulnerabilityTotals, vulnerabilities.GetVulnerabilityTotalsInput{Project: p.Name})
 			if err == nil && totals.Coverage.Feed != nil {
 				shown.Vulnerabilities = totals

@@ -3,7 +3,6 @@ package reporter
 import (
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -12,7 +11,6 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/tty"
 	"github.com/atollregistry/atoll/consensus/brief"
-	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/running"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
@@ -24,8 +22,7 @@ const maxRunningNamed = 20
 func BeforeDeleting(cmd *cobra.Command, in running.ListInput) ([]running.RunningImage, error) {
 	images, err := cli.All(cmd.Context(), cli.Data(cmd), running.List, in)
 	_, isRefused := errors.AsType[socket.Refusal](err) // The deletion's own refusal says more.
-	isOlder := api.StatusOf(err) == http.StatusNotFound || errors.Is(err, socket.ErrOlderRelease)
-	if err != nil && !isRefused && !isOlder {
+	if err != nil && !isRefused {
 		return nil, fmt.Errorf("find out whether it runs: %w; nothing was deleted", err)
 	}
 	return images, nil

@@ -1,20 +1,27 @@
 package rules
 
 import (
+	"fmt"
+
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/projects"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 // SetPolicy replaces the policy. It asks a person first if that drops a rule which protects images.
 func SetPolicy(cmd *cobra.Command, next access.NewPolicy) (*access.PolicyChange, error) {
+	if len(next.Text) > policy.MaxTextBytes { // The API would refuse a much larger one without this advice.
+		return nil, fmt.Errorf("the policy has %d bytes, more than the limit of %d: "+
+			"grant permissions to groups, and match repositories by patterns", len(next.Text), policy.MaxTextBytes)
+	}
 	err := cli.ConfirmRules(cmd, func() ([]string, error) {
 		trial := next
 		trial.DryRun = true
-		change, err := cli.AskWith(cmd, operator.SetPolicy, trial)
+		change, err := cli.Run(cmd, access.SetPolicy, api.WithBody(trial))
 		if err != nil {
 			return nil, err
 		}
@@ -23,7 +30,7 @@ func SetPolicy(cmd *cobra.Command, next access.NewPolicy) (*access.PolicyChange,
 	if err != nil {
 		return nil, err
 	}
-	return cli.AskWith(cmd, operator.SetPolicy, next)
+	return cli.Run(cmd, access.SetPolicy, api.WithBody(next))
 }
 
 // ChangeProject is SetPolicy for the rules of a project.

@@ -19,6 +19,7 @@ import (
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
 // firstUser is the name of the first administrator.
@@ -175,11 +176,11 @@ func (f *founder) finish(ctx context.Context) error {
 	if err := f.inviteMachines(ctx); err != nil {
 		return err
 	}
-	users, err := operator.FetchAccounts(ctx, f.cfg.Home(), access.KindUser)
+	users, err := remote.Call(ctx, f.cfg.Home(), access.ListAccounts, access.OfKind{Kind: access.KindUser})
 	if err != nil {
 		return err
 	}
-	if len(users) == 0 && f.predecessor != nil {
+	if len(*users) == 0 && f.predecessor != nil {
 		f.sayHowToRestore()
 		return nil
 	}
@@ -196,7 +197,7 @@ func (f *founder) finish(ctx context.Context) error {
 		f.say("  atoll trust %s --fingerprint %s", registry, ca.Fingerprint)
 	}
 	f.say("  docker login %s --username %s", registry, firstUser)
-	if len(users) > 0 {
+	if len(*users) > 0 {
 		f.say("\nThe cluster has users already. If a password is lost, run 'atoll user passwd NAME'.")
 		return nil
 	}
@@ -205,7 +206,7 @@ func (f *founder) finish(ctx context.Context) error {
 
 // inviteMachines prints a token for the machines that the cluster still lacks.
 func (f *founder) inviteMachines(ctx context.Context) error {
-	status, err := operator.FetchStatus(ctx, f.cfg.Home())
+	status, err := remote.Call(ctx, f.cfg.Home(), operator.GetStatusOp, operator.Quickly{})
 	if err != nil {
 		return err
 	}
@@ -215,8 +216,8 @@ func (f *founder) inviteMachines(ctx context.Context) error {
 		f.say("\nThe cluster has %d nodes. For another one, 'atoll node token create' prints a token.", len(status.Nodes))
 		return nil
 	}
-	request := operator.JoinTokenRequest{TTL: operator.DefaultJoinTokenTTL, Uses: missing, Description: "first nodes"}
-	token, err := operator.CreateJoinToken(ctx, f.cfg.Home(), request)
+	request := operator.CreateJoinTokenInput{Uses: strconv.Itoa(missing), Description: "first nodes"}
+	token, err := remote.Call(ctx, f.cfg.Home(), operator.CreateJoinTokenOp, request)
 	if err != nil {
 		return err
 	}
@@ -229,7 +230,7 @@ func (f *founder) inviteMachines(ctx context.Context) error {
 
 func (f *founder) addAdministrator(ctx context.Context) error {
 	first := access.NewAccount{Name: firstUser, Kind: access.KindUser, Groups: []string{"admins"}, Description: access.MadeByInit}
-	added, err := operator.CreateAccount(ctx, f.cfg.Home(), first)
+	added, err := remote.Call(ctx, f.cfg.Home(), access.CreateAccount, api.WithBody(first))
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -223,7 +224,7 @@ func (j *joiner) finish(ctx context.Context) error {
 			return err
 		}
 	}
-	status, err := operator.FetchStatus(ctx, j.cfg.Home())
+	status, err := remote.Call(ctx, j.cfg.Home(), operator.GetStatusOp, operator.Quickly{})
 	if err != nil {
 		return err
 	}

@@ -11,12 +11,12 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/internal/demo"
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/issuertest"
 	"github.com/atollregistry/atoll/gateway/registrytest"
 	"github.com/atollregistry/atoll/gateway/web"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/nodetest"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
@@ -63,7 +63,7 @@ func TestEveryPage(t *testing.T) {
 	})
 	m := c.Members[0]
 	admin := access.NewAccount{Name: operatorName, Kind: access.KindUser, Groups: []string{"admins"}, Password: password}
-	if _, err := operator.CreateAccount(t.Context(), m.Config.Home(), admin); err != nil {
+	if _, err := m.Call(t.Context(), access.CreateAccount, api.WithBody(admin)); err != nil {
 		t.Fatal(err)
 	}
 	m.User = url.UserPassword(operatorName, password)

@@ -17,17 +17,17 @@ import (
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
 
-// The socket's paths without a prefix answer as testdata/oldpaths.txt says, and what only the socket has is not on the registry port.
-func TestOldPaths(t *testing.T) {
+// The socket answers as testdata/socket.txt says, and what only the socket has is not on the registry port.
+func TestSocket(t *testing.T) {
 	audit := filepath.Join(t.TempDir(), "audit.log")
 	m := nodetest.StartWithTokens(t, 1, func(m *nodetest.Member) { m.Config.Audit.File = audit }).Members[0]
-	table, err := os.ReadFile("testdata/oldpaths.txt")
+	table, err := os.ReadFile("testdata/socket.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
 	table = regexp.MustCompile(`(?m)^(#.*)?\n`).ReplaceAll(table, nil)
 	rows := strings.Split("\n"+string(table), "\n> ")[1:]
-	if len(rows) < 100 {
+	if len(rows) < 50 {
 		t.Fatalf("the table has only %d requests", len(rows))
 	}
 	records := followAudit(t, audit)
@@ -66,7 +66,7 @@ func askSocket(t *testing.T, dataDir, request string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.Header.Set("Content-Type", "application/x-www-form-urlencoded") // as curl --data sends it
+	r.Header.Set("Content-Type", "application/json")
 	response, err := socket.Do(dataDir, r)
 	if err != nil {
 		t.Fatal(err)
