@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/operator"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -61,9 +61,9 @@ func (l *leadership) recordLiveness(ctx context.Context, recorded map[string]boo
 func livenessWord(l atoll.Liveness) string {
 	switch l {
 	case atoll.Liveness_LIVENESS_UNREACHABLE:
-		return operator.StateUnreachable
+		return cluster.StateUnreachable
 	case atoll.Liveness_LIVENESS_DOWN:
-		return operator.StateDown
+		return cluster.StateDown
 	default:
 		return "alive"
 	}

@@ -7,29 +7,29 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/follow"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/registryca"
-	"github.com/atollregistry/atoll/node/operator"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // registryCACapability shows and replaces the registry's CA. issuer is nil unless registry.tls.issue is set.
 func registryCACapability(c *core, issuer *registryca.Issuer) capability {
-	showAfter := func(step func(context.Context) error) func(context.Context, *api.None) (operator.RegistryCA, error) {
-		return func(ctx context.Context, _ *api.None) (operator.RegistryCA, error) {
+	showAfter := func(step func(context.Context) error) func(context.Context, *api.None) (cluster.RegistryCA, error) {
+		return func(ctx context.Context, _ *api.None) (cluster.RegistryCA, error) {
 			if issuer == nil {
-				return operator.RegistryCA{}, &api.Error{
+				return cluster.RegistryCA{}, &api.Error{
 					Status: http.StatusConflict, Code: "registry_ca_unused",
 					Message: "this node does not issue its certificate for clients: ask a node that has registry.tls.issue set, " +
 						"or give clients the CA that has signed the certificate (docs/tls.md#certificates-from-files)",
 				}
 			}
 			if err := step(ctx); err != nil {
-				return operator.RegistryCA{}, err
+				return cluster.RegistryCA{}, err
 			}
 			record, err := c.store.RegistryCertificate()
-			ca := operator.DescribeRegistryCA(issuer.CA())
+			ca := cluster.DescribeRegistryCA(issuer.CA())
 			ca.CrossSigned = len(record.GetCaCrossCertificate()) > 0
 			return ca, err
 		}
@@ -42,8 +42,8 @@ func registryCACapability(c *core, issuer *registryca.Issuer) capability {
 	}
 	routes := func(a *api.API) {
 		g := api.Group{API: a, Trail: &c.trail}
-		operator.GetRegistryCAOp.Handle(g, showAfter(issuer.Ensure))
-		operator.ReplaceRegistryCAOp.Handle(g, showAfter(replace))
+		cluster.GetRegistryCA.Handle(g, showAfter(issuer.Ensure))
+		cluster.ReplaceRegistryCA.Handle(g, showAfter(replace))
 	}
 	restore := func(ctx context.Context, _ *metadata.Store, backedUp *atoll.RegistryCertificate) error {
 		if issuer == nil {

@@ -11,9 +11,9 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/linux"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/internal/scrape"
 	"github.com/atollregistry/atoll/node/internal/statefile"
-	"github.com/atollregistry/atoll/node/operator"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -55,38 +55,38 @@ func (c *core) onceVerified(duty func(context.Context)) func(context.Context) {
 }
 
 func registerCompaction(g api.Group, service *statefile.Service) {
-	ask := func(ctx context.Context, request *atoll.StateFileRequest) []operator.Compaction {
-		compactions := []operator.Compaction{}
+	ask := func(ctx context.Context, request *atoll.StateFileRequest) []cluster.Compaction {
+		compactions := []cluster.Compaction{}
 		for _, answer := range service.AskAll(ctx, request) {
 			compactions = append(compactions, compactionOf(answer))
 		}
-		slices.SortFunc(compactions, func(x, y operator.Compaction) int { return strings.Compare(x.Node, y.Node) })
+		slices.SortFunc(compactions, func(x, y cluster.Compaction) int { return strings.Compare(x.Node, y.Node) })
 		return compactions
 	}
-	operator.GetCompactionOp.Handle(g, func(ctx context.Context, _ *api.None) ([]operator.Compaction, error) {
+	cluster.GetCompaction.Handle(g, func(ctx context.Context, _ *api.None) ([]cluster.Compaction, error) {
 		return ask(ctx, &atoll.StateFileRequest{}), nil
 	})
-	operator.CompactOp.Handle(g, func(ctx context.Context, _ *api.None) ([]operator.Compaction, error) {
+	cluster.Compact.Handle(g, func(ctx context.Context, _ *api.None) ([]cluster.Compaction, error) {
 		api.Record(ctx, "cluster", "start", nil)
 		return ask(ctx, &atoll.StateFileRequest{Compact: true}), nil
 	})
 }
 
-func compactionOf(answer statefile.Answer) operator.Compaction {
+func compactionOf(answer statefile.Answer) cluster.Compaction {
 	name, report := answer.Member.Name, answer.Report
 	switch last := report.GetLast(); {
 	case answer.Err != nil:
-		return operator.Compaction{Node: name, State: operator.CompactionUnknown, Error: answer.Err.Error()}
+		return cluster.Compaction{Node: name, State: cluster.CompactionUnknown, Error: answer.Err.Error()}
 	case report.Compacting:
-		return operator.Compaction{Node: name, State: operator.CompactionRunning, BeforeBytes: report.FileBytes, CopiedBytes: report.CopiedBytes}
+		return cluster.Compaction{Node: name, State: cluster.CompactionRunning, BeforeBytes: report.FileBytes, CopiedBytes: report.CopiedBytes}
 	case report.Requested:
-		return operator.Compaction{Node: name, State: operator.CompactionWaiting, BeforeBytes: report.FileBytes}
+		return cluster.Compaction{Node: name, State: cluster.CompactionWaiting, BeforeBytes: report.FileBytes}
 	case last == nil:
-		return operator.Compaction{Node: name, State: operator.CompactionIdle}
+		return cluster.Compaction{Node: name, State: cluster.CompactionIdle}
 	case last.Error != "":
-		return operator.Compaction{Node: name, State: operator.CompactionFailed, BeforeBytes: last.BeforeBytes, Error: last.Error}
+		return cluster.Compaction{Node: name, State: cluster.CompactionFailed, BeforeBytes: last.BeforeBytes, Error: last.Error}
 	default:
-		return operator.Compaction{Node: name, State: operator.CompactionDone, BeforeBytes: last.BeforeBytes, AfterBytes: last.AfterBytes}
+		return cluster.Compaction{Node: name, State: cluster.CompactionDone, BeforeBytes: last.BeforeBytes, AfterBytes: last.AfterBytes}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/api/trends"
 	"github.com/atollregistry/atoll/node/operator"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -15,7 +16,7 @@ import (
 func trendCapability(c *core, operations *operator.Operations) capability {
 	room := func() trends.Room {
 		silent := func(n *atoll.Node) bool {
-			return n.State == atoll.NodeState_NODE_STATE_ACTIVE && !n.Witness && operator.StateOf(n, c.peers.Reachable(n.Id)) != operator.StateActive
+			return n.State == atoll.NodeState_NODE_STATE_ACTIVE && !n.Witness && operator.StateOf(n, c.peers.Reachable(n.Id)) != cluster.StateActive
 		}
 		obstacle, _ := errors.AsType[layout.DiskState](c.blobs.CheckPush())
 		return trends.Room{

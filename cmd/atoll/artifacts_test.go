@@ -16,8 +16,8 @@ import (
 	"github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/node/nodetest"
-	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 // markup would end any element or attribute that it is put into as it is, and clear a terminal.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/node/settings"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
-	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/node/settings"
 )
 

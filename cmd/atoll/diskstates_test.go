@@ -13,8 +13,8 @@ import (
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/nodetest"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
@@ -139,9 +139,9 @@ func TestQuickStatusAsksTheNodes(t *testing.T) {
 	s := startSite(t, 3)
 	s.awaitOutput("status", "health ok")
 	s.Members[1].Crash()
-	var status operator.Status
+	var status cluster.Status
 	err := remote.SendAPI(t.Context(), s.Members[0].Config.Home(), http.MethodGet, "/status?quick=true", nil, &status)
-	if err != nil || status.Health == operator.HealthOK {
+	if err != nil || status.Health == cluster.HealthOK {
 		t.Errorf("the health is %q: %v", status.Health, err)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/node/settings"
 )
 

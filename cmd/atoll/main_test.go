@@ -11,10 +11,10 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cluster"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/consensus/needtest"
+	clusterapi "github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/lineage"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/ramdisk"
 )
 
@@ -100,7 +100,7 @@ func TestExitCode(t *testing.T) {
 }
 
 func TestCheckHealth(t *testing.T) {
-	for health, want := range map[operator.Health]int{operator.HealthOK: 0, operator.HealthDegraded: 1, operator.HealthReadOnly: 1, operator.HealthLosing: 2} {
+	for health, want := range map[clusterapi.Health]int{clusterapi.HealthOK: 0, clusterapi.HealthDegraded: 1, clusterapi.HealthReadOnly: 1, clusterapi.HealthLosing: 2} {
 		code := 0
 		if err := cluster.CheckHealth(health); err != nil {
 			code = exitCode(err)

@@ -13,9 +13,9 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cluster"
 	"github.com/atollregistry/atoll/cmd/atoll/config"
+	clusterapi "github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/lineage"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -113,7 +113,7 @@ func offeredSettings(t *testing.T, today offers) {
 // offeredExitCodes lists what service managers know a process's end by.
 func offeredExitCodes(today offers) {
 	for when, err := range map[string]error{
-		"atoll status --check finds something to do": cluster.CheckHealth(operator.HealthDegraded), "atoll status --check finds blobs that can't be read": cluster.CheckHealth(operator.HealthLosing),
+		"atoll status --check finds something to do": cluster.CheckHealth(clusterapi.HealthDegraded), "atoll status --check finds blobs that can't be read": cluster.CheckHealth(clusterapi.HealthLosing),
 		"failed": errors.New("any"), "removed from the cluster": identity.ErrRemoved, "the cluster was recovered without the node": lineage.ErrSuperseded,
 	} {
 		today["exit "+when] = fmt.Sprint(exitCode(err))

@@ -21,8 +21,10 @@ import (
 	rulecommands "github.com/atollregistry/atoll/cmd/atoll/internal/rules"
 	"github.com/atollregistry/atoll/cmd/bench"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/addresses"
 	"github.com/atollregistry/atoll/gateway/api/backups"
+	clusterapi "github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/copies"
@@ -40,6 +42,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/running"
 	"github.com/atollregistry/atoll/gateway/api/signers"
 	"github.com/atollregistry/atoll/gateway/api/standbys"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/gateway/api/uploads"
 	"github.com/atollregistry/atoll/gateway/api/upstreams"
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
@@ -48,10 +51,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/diagnosis"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/node/backup"
-	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/settings"
-	"github.com/atollregistry/atoll/node/space"
 	"github.com/atollregistry/atoll/node/verify"
 )
 
@@ -68,7 +68,7 @@ type printedJSON struct {
 // printedJSONs has every command with the flag, in an order in which they work.
 func printedJSONs(policyFile string) []printedJSON {
 	return []printedJSON{
-		{"atoll status", []string{}, operator.Status{}},
+		{"atoll status", []string{}, clusterapi.Status{}},
 		{"atoll user add", []string{"ann", "--group=admins", "--description=x"}, access.AccountAnswer{}},
 		{"atoll user passwd", []string{"ann"}, access.AccountAnswer{}},
 		{"atoll user list", []string{}, []access.Account{}},
@@ -78,12 +78,12 @@ func printedJSONs(policyFile string) []printedJSON {
 		{"atoll policy show", []string{}, access.Policy{}},
 		{"atoll policy set", []string{policyFile}, access.PolicyChange{}},
 		{"atoll policy check", []string{"user:ann", "app"}, access.PolicyCheck{}},
-		{"atoll token list", []string{}, []operator.JoinTokenInfo{}},
-		{"atoll ca status", []string{}, operator.AuthorityStatus{}},
-		{"atoll repair", []string{}, operator.Repair{}},
-		{"atoll scrub", []string{}, []operator.Scrub{}},
+		{"atoll token list", []string{}, []clusterapi.JoinTokenInfo{}},
+		{"atoll ca status", []string{}, clusterapi.AuthorityStatus{}},
+		{"atoll repair", []string{}, clusterapi.Repair{}},
+		{"atoll scrub", []string{}, []clusterapi.Scrub{}},
 		{"atoll verify", []string{}, verify.Verified{}},
-		{"atoll task list", []string{}, []operator.Task{}},
+		{"atoll task list", []string{}, []tasks.Task{}},
 		{"atoll task show", nil, cluster.ShownTask{}}, // needs one
 		{"atoll repository list", []string{}, []contents.Repository{}},
 		{"atoll repository show", []string{"app"}, contents.RepositoryDetails{}},
@@ -96,20 +96,20 @@ func printedJSONs(policyFile string) []printedJSON {
 		{"atoll usage", []string{}, []contents.Usage{}},
 		{"atoll log", []string{}, []events.LogEntry{}},
 		{"atoll retention plan", []string{}, cluster.Plan{}},
-		{"atoll retention run", []string{}, operator.Task{}},
-		{"atoll settings list", []string{}, []space.Setting{}},
-		{"atoll gc", []string{}, operator.Collection{}},
-		{"atoll upgrade", []string{}, operator.Upgrade{}},
-		{"atoll upgrade hold", []string{}, operator.Upgrade{}},
-		{"atoll upgrade resume", []string{}, operator.Upgrade{}},
-		{"atoll upgrade finish", []string{}, operator.Upgrade{}},
-		{"atoll upgrade check", nil, operator.StopCheck{}}, // fails where there is one node
+		{"atoll retention run", []string{}, tasks.Task{}},
+		{"atoll settings list", []string{}, []clusterapi.Setting{}},
+		{"atoll gc", []string{}, clusterapi.Collection{}},
+		{"atoll upgrade", []string{}, clusterapi.Upgrade{}},
+		{"atoll upgrade hold", []string{}, clusterapi.Upgrade{}},
+		{"atoll upgrade resume", []string{}, clusterapi.Upgrade{}},
+		{"atoll upgrade finish", []string{}, clusterapi.Upgrade{}},
+		{"atoll upgrade check", nil, clusterapi.StopCheck{}}, // fails where there is one node
 		{"atoll bench", nil, bench.Report{}},
 		{"atoll bench compare", nil, bench.Report{}},
 		{"atoll dev", nil, dev.Line{}},
-		{"atoll rebalance", []string{}, operator.Repair{}},
-		{"atoll drain", []string{"n1", "--cancel"}, operator.Drain{}},
-		{"atoll token create", []string{}, operator.JoinToken{}},
+		{"atoll rebalance", []string{}, clusterapi.Repair{}},
+		{"atoll drain", []string{"n1", "--cancel"}, clusterapi.Drain{}},
+		{"atoll token create", []string{}, clusterapi.JoinToken{}},
 		{"atoll backup", []string{"--to", policyFile + ".backup"}, backup.BackupSummary{}},
 		{"atoll export", []string{"app:one", "--to", policyFile + ".tar"}, transfer.Report{}},
 		{"atoll import", []string{policyFile + ".tar"}, transfer.Report{}},
@@ -117,9 +117,9 @@ func printedJSONs(policyFile string) []printedJSON {
 		{"atoll config show", []string{"--running"}, []settings.Shown{}},
 		{"atoll debug", nil, debug.Report{}},
 		{"atoll restore", nil, backup.RestoreSummary{}},
-		{"atoll remove", nil, operator.Removal{}},
-		{"atoll ca rotate", nil, operator.AuthorityStatus{}},
-		{"atoll keys rotate", nil, operator.KeysRotated{}},
+		{"atoll remove", nil, clusterapi.Removal{}},
+		{"atoll ca rotate", nil, clusterapi.AuthorityStatus{}},
+		{"atoll keys rotate", nil, keys.KeysRotated{}},
 		{"atoll secret add", nil, access.NewSecret{}},
 		{"atoll secret list", nil, []access.AccountSecret{}},
 		{"atoll copy", nil, copies.Copied{}},
@@ -166,8 +166,8 @@ func printedJSONs(policyFile string) []printedJSON {
 		{"atoll dump", []string{}, configfile.ConfigDump{}},
 		{"atoll apply", nil, configfile.ApplyResult{}},
 		{"atoll backup check", nil, backup.CheckSummary{}},
-		{"atoll restore abandon", nil, access.RestoreState{}},
-		{"atoll continue", nil, operator.Continuation{}},
+		{"atoll restore abandon", nil, backups.RestoreState{}},
+		{"atoll continue", nil, clusterapi.Continuation{}},
 		{"atoll repository describe", []string{"app", "x"}, contents.RepositoryDetails{}},
 		{"atoll mirror check", nil, diagnosis.Diagnosis{}},
 		{"atoll upstream check", nil, diagnosis.Diagnosis{}},
@@ -208,7 +208,7 @@ func printedJSONs(policyFile string) []printedJSON {
 		{"atoll address list", []string{}, []addresses.FloatingAddress{}},
 		{"atoll address add", nil, api.List[addresses.FloatingAddress]{}},
 		{"atoll address remove", nil, struct{}{}},
-		{"atoll ca registry", nil, operator.RegistryCA{}},
+		{"atoll ca registry", nil, clusterapi.RegistryCA{}},
 		{"atoll edge group rotate", []string{"gpu"}, edges.EdgeGroup{}},
 		{"atoll keys list", []string{}, []keys.Key{}},
 		{"atoll refuse", nil, entries.RefusedEntry{}},
@@ -224,8 +224,8 @@ func printedJSONs(policyFile string) []printedJSON {
 		{"atoll issuer list", []string{}, []issuers.Issuer{}},
 		{"atoll issuer show", []string{"prod"}, issuers.Issuer{}},
 		{"atoll issuer remove", []string{"prod"}, issuers.Issuer{}},
-		{"atoll node list", []string{}, []operator.NodeStatus{}},
-		{"atoll node maintenance", nil, operator.Maintenance{}},
+		{"atoll node list", []string{}, []clusterapi.NodeStatus{}},
+		{"atoll node maintenance", nil, clusterapi.Maintenance{}},
 		{"atoll upgrade replicas", nil, struct{}{}},
 		{"atoll upgrade certs", nil, struct{}{}},
 		{"atoll upload list", []string{}, []uploads.Upload{}},

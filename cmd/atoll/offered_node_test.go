@@ -23,8 +23,8 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/node/identity"
-	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
 

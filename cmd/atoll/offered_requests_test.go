@@ -3,7 +3,9 @@ package main
 import (
 	"time"
 
-	"github.com/atollregistry/atoll/node/operator"
+	accessapi "github.com/atollregistry/atoll/gateway/api/access"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
+	"github.com/atollregistry/atoll/gateway/api/keys"
 	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/settings"
 	"github.com/atollregistry/atoll/node/verify"
@@ -25,38 +27,38 @@ type adminRequest struct {
 func adminRequests() []adminRequest {
 	revision, life := uint64(1), time.Hour
 	return []adminRequest{
-		{"GET", "/status", nil, operator.Status{}},
+		{"GET", "/status", nil, cluster.Status{}},
 		{"POST", "/access", restoredAccess{Policy: []byte{}, Accounts: [][]byte{}}, accessRestored{}},
-		{"PUT", "/policy", access.NewPolicy{Text: somePolicy, Revision: &revision, DryRun: true}, access.PolicyChange{}},
-		{"GET", "/policy", nil, access.Policy{}},
-		{"GET", "/policy/check?subject=user:bob&repository=app&group=admins", nil, access.PolicyCheck{}},
-		{"POST", "/accounts", access.NewAccount{Name: "cd", Kind: access.KindRobot, TTL: life}, access.AccountAnswer{}},
-		{"PATCH", "/accounts/cd", access.AccountChange{Kind: access.KindRobot, Rotate: &access.Rotation{TTL: &life, Keep: life}}, access.AccountAnswer{}},
-		{"GET", "/accounts?kind=robot", nil, []access.Account{}},
-		{"GET", "/accounts/cd?kind=robot", nil, access.Account{}},
-		{"DELETE", "/accounts/cd?kind=robot", nil, access.AccountAnswer{}},
-		{"POST", "/tokens?ttl=1h&uses=1&member=n1&description=x", nil, operator.JoinToken{}},
-		{"GET", "/tokens", nil, []operator.JoinTokenInfo{}},
+		{"PUT", "/policy", accessapi.NewPolicy{Text: somePolicy, Revision: &revision, DryRun: true}, accessapi.PolicyChange{}},
+		{"GET", "/policy", nil, accessapi.Policy{}},
+		{"GET", "/policy/check?subject=user:bob&repository=app&group=admins", nil, accessapi.PolicyCheck{}},
+		{"POST", "/accounts", accessapi.NewAccount{Name: "cd", Kind: accessapi.KindRobot, TTL: life}, accessapi.AccountAnswer{}},
+		{"PATCH", "/accounts/cd", accessapi.AccountChange{Kind: accessapi.KindRobot, Rotate: &accessapi.Rotation{TTL: &life, Keep: life}}, accessapi.AccountAnswer{}},
+		{"GET", "/accounts?kind=robot", nil, []accessapi.Account{}},
+		{"GET", "/accounts/cd?kind=robot", nil, accessapi.Account{}},
+		{"DELETE", "/accounts/cd?kind=robot", nil, accessapi.AccountAnswer{}},
+		{"POST", "/tokens?ttl=1h&uses=1&member=n1&description=x", nil, cluster.JoinToken{}},
+		{"GET", "/tokens", nil, []cluster.JoinTokenInfo{}},
 		{"DELETE", "/tokens/{token}", nil, empty{}},
-		{"GET", "/ca", nil, operator.AuthorityStatus{}},
-		{"POST", "/ca/rotate", nil, operator.AuthorityStatus{}},
-		{"POST", "/keys/rotate", nil, operator.KeysRotated{}},
-		{"GET", "/repair", nil, operator.Repair{}},
-		{"POST", "/repair?bytes-per-second=2000000&concurrency=3&rebalance-paused=true&reencode=false", nil, operator.Repair{}},
-		{"GET", "/scrub", nil, []operator.Scrub{}},
-		{"POST", "/scrub", nil, []operator.Scrub{}},
-		{"GET", "/drain?node=n1", nil, operator.Drain{}},
-		{"POST", "/drain?node=n1&cancel=true", nil, operator.Drain{}},
-		{"POST", "/remove?node=n1&force=false", nil, operator.Removal{}},
-		{"POST", "/collect?dry-run=true", nil, operator.Collection{}},
+		{"GET", "/ca", nil, cluster.AuthorityStatus{}},
+		{"POST", "/ca/rotate", nil, cluster.AuthorityStatus{}},
+		{"POST", "/keys/rotate", nil, keys.KeysRotated{}},
+		{"GET", "/repair", nil, cluster.Repair{}},
+		{"POST", "/repair?bytes-per-second=2000000&concurrency=3&rebalance-paused=true&reencode=false", nil, cluster.Repair{}},
+		{"GET", "/scrub", nil, []cluster.Scrub{}},
+		{"POST", "/scrub", nil, []cluster.Scrub{}},
+		{"GET", "/drain?node=n1", nil, cluster.Drain{}},
+		{"POST", "/drain?node=n1&cancel=true", nil, cluster.Drain{}},
+		{"POST", "/remove?node=n1&force=false", nil, cluster.Removal{}},
+		{"POST", "/collect?dry-run=true", nil, cluster.Collection{}},
 		{"POST", "/verify?rate=0", nil, verify.Verified{}},
-		{"GET", "/upgrade", nil, operator.Upgrade{}},
-		{"POST", "/upgrade/hold", nil, operator.Upgrade{}},
-		{"POST", "/upgrade/resume", nil, operator.Upgrade{}},
-		{"POST", "/upgrade/finish", nil, operator.Upgrade{}},
-		{"POST", "/upgrade/check", nil, operator.StopCheck{}},
-		{"POST", "/upgrade/check?node=n1", nil, operator.StopCheck{}},
-		{"DELETE", "/logins?user=sso:ann", nil, access.LoginsEnded{}},
+		{"GET", "/upgrade", nil, cluster.Upgrade{}},
+		{"POST", "/upgrade/hold", nil, cluster.Upgrade{}},
+		{"POST", "/upgrade/resume", nil, cluster.Upgrade{}},
+		{"POST", "/upgrade/finish", nil, cluster.Upgrade{}},
+		{"POST", "/upgrade/check", nil, cluster.StopCheck{}},
+		{"POST", "/upgrade/check?node=n1", nil, cluster.StopCheck{}},
+		{"DELETE", "/logins?user=sso:ann", nil, accessapi.LoginsEnded{}},
 		{"POST", "/restore/import", access.ImportedPart{Part: []byte{}}, true},
 		{"POST", "/restore", access.RestoreNote{Cluster: "other", LogIndex: 1, Complete: true}, empty{}},
 		{"GET", "/debug/settings", nil, []settings.Shown{}},

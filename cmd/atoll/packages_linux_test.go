@@ -17,10 +17,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/atollregistry/atoll/cmd/atoll/serve"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/packages"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/nodetest"
-	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/settings"
 	"github.com/atollregistry/atoll/proto"
 )

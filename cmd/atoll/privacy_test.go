@@ -8,9 +8,9 @@ import (
 	"os/exec"
 	"testing"
 
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/registrytest"
 	"github.com/atollregistry/atoll/node/nodetest"
-	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 // addUser returns the login of a new user. The line may go on with flags.

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cluster"
-	"github.com/atollregistry/atoll/node/operator"
+	clusterapi "github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 // setProjectRules looks for parts in the answer's JSON, which has the warnings.
@@ -38,9 +38,9 @@ func TestTroublesOfProjects(t *testing.T) {
 	}
 	s.atoll("project show secret-1", "secret-1/** uses 100%", "raise the project's quota", "secret-1/app uses 100%", "raise the quota in the policy", "!secret-0")
 
-	var status operator.Status
+	var status clusterapi.Status
 	s.await("the status has both kinds of notes", func() bool {
-		status = s.printed[operator.Status]("status")
+		status = s.printed[clusterapi.Status]("status")
 		notes := fmt.Sprint(status.Notes)
 		return strings.Contains(notes, "project secret-hook: webhook secret-hook+ci has refused 1") && strings.Contains(notes, "6 projects in all")
 	})

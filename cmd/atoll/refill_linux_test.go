@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/node/nodetest"
-	"github.com/atollregistry/atoll/node/operator"
 )
 
 func TestLostLayerComesBackFromAnEdge(t *testing.T) {
@@ -27,7 +27,7 @@ func TestLostLayerComesBackFromAnEdge(t *testing.T) {
 		t.Error("a refill that leaves a blob lost does not fail")
 	}
 	s.has("the refill", out, "breaks team/app:gone", "tried edges: asked", "!team/app:saved")
-	tasks := s.site.printed[[]operator.Task]("cluster task list")
+	tasks := s.site.printed[[]tasks.Task]("cluster task list")
 	s.has("the task's page", s.http(200, "GET", "/ui/tasks?of="+tasks[0].ID, ""), "team/app:gone", "Tried edges")
 	s.atoll("image show team/app:gone", "a layer is lost")
 	s.has("the page", s.http(200, "GET", "/ui/repository?name=team/app", ""), ">broken<")

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 )
 
 // remoteCommand is what a command does with --server.
@@ -186,7 +186,7 @@ func kept(t *testing.T, what, out string) string {
 	if what != "task" {
 		return strings.TrimSpace(out)
 	}
-	var task operator.Task
+	var task tasks.Task
 	if err := json.Unmarshal([]byte(out), &task); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

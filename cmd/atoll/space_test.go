@@ -16,10 +16,10 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cluster"
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/gateway/api/access"
+	clusterapi "github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/node/nodetest"
-	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -199,7 +199,7 @@ func TestWrongPushIsUndone(t *testing.T) {
 	s.refused("delete --history team/app:latest", "takes repositories")
 	s.atoll("delete --history **", "the history of docker.io/team/app", "the history of team/app")
 	_, before := s.shards()
-	freed := s.printed[operator.Freed]("gc --skip-grace --spare 0s")
+	freed := s.printed[clusterapi.Freed]("gc --skip-grace --spare 0s")
 	s.awaitLayers(2)
 	if _, after := s.shards(); int64(freed.ShardBytes) > before-after || int64(freed.ShardBytes) < (before-after)*99/100 {
 		t.Errorf("gc says %+v, and the disks have %d bytes less", freed, before-after)
@@ -212,7 +212,7 @@ func TestWrongPushIsUndone(t *testing.T) {
 	s.atoll("repository usage", "images without a tag stay", "in 1 image, the most in team/app", "atoll retention add '**' --untagged-after 90d")
 	s.has("the page", s.http(200, "GET", "/ui/usage", ""), "in 1 image without a tag stay")
 	s.atoll("retention add ** --untagged-after 1s")
-	s.await("one config and one layer are left", func() bool { return s.printed[operator.Status]("status").Blobs.Whole == 2 })
+	s.await("one config and one layer are left", func() bool { return s.printed[clusterapi.Status]("status").Blobs.Whole == 2 })
 	s.refused("image restore team/app@"+wrong, "history")
 	s.atoll("settings unset collect.grace", "is now 1d")
 }

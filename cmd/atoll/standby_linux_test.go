@@ -11,8 +11,8 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/nodetest"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
@@ -133,7 +133,7 @@ func issueCertificate(m *nodetest.Member, names ...string) {
 
 // trustedCA returns the file that 'atoll trust' installs.
 func (s *edgeSite) trustedCA() string {
-	host, ca := s.Members[0].Config.Registry.Listen, s.site.printed[operator.RegistryCA]("ca registry")
+	host, ca := s.Members[0].Config.Registry.Listen, s.site.printed[cluster.RegistryCA]("ca registry")
 	if _, err := runCommand(s.t, "trust", host, "--fingerprint", ca.Fingerprint, "--root", s.dir); err != nil {
 		s.t.Fatal(err)
 	}

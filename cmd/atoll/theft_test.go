@@ -23,6 +23,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/api/keys"
 	"github.com/atollregistry/atoll/gateway/headers"
 	"github.com/atollregistry/atoll/gateway/login"
@@ -31,7 +32,6 @@ import (
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/nodetest"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -173,7 +173,7 @@ func (x *theft) followManual(gone bool) {
 }
 
 func (x *theft) trust() {
-	ca := x.site.printed[operator.RegistryCA]("ca registry")
+	ca := x.site.printed[cluster.RegistryCA]("ca registry")
 	_, err := runCommand(x.t, "trust", x.Members[0].Config.Registry.Listen, "--fingerprint", ca.Fingerprint, "--root", x.client)
 	x.must(err)
 }

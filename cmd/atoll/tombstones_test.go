@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"testing"
 
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/registrytest"
-	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/settings"
 )
 

@@ -20,8 +20,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/nodetest"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -93,7 +93,7 @@ func TestWatchedCluster(t *testing.T) {
 	parent := []string{"Traceparent", "00-" + trace + "-00f067aa0ba902b7-01"}
 	s.Eventually(nodetest.FormTimeout, "n3 sees three voters", func() error {
 		seen, err := n3.Status()
-		if err == nil && slices.ContainsFunc(seen.Nodes, func(n operator.NodeStatus) bool { return !n.Voter || n.LastContactMS < 0 }) {
+		if err == nil && slices.ContainsFunc(seen.Nodes, func(n cluster.NodeStatus) bool { return !n.Voter || n.LastContactMS < 0 }) {
 			err = fmt.Errorf("%+v", seen.Nodes)
 		}
 		return err

@@ -37,7 +37,9 @@ import (
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/addresses"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/api/running"
 	"github.com/atollregistry/atoll/gateway/issuertest"
 	"github.com/atollregistry/atoll/gateway/registrytest"
@@ -47,8 +49,6 @@ import (
 	"github.com/atollregistry/atoll/node/edge"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/nodetest"
-	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	"github.com/atollregistry/atoll/node/settings"
@@ -72,7 +72,7 @@ func push(t *testing.T, c *nodetest.Cluster, tag string) {
 
 func scrub(t *testing.T, m *nodetest.Member) {
 	t.Helper()
-	_, err := m.Call(t.Context(), operator.ScrubOp, api.None{})
+	_, err := m.Call(t.Context(), cluster.StartScrub, api.None{})
 	check(t, err)
 }
 
@@ -184,12 +184,12 @@ func TestAlertsOfMaintenanceAndRoom(t *testing.T) {
 	p.expect("the disks are nearly half full", "AtollNoRoomToHeal")
 
 	call := remote.Sender(n1.Config.Home())
-	_, err := operator.BeginMaintenanceOp.Call(t.Context(), call, operator.BeginMaintenanceInput{Node: n3.Config.Name, For: "1h", Force: true})
+	_, err := cluster.BeginMaintenance.Call(t.Context(), call, cluster.BeginMaintenanceInput{Node: n3.Config.Name, For: "1h", Force: true})
 	check(t, err)
 	p.expectAnswers("a node that still runs silences nothing", []string{"atoll_node_maintenance == 1 and ignoring (name) atoll_only_maintenance == 0"})
 	n3.Stop()
 	p.expect("a node is in maintenance")
-	_, err = operator.EndMaintenanceOp.Call(t.Context(), call, operator.AboutNode{Node: n3.Config.Name})
+	_, err = cluster.EndMaintenance.Call(t.Context(), call, cluster.AboutNode{Node: n3.Config.Name})
 	check(t, err)
 	p.expect("that has ended", "AtollNodeDown", "AtollScrapeFailing", "AtollBlobsDegraded", "AtollFewerFailuresSurvived")
 }
@@ -217,7 +217,7 @@ func TestAlertsOfRollbacks(t *testing.T) {
 	p, n1, n2, n3 := watch(t, c), c.Members[0], c.Members[1], c.Members[2]
 	wantRemedy := func(words string) {
 		t.Helper()
-		if status, err := n3.Status(); err != nil || !strings.Contains(status.Remedy, words) || status.Health == operator.HealthOK {
+		if status, err := n3.Status(); err != nil || !strings.Contains(status.Remedy, words) || status.Health == cluster.HealthOK {
 			t.Errorf("the status does not advise %q: %+v, %v", words, status, err)
 		}
 	}

@@ -11,28 +11,28 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata/seal"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
 // awaitWhole waits until each pod is a voter and nothing is amiss, and returns the cluster's id.
-func (k *kubernetes) awaitWhole() (cluster string) {
+func (k *kubernetes) awaitWhole() (id string) {
 	k.t.Helper()
 	for ordinal, p := range k.pods {
 		k.awaitReady(ordinal)
 		proctest.Eventually(k.t, patience, p.Metadata.Name+" finds the cluster whole", func() bool {
-			status, err := remote.Call(k.t.Context(), p.volumes["data"], operator.GetStatusOp, operator.Quickly{})
+			status, err := remote.Call(k.t.Context(), p.volumes["data"], cluster.GetStatus, cluster.Quickly{})
 			check(k.t, err)
-			if cluster != "" && cluster != status.Cluster {
-				k.t.Fatalf("there are two clusters, %s and %s", cluster, status.Cluster)
+			if id != "" && id != status.Cluster {
+				k.t.Fatalf("there are two clusters, %s and %s", id, status.Cluster)
 			}
-			cluster = status.Cluster
+			id = status.Cluster
 			return len(status.Problems) == 0 && len(status.Nodes) == len(k.pods) &&
-				!slices.ContainsFunc(status.Nodes, func(n operator.NodeStatus) bool { return !n.Voter || n.Zone != "zone-of-"+n.ID })
+				!slices.ContainsFunc(status.Nodes, func(n cluster.NodeStatus) bool { return !n.Voter || n.Zone != "zone-of-"+n.ID })
 		})
 	}
-	return cluster
+	return id
 }
 
 // upgrade brings the next release. It replaces each pod as soon as the one before is ready. So does Kubernetes before 1.34,
@@ -50,9 +50,9 @@ func (k *kubernetes) upgrade() {
 func (p *pod) wantRelease(release string) {
 	t := p.k.t
 	t.Helper()
-	status, err := remote.Call(t.Context(), p.volumes["data"], operator.GetStatusOp, operator.Quickly{})
+	status, err := remote.Call(t.Context(), p.volumes["data"], cluster.GetStatus, cluster.Quickly{})
 	check(t, err)
-	if !slices.ContainsFunc(status.Nodes, func(n operator.NodeStatus) bool { return n.ID == status.Node && n.Release == release }) {
+	if !slices.ContainsFunc(status.Nodes, func(n cluster.NodeStatus) bool { return n.ID == status.Node && n.Release == release }) {
 		t.Errorf("%s does not run %s: %+v", status.Node, release, status.Nodes)
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/atollregistry/atoll/consensus/brief"
+	clusterapi "github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -192,8 +192,8 @@ func (p *projectRestore) pauseRetention(ctx context.Context, repository string) 
 	if p.retentionPaused || !p.rules.Retention(repository).Any() {
 		return nil
 	}
-	pause := operator.SetSettingInput{Name: "retention.paused", Value: "true"}
-	if _, err := operator.SetSettingOp.Call(ctx, remote.Sender(p.dataDir), pause); err != nil {
+	pause := clusterapi.SetSettingInput{Name: "retention.paused", Value: "true"}
+	if _, err := clusterapi.SetSetting.Call(ctx, remote.Sender(p.dataDir), pause); err != nil {
 		return fmt.Errorf("pause retention: %w", err)
 	}
 	p.retentionPaused = true

@@ -11,9 +11,10 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/api"
+	accessapi "github.com/atollregistry/atoll/gateway/api/access"
+	clusterapi "github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/operator/socket"
@@ -43,7 +44,7 @@ func (r *restore) access(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read the policy: %w", err)
 	}
-	own, err := remote.Call(ctx, r.dataDir, access.GetPolicy, api.None{})
+	own, err := remote.Call(ctx, r.dataDir, accessapi.GetPolicy, api.None{})
 	if err != nil {
 		return fmt.Errorf("read the cluster's policy: %w", err)
 	}
@@ -125,10 +126,10 @@ func (r *restore) definitions(ctx context.Context, all []metadata.Definition, ow
 
 // compareRegistryCA finds out whether the cluster has taken the backup's CA for clients.
 func (r *restore) compareRegistryCA(ctx context.Context) {
-	var own operator.RegistryCA
+	var own clusterapi.RegistryCA
 	backedUp, err := r.archive.RegistryCertificate()
 	if err == nil {
-		err = r.get(ctx, operator.GetRegistryCAOp.Path, &own)
+		err = r.get(ctx, clusterapi.GetRegistryCA.Path, &own)
 	}
 	r.summary.RegistryCA = err == nil && own.Fingerprint == fmt.Sprintf("%x", sha256.Sum256(backedUp.GetCa()))
 	lacked := "the old cluster's names in registry.tls.issue"
@@ -168,7 +169,7 @@ const maxGainsNamed = 20
 // compareRights finds the backup's accounts to which a cluster's own policy gives more than the backup's did. They come back disabled.
 // Anonymous clients can't, so a policy that gives them more is refused.
 func (r *restore) compareRights(ctx context.Context) error {
-	own, err := remote.Call(ctx, r.dataDir, access.GetPolicy, api.None{})
+	own, err := remote.Call(ctx, r.dataDir, accessapi.GetPolicy, api.None{})
 	if err != nil || own.Revision == 0 { // The backup's policy will count.
 		return err
 	}

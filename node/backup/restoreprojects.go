@@ -10,10 +10,10 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/api"
+	clusterapi "github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/api/projects"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -44,7 +44,7 @@ func (r *restore) checkProjects(ctx context.Context) error {
 }
 
 func (r *restore) clusterLevel(ctx context.Context) (uint32, error) {
-	upgrade, err := remote.Call(ctx, r.dataDir, operator.GetUpgradeOp, api.None{})
+	upgrade, err := remote.Call(ctx, r.dataDir, clusterapi.GetUpgrade, api.None{})
 	if err != nil {
 		return 0, err
 	}

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/backup"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/settings"
 )
@@ -22,7 +22,7 @@ func TestBackupByHandBesideDeletions(t *testing.T) {
 		_, drop := n.blob(10)
 		return func() {
 			drop()
-			_, err := operator.CollectNowOp.Call(t.Context(), remote.Sender(c.Members[0].Config.Home()), operator.CollectNowInput{Spare: "0s"})
+			_, err := cluster.CollectNow.Call(t.Context(), remote.Sender(c.Members[0].Config.Home()), cluster.CollectNowInput{Spare: "0s"})
 			n.must(err)
 		}
 	}

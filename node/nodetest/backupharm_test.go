@@ -15,9 +15,9 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/internal/place"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/s3test"
 )
@@ -155,7 +155,7 @@ func restoreHarmed(t *testing.T, c *Cluster, to backup.Location, folder string, 
 // harmState harms the metadata file of a further backup, which leaves the one before it.
 func harmState(t *testing.T, c *Cluster, to backup.Location, folder string, do harm) {
 	ctx, home := t.Context(), c.Members[0].Config.Home()
-	_, err := operator.SetSettingOp.Call(ctx, remote.Sender(home), operator.SetSettingInput{Name: "retention.paused", Value: "true"})
+	_, err := cluster.SetSetting.Call(ctx, remote.Sender(home), cluster.SetSettingInput{Name: "retention.paused", Value: "true"})
 	mustSucceed(t, err)
 	last, err := to.Backup(ctx, home, true, false)
 	mustSucceed(t, err)

@@ -7,9 +7,9 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/backup"
-	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 // A restored cluster has the times, history and trail of the old one, sends no events for them, and runs no rules.

@@ -21,10 +21,10 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/internal/place"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/settings"
 )
@@ -105,7 +105,7 @@ func TestBackupsHaveOnlyTheKeysThatARestoreNeeds(t *testing.T) {
 		}
 	}
 
-	trusted, err := operator.GetRegistryCAOp.Call(ctx, remote.Sender(m.Config.Home()), api.None{})
+	trusted, err := cluster.GetRegistryCA.Call(ctx, remote.Sender(m.Config.Home()), api.None{})
 	mustSucceed(t, err)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(trusted.Certificate))

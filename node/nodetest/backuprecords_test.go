@@ -20,11 +20,11 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/node/backup"
-	"github.com/atollregistry/atoll/node/operator/access"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

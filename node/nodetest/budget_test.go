@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 // unreadyPods returns the names of the members that fail the readiness probe of the Helm chart.
@@ -41,8 +41,8 @@ func testNewVolumeHoldsTheBudget(t *testing.T) {
 		push(t, c, "a/image", fmt.Sprint("v", seed), seed, c.Members...)
 	}
 	c.awaitUnreadyPods()
-	slow := operator.ChangeRepairInput{BytesPerSecond: fmt.Sprint(1 << 20), Concurrency: "1"}
-	if _, err := n2.Call(t.Context(), operator.ChangeRepairOp, slow); err != nil {
+	slow := cluster.ChangeRepairInput{BytesPerSecond: fmt.Sprint(1 << 20), Concurrency: "1"}
+	if _, err := n2.Call(t.Context(), cluster.ChangeRepair, slow); err != nil {
 		t.Fatal(err)
 	}
 

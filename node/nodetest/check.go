@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -74,7 +74,7 @@ func (c *Cluster) waitWhole(timeout time.Duration) {
 			if err != nil {
 				return err
 			}
-			if status.Health != operator.HealthOK || len(status.Nodes) != len(c.Members) {
+			if status.Health != cluster.HealthOK || len(status.Nodes) != len(c.Members) {
 				return fmt.Errorf("%s says of %d nodes: %s %v", m.Config.Name, len(status.Nodes), status.Health, status.Problems)
 			}
 		}
@@ -241,7 +241,7 @@ func (c *Cluster) logViews() {
 	ctx, cancel := context.WithTimeout(context.Background(), FormTimeout)
 	defer cancel()
 	for _, m := range c.Members {
-		status, err := m.Call(ctx, operator.GetStatusOp, operator.Quickly{})
+		status, err := m.Call(ctx, cluster.GetStatus, cluster.Quickly{})
 		if err != nil {
 			c.t.Logf("%s gives no status: %v", m.Config.Name, err)
 			continue

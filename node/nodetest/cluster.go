@@ -28,9 +28,9 @@ import (
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/identity"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -140,8 +140,8 @@ func (c *Cluster) token(uses int, member string) string {
 	c.t.Helper()
 	var faults []error
 	for _, m := range c.Members {
-		in := operator.CreateJoinTokenInput{TTL: "1h", Uses: strconv.Itoa(uses), Member: member}
-		token, err := m.Call(context.Background(), operator.CreateJoinTokenOp, in)
+		in := cluster.CreateJoinTokenInput{TTL: "1h", Uses: strconv.Itoa(uses), Member: member}
+		token, err := m.Call(context.Background(), cluster.CreateJoinToken, in)
 		if err == nil {
 			return token.Token
 		}
@@ -383,8 +383,8 @@ func (m *Member) ended() <-chan struct{} {
 }
 
 // Status asks the node for its view of the cluster.
-func (m *Member) Status() (*operator.Status, error) {
-	return m.Call(context.Background(), operator.GetStatusOp, operator.Quickly{})
+func (m *Member) Status() (*cluster.Status, error) {
+	return m.Call(context.Background(), cluster.GetStatus, cluster.Quickly{})
 }
 
 // Eventually waits until check returns nil and fails the test if that takes

@@ -15,8 +15,8 @@ import (
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -355,7 +355,7 @@ func testFlippedBitsAreNeverServed(t *testing.T) {
 	}
 	c.checkContent()
 	c.Eventually(settleTimeout, "a read has met a flipped bit", func() error {
-		repair, err := c.Leader().Call(t.Context(), operator.GetRepairOp, api.None{})
+		repair, err := c.Leader().Call(t.Context(), cluster.GetRepair, api.None{})
 		if err == nil && repair.DegradedExtents == 0 && repair.Done == 0 {
 			err = errors.New("no shard is reported or repaired")
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -39,7 +39,7 @@ func testCollection(t *testing.T) {
 		}
 	}
 	c.Eventually(grace+FormTimeout, "the blobs that only v2 had, and the stray one, to be due", func() error {
-		collection, err := n2.Call(t.Context(), operator.CollectOp, operator.CollectInput{DryRun: true})
+		collection, err := n2.Call(t.Context(), cluster.Collect, cluster.CollectInput{DryRun: true})
 		if err != nil {
 			return err
 		}
@@ -48,7 +48,7 @@ func testCollection(t *testing.T) {
 		}
 		return nil
 	})
-	collection, err := n2.Call(t.Context(), operator.CollectOp, operator.CollectInput{})
+	collection, err := n2.Call(t.Context(), cluster.Collect, cluster.CollectInput{})
 	if err != nil || collection.Dropped != 6 {
 		t.Fatalf("collection is %+v, not 3 links and 3 blobs (%v)", collection, err)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
@@ -36,20 +36,20 @@ func testStateShrinksWhileANodeIsDown(t *testing.T) {
 		c.Forget(digest)
 	}
 	send := remote.Sender(asked.Config.Home())
-	if _, err := operator.CollectNowOp.Call(t.Context(), send, operator.CollectNowInput{Spare: "0s"}); err != nil {
+	if _, err := cluster.CollectNow.Call(t.Context(), send, cluster.CollectNowInput{Spare: "0s"}); err != nil {
 		t.Fatal(err)
 	}
 	down.Stop()
-	if _, err := operator.CompactOp.Call(t.Context(), send, api.None{}); err != nil {
+	if _, err := cluster.Compact.Call(t.Context(), send, api.None{}); err != nil {
 		t.Fatal(err)
 	}
 	c.Eventually(time.Minute, "the running nodes have compacted", func() error {
-		nodes, err := operator.GetCompactionOp.Call(t.Context(), send, api.None{})
+		nodes, err := cluster.GetCompaction.Call(t.Context(), send, api.None{})
 		if err != nil {
 			return err
 		}
 		for _, n := range *nodes {
-			shrunk := n.State == operator.CompactionDone && n.AfterBytes < n.BeforeBytes
+			shrunk := n.State == cluster.CompactionDone && n.AfterBytes < n.BeforeBytes
 			if shrunk == (n.Node == down.Config.Name) {
 				return fmt.Errorf("%+v", n)
 			}

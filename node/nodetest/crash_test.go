@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 var (
@@ -207,7 +207,7 @@ func (x *crashTrial) prepare(operation crashOperation) {
 		}
 	}
 	// Those that were deleted long enough ago.
-	if _, err := x.subject.Call(x.t.Context(), operator.CollectOp, operator.CollectInput{}); err != nil {
+	if _, err := x.subject.Call(x.t.Context(), cluster.Collect, cluster.CollectInput{}); err != nil {
 		x.t.Fatal(err)
 	}
 	x.nextImage()
@@ -385,7 +385,7 @@ func (x *crashTrial) settle() error {
 			if err != nil {
 				return err
 			}
-			if status.Health != operator.HealthOK || len(status.Nodes) != len(x.nodes) || len(status.Notes) > 0 {
+			if status.Health != cluster.HealthOK || len(status.Nodes) != len(x.nodes) || len(status.Notes) > 0 {
 				return fmt.Errorf("%s says of %d nodes: %s %v %v", n.Config.Name, len(status.Nodes), status.Health, status.Problems, status.Notes)
 			}
 			state := fmt.Sprintf("%d/%s", status.StateIndex, status.StateHash)

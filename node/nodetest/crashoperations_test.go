@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
@@ -102,7 +102,7 @@ func (x *crashTrial) mend() error {
 func (x *crashTrial) scrub() (found uint64, err error) {
 	via := x.another(x.victim).Config.Home()
 	err = x.until(x.victim, "all nodes scrub", func() error {
-		scrubs, err := remote.Call(context.Background(), via, operator.ScrubOp, api.None{})
+		scrubs, err := remote.Call(context.Background(), via, cluster.StartScrub, api.None{})
 		for _, s := range *scrubs {
 			if s.Error != "" { // it has not begun
 				err = fmt.Errorf("%+v", s)
@@ -114,7 +114,7 @@ func (x *crashTrial) scrub() (found uint64, err error) {
 		return 0, err
 	}
 	err = x.until(x.victim, "all nodes have scrubbed", func() error {
-		scrubs, err := remote.Call(context.Background(), via, operator.GetScrubOp, api.None{})
+		scrubs, err := remote.Call(context.Background(), via, cluster.GetScrub, api.None{})
 		if err != nil {
 			return err
 		}
@@ -133,11 +133,11 @@ func (x *crashTrial) scrub() (found uint64, err error) {
 // drain empties the subject and has it take shards again.
 func (x *crashTrial) drain() error {
 	via, name := x.roles[roleHelper].Config.Home(), x.subject.Config.Name
-	if _, err := remote.Call(context.Background(), via, operator.DrainOp, operator.DrainInput{Node: name}); err != nil {
+	if _, err := remote.Call(context.Background(), via, cluster.DrainNode, cluster.DrainInput{Node: name}); err != nil {
 		return err
 	}
 	err := x.until(x.victim, "the node is empty", func() error {
-		drain, err := remote.Call(context.Background(), via, operator.GetDrainOp, operator.AboutNode{Node: name})
+		drain, err := remote.Call(context.Background(), via, cluster.GetDrain, cluster.AboutNode{Node: name})
 		if err == nil && (!drain.Draining || drain.Shards > 0) {
 			err = fmt.Errorf("drain is %+v", drain)
 		}
@@ -146,7 +146,7 @@ func (x *crashTrial) drain() error {
 	if err != nil {
 		return err
 	}
-	_, err = remote.Call(context.Background(), via, operator.DrainOp, operator.DrainInput{Node: name, Cancel: true})
+	_, err = remote.Call(context.Background(), via, cluster.DrainNode, cluster.DrainInput{Node: name, Cancel: true})
 	return err
 }
 
@@ -156,7 +156,7 @@ func (x *crashTrial) collect() error {
 		return err
 	}
 	return x.until(x.victim, "nothing is left to collect", func() error {
-		found, err := x.subject.Call(context.Background(), operator.CollectOp, operator.CollectInput{DryRun: true})
+		found, err := x.subject.Call(context.Background(), cluster.Collect, cluster.CollectInput{DryRun: true})
 		if err != nil {
 			return err
 		}
@@ -170,7 +170,7 @@ func (x *crashTrial) collect() error {
 			return nil
 		}
 		if due > 0 {
-			_, err = x.subject.Call(context.Background(), operator.CollectOp, operator.CollectInput{})
+			_, err = x.subject.Call(context.Background(), cluster.Collect, cluster.CollectInput{})
 		}
 		return errors.Join(err, fmt.Errorf("%d are due, and %d later", due, later))
 	})

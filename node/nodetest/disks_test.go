@@ -17,7 +17,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -86,7 +86,7 @@ func testDiskDies(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		repair, err := n2.Call(t.Context(), operator.GetRepairOp, api.None{})
+		repair, err := n2.Call(t.Context(), cluster.GetRepair, api.None{})
 		if err != nil {
 			return err
 		}

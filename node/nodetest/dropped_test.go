@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -56,7 +56,7 @@ func testPushedAgain(t *testing.T) {
 	}
 	c.Forget(digest)
 	c.Eventually(FormTimeout, "the blob to be collected and to wait for the sweep", func() error {
-		collection, err := m.Call(t.Context(), operator.CollectOp, operator.CollectInput{})
+		collection, err := m.Call(t.Context(), cluster.Collect, cluster.CollectInput{})
 		if err != nil || collection.Unrecorded.Shards != uint64(len(first)) || collection.Unrecorded.Bytes < 3<<20 {
 			return fmt.Errorf("collection is %+v, %w", collection, err)
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 // A node that joins by a token waits for a leader that is cut off before it has given the node a vote.
@@ -19,7 +19,7 @@ func TestNewNodeOutlastsItsLeadersAbsence(t *testing.T) {
 		second.Config.Join, second.Config.Token = []string{first.Config.Cluster.Address}, c.Token(1)
 		c.Members = append(c.Members, second)
 		second.Start()
-		var status *operator.Status
+		var status *cluster.Status
 		c.Eventually(FormTimeout, "the new node knows that it is a member", func() (err error) {
 			if status, err = second.Status(); err == nil && len(status.Nodes) < 2 {
 				return errors.New("it does not yet")

@@ -13,12 +13,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/issuertest"
 	"github.com/atollregistry/atoll/gateway/slapdtest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node"
-	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/settings"
 )
 

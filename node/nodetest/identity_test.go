@@ -27,8 +27,8 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/recovery"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -311,11 +311,11 @@ func testRenewalUnderLoad(t *testing.T) {
 }
 
 // rotated waits for a state of the authority, and returns it.
-func (m *Member) rotated(state string) *operator.AuthorityStatus {
+func (m *Member) rotated(state string) *cluster.AuthorityStatus {
 	m.cluster.t.Helper()
-	var last *operator.AuthorityStatus
+	var last *cluster.AuthorityStatus
 	m.cluster.Eventually(FormTimeout, "the authority is "+state, func() (err error) {
-		last, err = m.Call(m.cluster.t.Context(), operator.GetAuthorityOp, api.None{})
+		last, err = m.Call(m.cluster.t.Context(), cluster.GetAuthority, api.None{})
 		if err == nil && last.State != state {
 			err = fmt.Errorf("it is %s, waiting for %v", last.State, last.Waiting)
 		}
@@ -334,17 +334,17 @@ func testAuthorityRotation(t *testing.T) {
 	unused := c.Token(1)
 	l := c.startLoad()
 	asked := c.Members[1]
-	if _, err := asked.Call(t.Context(), operator.RotateAuthorityOp, api.None{}); err != nil {
+	if _, err := asked.Call(t.Context(), cluster.RotateAuthority, api.None{}); err != nil {
 		t.Fatal(err)
 	}
-	_, err := asked.Call(t.Context(), operator.RotateAuthorityOp, api.None{})
+	_, err := asked.Call(t.Context(), cluster.RotateAuthority, api.None{})
 	if err != nil { // it may be over by now
 		wantError(t, err, "is already being rotated")
 	}
 	for crash := range 2 {
 		leader := c.Leader()
 		l.without(leader)
-		if status, err := leader.Call(t.Context(), operator.GetAuthorityOp, api.None{}); crash == 0 && (err != nil || status.State == "settled") {
+		if status, err := leader.Call(t.Context(), cluster.GetAuthority, api.None{}); crash == 0 && (err != nil || status.State == "settled") {
 			t.Fatalf("the rotation must be under way when the leader dies: %+v, %v", status, err)
 		}
 		leader.Crash()
@@ -398,14 +398,14 @@ func testAwayDuringRotation(t *testing.T) {
 	away := c.Members[2]
 	id := away.running().ID()
 	away.Stop()
-	if _, err := c.Members[0].Call(t.Context(), operator.RotateAuthorityOp, api.None{}); err != nil {
+	if _, err := c.Members[0].Call(t.Context(), cluster.RotateAuthority, api.None{}); err != nil {
 		t.Fatal(err)
 	}
 	waiting := c.Members[0].rotated("spreading")
 	if len(waiting.Waiting) == 0 || !strings.Contains(strings.Join(waiting.Waiting, " "), "node n3") {
 		t.Errorf("it waits for %v", waiting.Waiting)
 	}
-	_, err := c.Members[0].Call(t.Context(), operator.CreateJoinTokenOp, operator.CreateJoinTokenInput{})
+	_, err := c.Members[0].Call(t.Context(), cluster.CreateJoinToken, cluster.CreateJoinTokenInput{})
 	wantError(t, err, "wait until 'atoll cluster ca status' shows that the new CA signs")
 	c.Members[0].rotated("settled") // once n3 is down
 
@@ -485,7 +485,7 @@ func testRejoinAfterRotation(t *testing.T) {
 	chosen.recoverCluster(anyStep)
 	chosen.Start()
 	chosen.WaitReady()
-	if _, err := chosen.Call(t.Context(), operator.RotateAuthorityOp, api.None{}); err != nil {
+	if _, err := chosen.Call(t.Context(), cluster.RotateAuthority, api.None{}); err != nil {
 		t.Fatal(err)
 	}
 	chosen.rotated("settled")

@@ -7,8 +7,8 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/keys"
 	"github.com/atollregistry/atoll/gateway/redirect"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -66,7 +66,7 @@ func testKeysAreRotated(t *testing.T) {
 		}
 		m.wantStatus(http.StatusOK, http.MethodHead, signed, nil, nil)
 	}
-	rotated, err := c.Members[1].Call(t.Context(), operator.RotateKeysOp, api.None{})
+	rotated, err := c.Members[1].Call(t.Context(), keys.RotateKeys, api.None{})
 	if err != nil || rotated.TokenKey < 2 {
 		t.Fatalf("%+v, %v", rotated, err)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/settings"
 )
@@ -22,7 +22,7 @@ const quickDown = 15 * time.Second
 func quicklyDown(cfg *settings.Config) { cfg.DownAfter = quickDown }
 
 // awaitStatus waits until a member's health, problems and notes have all of these words.
-func (m *Member) awaitStatus(words ...string) (status *operator.Status) {
+func (m *Member) awaitStatus(words ...string) (status *cluster.Status) {
 	m.cluster.t.Helper()
 	m.cluster.Eventually(settleTimeout, fmt.Sprintf("the status says %q", words), func() (err error) {
 		if status, err = m.Status(); err != nil {
@@ -102,8 +102,8 @@ func testGrownClusterConvertsItsBlobs(t *testing.T) {
 	n1 := c.Members[0]
 	digest := n1.pushSeeded("app", "v1", 1, 300<<10)
 	pause := func(paused bool) {
-		change := operator.ChangeRepairInput{RebalancePaused: fmt.Sprint(paused)}
-		_, err := n1.Call(t.Context(), operator.ChangeRepairOp, change)
+		change := cluster.ChangeRepairInput{RebalancePaused: fmt.Sprint(paused)}
+		_, err := n1.Call(t.Context(), cluster.ChangeRepair, change)
 		c.must(err)
 	}
 	pause(true)
@@ -156,8 +156,8 @@ func testCopiesOfSmallLayersGainParity(t *testing.T) {
 
 // maintain puts a member into maintenance, through another.
 func (m *Member) maintain(other *Member, lasts string) error {
-	in := operator.BeginMaintenanceInput{Node: other.Config.Name, For: lasts}
-	_, err := operator.BeginMaintenanceOp.Call(m.cluster.t.Context(), remote.Sender(m.Config.Home()), in)
+	in := cluster.BeginMaintenanceInput{Node: other.Config.Name, For: lasts}
+	_, err := cluster.BeginMaintenance.Call(m.cluster.t.Context(), remote.Sender(m.Config.Home()), in)
 	return err
 }
 
@@ -191,7 +191,7 @@ func testMaintenance(t *testing.T) {
 		return nil
 	})
 	asked.awaitStatus("health ok", planned.Config.Name+" is in maintenance until")
-	if repair, err := asked.Call(t.Context(), operator.GetRepairOp, api.None{}); err != nil || repair.Done+repair.DownShards > 0 {
+	if repair, err := asked.Call(t.Context(), cluster.GetRepair, api.None{}); err != nil || repair.Done+repair.DownShards > 0 {
 		t.Errorf("repair has begun: %+v, %v", repair, err)
 	}
 

@@ -16,8 +16,8 @@ import (
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/identity"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/settings"
 )
@@ -57,25 +57,25 @@ func testDrainAndRemoveTheLeader(t *testing.T) {
 	if victim == c.Members[0] {
 		data = c.Members[1].Config.Home()
 	}
-	_, err := remote.Call(t.Context(), data, operator.DrainOp, operator.DrainInput{Node: "n9"})
+	_, err := remote.Call(t.Context(), data, cluster.DrainNode, cluster.DrainInput{Node: "n9"})
 	wantError(t, err, `no node "n9": its nodes are`)
 	removal, err := removeNode(t.Context(), data, name, false)
 	if err != nil || removal.Removed || !strings.Contains(removal.Refusal, "drain") {
 		t.Fatalf("removal of a node that holds shards: %+v, %v", removal, err)
 	}
-	if drain, err := remote.Call(t.Context(), victimData, operator.DrainOp, operator.DrainInput{Node: name}); err != nil || !drain.Draining || drain.Shards == 0 {
+	if drain, err := remote.Call(t.Context(), victimData, cluster.DrainNode, cluster.DrainInput{Node: name}); err != nil || !drain.Draining || drain.Shards == 0 {
 		t.Fatalf("drain is %+v, %v", drain, err)
 	}
-	if drain, err := remote.Call(t.Context(), data, operator.DrainOp, operator.DrainInput{Node: name, Cancel: true}); err != nil || drain.Draining {
+	if drain, err := remote.Call(t.Context(), data, cluster.DrainNode, cluster.DrainInput{Node: name, Cancel: true}); err != nil || drain.Draining {
 		t.Fatalf("cancelled drain is %+v, %v", drain, err)
 	}
 
 	l := c.startLoad()
-	if _, err := remote.Call(t.Context(), data, operator.DrainOp, operator.DrainInput{Node: name}); err != nil {
+	if _, err := remote.Call(t.Context(), data, cluster.DrainNode, cluster.DrainInput{Node: name}); err != nil {
 		t.Fatal(err)
 	}
 	c.Eventually(settleTimeout, "the node is empty", func() error {
-		drain, err := remote.Call(t.Context(), data, operator.GetDrainOp, operator.AboutNode{Node: name})
+		drain, err := remote.Call(t.Context(), data, cluster.GetDrain, cluster.AboutNode{Node: name})
 		if err == nil && (!drain.Draining || drain.Shards > 0) {
 			err = fmt.Errorf("drain is %+v", drain)
 		}
@@ -94,7 +94,7 @@ func testDrainAndRemoveTheLeader(t *testing.T) {
 	victim.wantRemovedEnd()
 	c.drop(victim)
 	left := c.Leader()
-	_, err = left.Call(t.Context(), operator.DrainOp, operator.DrainInput{Node: left.Config.Name})
+	_, err = left.Call(t.Context(), cluster.DrainNode, cluster.DrainInput{Node: left.Config.Name})
 	wantError(t, err, "can't hold its shards")
 	c.Check()
 }
@@ -110,7 +110,7 @@ func testTwoDrainsAtOnce(t *testing.T) {
 		var both sync.WaitGroup
 		for i := range errs {
 			both.Go(func() {
-				_, errs[i] = c.Members[i].Call(t.Context(), operator.DrainOp, operator.DrainInput{Node: c.Members[i].Config.Name})
+				_, errs[i] = c.Members[i].Call(t.Context(), cluster.DrainNode, cluster.DrainInput{Node: c.Members[i].Config.Name})
 			})
 		}
 		both.Wait()
@@ -123,7 +123,7 @@ func testTwoDrainsAtOnce(t *testing.T) {
 			t.Errorf("round %d: neither is drained: %v", round, errs)
 		}
 		for _, m := range c.Members[:2] {
-			if _, err := c.Members[2].Call(t.Context(), operator.DrainOp, operator.DrainInput{Node: m.Config.Name, Cancel: true}); err != nil {
+			if _, err := c.Members[2].Call(t.Context(), cluster.DrainNode, cluster.DrainInput{Node: m.Config.Name, Cancel: true}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -139,7 +139,7 @@ func testRemoveDeadNode(t *testing.T) {
 	digest := push(t, c, "app", "v1", 1, c.Members...)
 	dead, other := c.Members[2], c.Members[1]
 	data, name := c.Members[0].Config.Home(), dead.Config.Name
-	remove := func(name string, force bool) (*operator.Removal, error) {
+	remove := func(name string, force bool) (*cluster.Removal, error) {
 		return removeNode(t.Context(), data, name, force)
 	}
 	dead.Crash()
@@ -212,18 +212,18 @@ func testReplaceOnAnotherAddress(t *testing.T) {
 func TestRepairRateIsSetOrAuto(t *testing.T) {
 	nettest.Run(t, func(t *testing.T) {
 		home := Start(t, 1).Members[0].Config.Home()
-		auto := operator.RepairSettings{BytesPerSecond: 64 << 20, AutoRate: true, Concurrency: 4}
+		auto := cluster.RepairSettings{BytesPerSecond: 64 << 20, AutoRate: true, Concurrency: 4}
 		for _, step := range []struct {
-			change operator.ChangeRepairInput
-			want   operator.RepairSettings
+			change cluster.ChangeRepairInput
+			want   cluster.RepairSettings
 		}{
-			{operator.ChangeRepairInput{Concurrency: "4"}, auto}, // This stores the default, as earlier releases did.
-			{operator.ChangeRepairInput{BytesPerSecond: "67108864"}, operator.RepairSettings{BytesPerSecond: 64 << 20, Concurrency: 4}},
-			{operator.ChangeRepairInput{Concurrency: "4"}, operator.RepairSettings{BytesPerSecond: 64 << 20, Concurrency: 4}},
-			{operator.ChangeRepairInput{BytesPerSecond: "0"}, operator.RepairSettings{Concurrency: 4}},
-			{operator.ChangeRepairInput{BytesPerSecond: "auto"}, auto},
+			{cluster.ChangeRepairInput{Concurrency: "4"}, auto}, // This stores the default, as earlier releases did.
+			{cluster.ChangeRepairInput{BytesPerSecond: "67108864"}, cluster.RepairSettings{BytesPerSecond: 64 << 20, Concurrency: 4}},
+			{cluster.ChangeRepairInput{Concurrency: "4"}, cluster.RepairSettings{BytesPerSecond: 64 << 20, Concurrency: 4}},
+			{cluster.ChangeRepairInput{BytesPerSecond: "0"}, cluster.RepairSettings{Concurrency: 4}},
+			{cluster.ChangeRepairInput{BytesPerSecond: "auto"}, auto},
 		} {
-			got, err := remote.Call(t.Context(), home, operator.ChangeRepairOp, step.change)
+			got, err := remote.Call(t.Context(), home, cluster.ChangeRepair, step.change)
 			if err != nil || got.Settings != step.want {
 				t.Fatalf("repair is %+v, want the settings %+v (%v)", got, step.want, err)
 			}
@@ -241,18 +241,18 @@ func testRepairIsShownAndChangedAnywhere(t *testing.T) {
 	c := Start(t, 3)
 	for i, m := range c.Members {
 		rate, concurrency, paused := uint64(i+1)<<20, uint32(i+1), i%2 == 0
-		want := operator.RepairSettings{BytesPerSecond: rate, Concurrency: concurrency, RebalancePaused: paused}
-		got, err := m.Call(t.Context(), operator.ChangeRepairOp, operator.ChangeRepairInput{
+		want := cluster.RepairSettings{BytesPerSecond: rate, Concurrency: concurrency, RebalancePaused: paused}
+		got, err := m.Call(t.Context(), cluster.ChangeRepair, cluster.ChangeRepairInput{
 			BytesPerSecond: fmt.Sprint(rate), Concurrency: fmt.Sprint(concurrency), RebalancePaused: fmt.Sprint(paused),
 		})
 		if err != nil || got.Settings != want {
 			t.Fatalf("settings changed through %s are %+v, want %+v (%v)", m.Config.Name, got.Settings, want, err)
 		}
-		_, err = m.Call(t.Context(), operator.ChangeRepairOp, operator.ChangeRepairInput{Concurrency: "0"})
+		_, err = m.Call(t.Context(), cluster.ChangeRepair, cluster.ChangeRepairInput{Concurrency: "0"})
 		wantError(t, err, "concurrency is 0")
 		for _, other := range c.Members {
 			c.Eventually(FormTimeout, other.Config.Name+" knows it", func() error {
-				repair, err := other.Call(t.Context(), operator.GetRepairOp, api.None{})
+				repair, err := other.Call(t.Context(), cluster.GetRepair, api.None{})
 				if err == nil && (repair.Settings != want || repair.Leader != c.Leader().Config.Name) {
 					err = fmt.Errorf("repair is %+v", repair)
 				}
@@ -331,9 +331,9 @@ func (l *logBook) has(words string) bool {
 }
 
 // removeNode asks until the removal no longer waits for a repair, as 'atoll node remove' does.
-func removeNode(ctx context.Context, home, name string, force bool) (*operator.Removal, error) {
+func removeNode(ctx context.Context, home, name string, force bool) (*cluster.Removal, error) {
 	for {
-		removal, err := remote.Call(ctx, home, operator.RemoveNodeOp, operator.RemoveNodeInput{Node: name, Force: force})
+		removal, err := remote.Call(ctx, home, cluster.RemoveNode, cluster.RemoveNodeInput{Node: name, Force: force})
 		if err != nil || removal.Waits == nil {
 			return removal, err
 		}

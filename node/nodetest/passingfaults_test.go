@@ -20,7 +20,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
@@ -71,9 +71,9 @@ func (m *Member) shardsOnDisk(number int) int {
 	return len(files)
 }
 
-func (m *Member) checkStop(t *testing.T) *operator.StopCheck {
+func (m *Member) checkStop(t *testing.T) *cluster.StopCheck {
 	t.Helper()
-	check, err := operator.CheckStopOp.Call(t.Context(), remote.Sender(m.Config.Home()), operator.CheckStopInput{})
+	check, err := cluster.CheckStop.Call(t.Context(), remote.Sender(m.Config.Home()), cluster.CheckStopInput{})
 	m.cluster.must(err)
 	return check
 }
@@ -133,7 +133,7 @@ func testStallOfAllNodesStartsNoRepair(t *testing.T) {
 	n1.awaitStatus("of node n1 is out of service", "of node n3 is out of service")
 	end()
 	n1.awaitStatus("health ok")
-	repair, err := n1.Call(t.Context(), operator.GetRepairOp, api.None{})
+	repair, err := n1.Call(t.Context(), cluster.GetRepair, api.None{})
 	c.must(err)
 	if now := n1.shardsOnDisk(0); now != before || repair.DegradedExtents > 0 {
 		t.Errorf("the disk with the metadata had %d shards and has %d; %d extents are degraded", before, now, repair.DegradedExtents)

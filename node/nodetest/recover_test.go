@@ -17,8 +17,8 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/lineage"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/recovery"
 	"github.com/atollregistry/atoll/node/verify"
 )
@@ -133,7 +133,7 @@ func testRecoverFromLossOfQuorum(t *testing.T) {
 	second.wantSuperseded()
 	chosen.WaitReady()
 	status, err := chosen.Status()
-	if err != nil || status.Cluster != id || status.Health != operator.HealthLosing || len(status.Nodes) != 3 || len(status.Notes) != 1 {
+	if err != nil || status.Cluster != id || status.Health != cluster.HealthLosing || len(status.Nodes) != 3 || len(status.Notes) != 1 {
 		t.Errorf("status of the recovered node is %+v, %v", status, err)
 	}
 	if lost := chosen.lost(); uint64(len(lost)) != status.Blobs.Lost {
@@ -216,7 +216,7 @@ func testRecoverTwoOfFive(t *testing.T) {
 	second.Start()
 	second.WaitReady()
 	status, err := chosen.Status()
-	if err != nil || status.Health != operator.HealthLosing {
+	if err != nil || status.Health != cluster.HealthLosing {
 		t.Fatalf("status is %+v, %v", status, err)
 	}
 	lost := second.lost()

@@ -18,9 +18,9 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/events"
 	"github.com/atollregistry/atoll/gateway/api/standbys"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/gateway/api/timeline"
 	"github.com/atollregistry/atoll/gateway/registrytest"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/settings"
 )
@@ -63,18 +63,18 @@ func (c *Cluster) awaitRefill(t *testing.T, source string, layer []byte) {
 }
 
 // refill runs the task, and returns it with its faults as text.
-func (m *Member) refill(from string) (task *operator.Task, faults string) {
+func (m *Member) refill(from string) (task *tasks.Task, faults string) {
 	c, ctx, send := m.cluster, m.cluster.t.Context(), remote.Sender(m.Config.Home())
 	c.t.Helper()
-	task, err := operator.RefillOp.Call(ctx, send, operator.RefillInput{From: from})
+	task, err := tasks.Refill.Call(ctx, send, tasks.RefillInput{From: from})
 	c.must(err)
 	c.Eventually(5*time.Minute, "the refill ends", func() (err error) {
-		if task, err = operator.GetTaskOp.Call(ctx, send, operator.OfTask{ID: task.ID}); err == nil && task.Ended == nil {
+		if task, err = tasks.GetTask.Call(ctx, send, tasks.OfTask{ID: task.ID}); err == nil && task.Ended == nil {
 			err = errors.New("it runs")
 		}
 		return err
 	})
-	found, err := operator.ListTaskFaultsOp.Call(ctx, send, operator.ListTaskFaultsInput{ID: task.ID})
+	found, err := tasks.ListTaskFaults.Call(ctx, send, tasks.ListTaskFaultsInput{ID: task.ID})
 	c.must(err)
 	return task, fmt.Sprint(found.Items)
 }

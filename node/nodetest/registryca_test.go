@@ -9,7 +9,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/settings"
 )
@@ -24,7 +24,7 @@ func TestClusterIssuesItsCertificate(t *testing.T) {
 	})
 	first, last := c.Members[0], c.Members[2]
 	var roots *x509.CertPool
-	trust := func(op api.Op[api.None, operator.RegistryCA]) {
+	trust := func(op api.Op[api.None, cluster.RegistryCA]) {
 		c.Eventually(FormTimeout, "the CA is shown", func() error {
 			ca, err := op.Call(t.Context(), remote.Sender(first.Config.Data[0]), api.None{})
 			roots = x509.NewCertPool()
@@ -41,7 +41,7 @@ func TestClusterIssuesItsCertificate(t *testing.T) {
 			return err
 		})
 	}
-	trust(operator.GetRegistryCAOp)
+	trust(cluster.GetRegistryCA)
 	for _, m := range c.Members {
 		serves(m, "registry.example")
 		serves(m, m.Config.Name+".rack.example")
@@ -58,7 +58,7 @@ func TestClusterIssuesItsCertificate(t *testing.T) {
 		}
 		return err
 	})
-	trust(operator.ReplaceRegistryCAOp)
+	trust(cluster.ReplaceRegistryCA)
 	serves(last, "far.away.example")
 
 	for _, m := range c.Members {

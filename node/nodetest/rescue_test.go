@@ -17,11 +17,11 @@ import (
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/internal/rescue"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/settings"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -258,7 +258,7 @@ func testRescueAfterALostRotation(t *testing.T) {
 	n1, n2 := c.Members[0], c.Members[1]
 	var fresh string
 	c.rollBack(n1, []*Member{n2}, func() {
-		_, err := n1.Call(t.Context(), operator.RotateAuthorityOp, api.None{})
+		_, err := n1.Call(t.Context(), cluster.RotateAuthority, api.None{})
 		c.must(err)
 		n1.rotated("settled")
 		fresh = n1.pushSeeded("app", "fresh", 1, 100)
@@ -274,7 +274,7 @@ func testRescueAfterALostRotation(t *testing.T) {
 	n1.Start()
 	n1.WaitReady()
 	c.WaitWhole()
-	_, err = n2.Call(t.Context(), operator.RotateAuthorityOp, api.None{})
+	_, err = n2.Call(t.Context(), cluster.RotateAuthority, api.None{})
 	c.must(err)
 	n1.rotated("settled")
 	c.Check()

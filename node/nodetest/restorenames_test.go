@@ -14,10 +14,10 @@ import (
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/backup"
-	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/proto"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
@@ -18,11 +18,11 @@ import (
 func (c *Cluster) scrubAll() (found uint64) {
 	c.t.Helper()
 	via := c.Members[0].Config.Home()
-	if _, err := remote.Call(context.Background(), via, operator.ScrubOp, api.None{}); err != nil {
+	if _, err := remote.Call(context.Background(), via, cluster.StartScrub, api.None{}); err != nil {
 		c.t.Fatal(err)
 	}
 	c.Eventually(settleTimeout, "all nodes have scrubbed", func() error {
-		scrubs, err := remote.Call(context.Background(), via, operator.GetScrubOp, api.None{})
+		scrubs, err := remote.Call(context.Background(), via, cluster.GetScrub, api.None{})
 		if err != nil {
 			return err
 		}

@@ -30,7 +30,6 @@ import (
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/identity"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -203,7 +202,7 @@ func crashAtEachStep(t *testing.T, after bool) {
 	if len(first.inTheClear(t, first.Config.Home())) == 0 {
 		t.Error("the search finds none of the old copies")
 	}
-	_, err = first.Call(t.Context(), operator.RotateKeysOp, api.None{})
+	_, err = first.Call(t.Context(), keys.RotateKeys, api.None{})
 	mustSucceed(t, err)
 
 	newID, newKey := seal.NewKeyLine()

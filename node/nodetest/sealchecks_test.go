@@ -15,10 +15,10 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/node/backup"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	"github.com/atollregistry/atoll/node/settings"
@@ -50,7 +50,7 @@ func saveKeyFromMemory(t *testing.T, fromFiles bool) {
 		m.giveKeys(otherKey)
 	}
 
-	check, err := operator.CheckStopOp.Call(t.Context(), remote.Sender(first.Config.Home()), operator.CheckStopInput{})
+	check, err := cluster.CheckStop.Call(t.Context(), remote.Sender(first.Config.Home()), cluster.CheckStopInput{})
 	if err != nil || check.Ready || !strings.Contains(fmt.Sprint(check.Reasons), "would not start again: this node lacks the seal key "+id) {
 		t.Errorf("the check before a restart says %+v: %v", check, err)
 	}

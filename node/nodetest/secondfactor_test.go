@@ -8,11 +8,11 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/keys"
 	"github.com/atollregistry/atoll/gateway/issuertest"
 	"github.com/atollregistry/atoll/gateway/slapdtest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -101,6 +101,6 @@ func TestPasswordsDoNotOperate(t *testing.T) {
 	for _, login := range []string{sso, m.session(sso), ops} {
 		want(http.StatusOK, "", login, "GET /api/v1/keys", "")
 	}
-	_, err = m.Call(t.Context(), operator.RotateKeysOp, api.None{})
+	_, err = m.Call(t.Context(), keys.RotateKeys, api.None{})
 	must(err)
 }

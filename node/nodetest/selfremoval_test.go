@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 // One voter of four is dead, so the others have a quorum without the removed one only once that has lost its vote.
@@ -16,7 +16,7 @@ func TestMachineThatRemovedItselfMayBeSwitchedOff(t *testing.T) {
 			c := Start(t, 4)
 			c.Eventually(settleTimeout, "all nodes vote", func() error {
 				status, err := c.Members[0].Status()
-				if err == nil && slices.ContainsFunc(status.Nodes, func(n operator.NodeStatus) bool { return !n.Voter }) {
+				if err == nil && slices.ContainsFunc(status.Nodes, func(n cluster.NodeStatus) bool { return !n.Voter }) {
 					err = errors.New("one does not")
 				}
 				return err

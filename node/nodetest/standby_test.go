@@ -12,9 +12,9 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/standbys"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"

@@ -10,12 +10,12 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
 // waitStatus returns the member's first status that is as wanted.
-func (m *Member) waitStatus(what string, wanted func(*operator.Status) bool) (status *operator.Status) {
+func (m *Member) waitStatus(what string, wanted func(*cluster.Status) bool) (status *cluster.Status) {
 	m.cluster.t.Helper()
 	m.cluster.Eventually(FormTimeout, what, func() (err error) {
 		if status, err = m.Status(); err == nil && !wanted(status) {
@@ -27,9 +27,9 @@ func (m *Member) waitStatus(what string, wanted func(*operator.Status) bool) (st
 }
 
 // waitSurvives is waitStatus for what the cluster survives.
-func (m *Member) waitSurvives(text string) *operator.Status {
+func (m *Member) waitSurvives(text string) *cluster.Status {
 	m.cluster.t.Helper()
-	return m.waitStatus("the cluster survives "+text, func(s *operator.Status) bool { return s.SurvivesText == text })
+	return m.waitStatus("the cluster survives "+text, func(s *cluster.Status) bool { return s.SurvivesText == text })
 }
 
 // wantSamples fails unless the member's metrics have these lines.
@@ -60,7 +60,7 @@ func testStatusOfAnOutage(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := n1.waitSurvives("any one zone")
-	if *before.Survives != (operator.Survival{Nodes: 1, Zone: true}) || before.Remedy != "" || before.Space.Nodes != 3 {
+	if *before.Survives != (cluster.Survival{Nodes: 1, Zone: true}) || before.Remedy != "" || before.Space.Nodes != 3 {
 		t.Errorf("before the outage: %+v", before)
 	}
 	n1.wantSamples("atoll_survives_nodes 1", "atoll_survives_zone 1", `atoll_node_info{name="n2",role="data",zone="b"} 1`)
@@ -68,17 +68,17 @@ func testStatusOfAnOutage(t *testing.T) {
 	for _, m := range others {
 		m.Crash()
 	}
-	s := n1.waitStatus("the outage shows", func(s *operator.Status) bool {
+	s := n1.waitStatus("the outage shows", func(s *cluster.Status) bool {
 		return s.Condition == "unavailable" && s.Space.Nodes == 1 && s.Blobs.Lost > 0
 	})
-	if s.Health != operator.HealthLosing || s.Blobs.OutOfReach != s.Blobs.Lost || *s.Works != (operator.Works{}) || s.SurvivesText != "nothing more" ||
+	if s.Health != cluster.HealthLosing || s.Blobs.OutOfReach != s.Blobs.Lost || *s.Works != (cluster.Works{}) || s.SurvivesText != "nothing more" ||
 		s.Space.FreeBytes != s.Nodes[0].FreeBytes || !strings.HasPrefix(s.Remedy, "start n2 and n3 again") {
 		t.Errorf("during the outage: %+v", s)
 	}
 	if response, _, err := n1.Do("GET", "/v2/app/manifests/v1", nil, nil); err != nil || response.StatusCode != http.StatusServiceUnavailable {
 		t.Errorf("a tag during the outage: %v, %v", response, err)
 	}
-	if repair, err := n1.Call(t.Context(), operator.GetRepairOp, api.None{}); err != nil || !strings.Contains(repair.Blocked, "without a quorum") {
+	if repair, err := n1.Call(t.Context(), cluster.GetRepair, api.None{}); err != nil || !strings.Contains(repair.Blocked, "without a quorum") {
 		t.Errorf("repair during the outage: %+v, %v", repair, err)
 	}
 
@@ -104,23 +104,23 @@ func testStatusAndCommandsKnowZones(t *testing.T) {
 		t.Errorf("with redundancy auto: %+v", s)
 	}
 	n3.wantSamples("atoll_survives_zone 0", "atoll_survives_zone_expected 1", `atoll_node_info{name="n5",role="witness",zone=""} 1`)
-	_, err := witness.Call(ctx, operator.CollectOp, operator.CollectInput{})
+	_, err := witness.Call(ctx, cluster.Collect, cluster.CollectInput{})
 	wantError(t, err, "a witness collects no garbage")
 
 	n3.protectZones()
 	n3.waitSurvives("any one zone")
-	_, err = remote.Call(ctx, home, operator.DrainOp, operator.DrainInput{Node: "n9"})
+	_, err = remote.Call(ctx, home, cluster.DrainNode, cluster.DrainInput{Node: "n9"})
 	wantError(t, err, "its nodes are n1, n2, n3, n4, n5")
-	if drain, err := remote.Call(ctx, home, operator.DrainOp, operator.DrainInput{Node: "n1", Cancel: true}); err != nil || !strings.Contains(drain.Warning, "is not draining") {
+	if drain, err := remote.Call(ctx, home, cluster.DrainNode, cluster.DrainInput{Node: "n1", Cancel: true}); err != nil || !strings.Contains(drain.Warning, "is not draining") {
 		t.Errorf("without a drain to cancel: %+v, %v", drain, err)
 	}
-	drain, err := remote.Call(ctx, home, operator.DrainOp, operator.DrainInput{Node: "n1"})
+	drain, err := remote.Call(ctx, home, cluster.DrainNode, cluster.DrainInput{Node: "n1"})
 	if err != nil || !strings.Contains(drain.Warning, "the loss of zone b would stop pushes") {
 		t.Errorf("the drain of one node of a room: %+v, %v", drain, err)
 	}
-	_, err = remote.Call(ctx, home, operator.DrainOp, operator.DrainInput{Node: "n2"})
+	_, err = remote.Call(ctx, home, cluster.DrainNode, cluster.DrainInput{Node: "n2"})
 	wantError(t, err, "the setting redundancy is zone")
-	if drain, err := remote.Call(ctx, home, operator.DrainOp, operator.DrainInput{Node: "n1", Cancel: true}); err != nil || drain.Warning != "" {
+	if drain, err := remote.Call(ctx, home, cluster.DrainNode, cluster.DrainInput{Node: "n1", Cancel: true}); err != nil || drain.Warning != "" {
 		t.Fatalf("the cancelled drain: %+v, %v", drain, err)
 	}
 
@@ -128,26 +128,26 @@ func testStatusAndCommandsKnowZones(t *testing.T) {
 	n3.waitSurvives("any one zone")
 	n1.Stop()
 	c.Eventually(FormTimeout, "the rest of the room may stop", func() error {
-		check, err := n2.Call(ctx, operator.CheckStopOp, operator.CheckStopInput{})
+		check, err := n2.Call(ctx, cluster.CheckStop, cluster.CheckStopInput{})
 		if err == nil && !check.Ready {
 			err = fmt.Errorf("%q", check.Reasons)
 		}
 		return err
 	})
-	if check, err := remote.Call(ctx, home, operator.CheckStopOp, operator.CheckStopInput{}); err != nil || !slices.Contains(check.Reasons, "node n1 does not answer") {
+	if check, err := remote.Call(ctx, home, cluster.CheckStop, cluster.CheckStopInput{}); err != nil || !slices.Contains(check.Reasons, "node n1 does not answer") {
 		t.Errorf("may a node of the other room stop? %+v, %v", check, err)
 	}
 
 	n2.Crash()
 	c.Eventually(settleTimeout, "a drain warns that a zone is away", func() error {
-		_, cancelErr := remote.Call(ctx, home, operator.DrainOp, operator.DrainInput{Node: witness.Config.Name, Cancel: true})
-		drain, err := remote.Call(ctx, home, operator.DrainOp, operator.DrainInput{Node: witness.Config.Name})
+		_, cancelErr := remote.Call(ctx, home, cluster.DrainNode, cluster.DrainInput{Node: witness.Config.Name, Cancel: true})
+		drain, err := remote.Call(ctx, home, cluster.DrainNode, cluster.DrainInput{Node: witness.Config.Name})
 		if cancelErr != nil || err != nil || !strings.Contains(drain.Warning, "no node answers in zone a") {
 			return fmt.Errorf("drain is %+v, %v, %v", drain, cancelErr, err)
 		}
 		return nil
 	})
-	_, err = remote.Call(ctx, home, operator.DrainOp, operator.DrainInput{Node: "n4"})
+	_, err = remote.Call(ctx, home, cluster.DrainNode, cluster.DrainInput{Node: "n4"})
 	wantError(t, err, "first bring back what does not answer: n1 and n2")
 }
 
@@ -161,18 +161,18 @@ func testStatusNamesBrokenLinks(t *testing.T) {
 	witness.waitSurvives("any one zone")
 	// The room that leads is near, so that no cut causes an election.
 	near, far := c.Members[:2], c.Members[2:4]
-	leads := func(n operator.NodeStatus) bool { return n.Leader }
-	s := witness.waitStatus("a room leads", func(s *operator.Status) bool { return slices.ContainsFunc(s.Nodes[:4], leads) })
+	leads := func(n cluster.NodeStatus) bool { return n.Leader }
+	s := witness.waitStatus("a room leads", func(s *cluster.Status) bool { return slices.ContainsFunc(s.Nodes[:4], leads) })
 	if slices.ContainsFunc(s.Nodes[2:4], leads) {
 		near, far = far, near
 	}
 	names := func(room []*Member) string { return room[0].Config.Name + " and " + room[1].Config.Name }
-	says := func(s *operator.Status, text string) bool { return strings.Contains(fmt.Sprint(s.Problems), text) }
+	says := func(s *cluster.Status, text string) bool { return strings.Contains(fmt.Sprint(s.Problems), text) }
 
 	for _, m := range far {
 		c.Cut(witness, m)
 	}
-	near[0].waitStatus("the link to the witness shows", func(s *operator.Status) bool {
+	near[0].waitStatus("the link to the witness shows", func(s *cluster.Status) bool {
 		return says(s, "separates "+names(far)+" from n5") && s.SurvivesText == "any one node, but not zone "+near[0].Config.Zone
 	})
 
@@ -181,18 +181,18 @@ func testStatusNamesBrokenLinks(t *testing.T) {
 		c.Cut(near[0], m)
 		c.Cut(near[1], m)
 	}
-	witness.waitStatus("the split shows at the witness", func(s *operator.Status) bool {
-		return s.Health == operator.HealthDegraded && says(s, "stays unready") && s.SurvivesText == "nothing more" &&
+	witness.waitStatus("the split shows at the witness", func(s *cluster.Status) bool {
+		return s.Health == cluster.HealthDegraded && says(s, "stays unready") && s.SurvivesText == "nothing more" &&
 			s.Remedy == "mend the link that separates n1 and n2 from n3 and n4"
 	})
-	far[0].waitStatus("the split shows in the room", func(s *operator.Status) bool {
+	far[0].waitStatus("the split shows in the room", func(s *cluster.Status) bool {
 		return strings.HasPrefix(s.Remedy, "mend the link from this node to "+names(near)) && !says(s, "start ")
 	})
 
 	for _, m := range far {
 		c.Rejoin(m)
 	}
-	witness.waitStatus("all is well again", func(s *operator.Status) bool {
-		return s.Health == operator.HealthOK && s.SurvivesText == "any one zone"
+	witness.waitStatus("all is well again", func(s *cluster.Status) bool {
+		return s.Health == cluster.HealthOK && s.SurvivesText == "any one zone"
 	})
 }

@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/settings"
-	"github.com/atollregistry/atoll/node/verify"
 )
 
 // ask puts a question to the API of a member, and returns the status and the error's code, if any.
@@ -42,13 +42,13 @@ func testTasks(t *testing.T) {
 	first, second, third := c.Members[0], c.Members[1], c.Members[2]
 	begin := func(rate string) string {
 		t.Helper()
-		var begun operator.Task
-		if status, code := first.ask(http.MethodPost, "/tasks/verify?rate="+rate, &begun); status != http.StatusOK || begun.Node != first.Config.Name || begun.State != operator.TaskRunning {
+		var begun tasks.Task
+		if status, code := first.ask(http.MethodPost, "/tasks/verify?rate="+rate, &begun); status != http.StatusOK || begun.Node != first.Config.Name || begun.State != tasks.TaskRunning {
 			t.Fatalf("begun is %+v, %d %s", begun, status, code)
 		}
 		return begun.ID
 	}
-	await := func(id, state string) (task operator.Task) {
+	await := func(id, state string) (task tasks.Task) {
 		t.Helper()
 		c.Eventually(FormTimeout, "the task is "+state, func() error {
 			status, code := third.ask(http.MethodGet, "/tasks/"+id, &task)
@@ -59,28 +59,28 @@ func testTasks(t *testing.T) {
 		})
 		return task
 	}
-	if task := await(begin("0"), operator.TaskDone); task.Blobs != 1 || task.Bytes != 4<<20 || task.Faults != 0 || task.Ended == nil {
+	if task := await(begin("0"), tasks.TaskDone); task.Blobs != 1 || task.Bytes != 4<<20 || task.Faults != 0 || task.Ended == nil {
 		t.Errorf("the task is %+v", task)
 	}
 
 	slow := begin("1000") // which would take an hour
 	for _, m := range c.Members {
 		var list struct {
-			Items []operator.Task
+			Items []tasks.Task
 			Next  string
 		}
 		if m.ask(http.MethodGet, "/tasks?limit=1", &list); len(list.Items) != 1 || list.Items[0].ID != slow || list.Next == "" {
 			t.Errorf("%s lists %+v", m.Config.Name, list)
 		}
 		after := list.Next
-		if m.ask(http.MethodGet, "/tasks?after="+url.QueryEscape(after), &list); len(list.Items) != 1 || list.Items[0].State != operator.TaskDone {
+		if m.ask(http.MethodGet, "/tasks?after="+url.QueryEscape(after), &list); len(list.Items) != 1 || list.Items[0].State != tasks.TaskDone {
 			t.Errorf("%s lists %+v after %s", m.Config.Name, list, after)
 		}
 	}
 	if status, code := second.ask(http.MethodDelete, "/tasks/"+slow, &struct{}{}); status != http.StatusOK {
 		t.Errorf("the end of a task on another node: %d %s", status, code)
 	}
-	await(slow, operator.TaskCancelled)
+	await(slow, tasks.TaskCancelled)
 
 	// With its node a task is gone, and everybody says so.
 	slow = begin("1000")
@@ -116,7 +116,7 @@ func testStopCheckOfAnotherNode(t *testing.T) {
 	}
 	data, name := others[0].Config.Home(), leader.Config.Name
 	c.Eventually(FormTimeout, "the leader can be stopped", func() error {
-		check, err := remote.Call(t.Context(), data, operator.CheckStopOp, operator.CheckStopInput{Node: name})
+		check, err := remote.Call(t.Context(), data, cluster.CheckStop, cluster.CheckStopInput{Node: name})
 		if err == nil && (!check.Ready || check.Node != name) {
 			err = fmt.Errorf("%+v", check)
 		}
@@ -126,12 +126,12 @@ func testStopCheckOfAnotherNode(t *testing.T) {
 		t.Errorf("%s still leads", name)
 	}
 	others[1].Crash()
-	if check, err := remote.Call(t.Context(), data, operator.CheckStopOp, operator.CheckStopInput{Node: name}); err != nil || check.Ready {
+	if check, err := remote.Call(t.Context(), data, cluster.CheckStop, cluster.CheckStopInput{Node: name}); err != nil || check.Ready {
 		t.Errorf("while another is down: %+v, %v", check, err)
 	}
-	_, err := remote.Call(t.Context(), data, operator.CheckStopOp, operator.CheckStopInput{Node: others[1].Config.Name})
+	_, err := remote.Call(t.Context(), data, cluster.CheckStop, cluster.CheckStopInput{Node: others[1].Config.Name})
 	wantError(t, err, "does not answer")
-	_, err = remote.Call(t.Context(), data, operator.CheckStopOp, operator.CheckStopInput{Node: "n9"})
+	_, err = remote.Call(t.Context(), data, cluster.CheckStop, cluster.CheckStopInput{Node: "n9"})
 	wantError(t, err, `no node "n9"`)
 	others[1].Start()
 	others[1].WaitReady()
@@ -174,15 +174,15 @@ func testEverybodyOperates(t *testing.T) {
 // verifyByTask returns what a verification by the API finds, as another node tells it.
 func (c *Cluster) verifyByTask() (bad []string) {
 	c.t.Helper()
-	var task operator.Task
+	var task tasks.Task
 	c.Members[0].ask(http.MethodPost, "/tasks/verify", &task)
 	c.Eventually(settleTimeout, "everything is read", func() error {
-		if c.Members[1].ask(http.MethodGet, "/tasks/"+task.ID, &task); task.State != operator.TaskDone {
+		if c.Members[1].ask(http.MethodGet, "/tasks/"+task.ID, &task); task.State != tasks.TaskDone {
 			return fmt.Errorf("the task is %+v", task)
 		}
 		return nil
 	})
-	var faults struct{ Items []verify.VerifyFault }
+	var faults struct{ Items []tasks.VerifyFault }
 	c.Members[1].ask(http.MethodGet, "/tasks/"+task.ID+"/faults", &faults)
 	for _, fault := range faults.Items {
 		bad = append(bad, fault.Digest)

@@ -16,7 +16,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/backups"
 	"github.com/atollregistry/atoll/gateway/api/events"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/settings"
 )
@@ -208,7 +208,7 @@ func testStandstillIsAProblem(t *testing.T) {
 	})
 	n2, send := c.Members[1], remote.Sender(c.Members[1].Config.Home())
 	c.lose(t, c.pushLayer("v1", 1), c.Members...)
-	task, err := operator.RefillOp.Call(t.Context(), send, operator.RefillInput{})
+	task, err := tasks.Refill.Call(t.Context(), send, tasks.RefillInput{})
 	c.must(err)
 	<-time.After(30 * time.Second)
 	if status := n2.awaitStatus(); strings.Contains(fmt.Sprint(status.Problems), "no byte has moved") {
@@ -217,7 +217,7 @@ func testStandstillIsAProblem(t *testing.T) {
 	const waits = "the refill waits at backups of node n1: no byte has moved for a minute"
 	n2.awaitStatus("fail on n1: no byte has moved for a minute", waits)
 	<-time.After(2 * time.Second)
-	task, err = operator.GetTaskOp.Call(t.Context(), send, operator.OfTask{ID: task.ID})
+	task, err = tasks.GetTask.Call(t.Context(), send, tasks.OfTask{ID: task.ID})
 	c.must(err)
 	wantWords(t, task.Doing, "blob 1 of 1", waits)
 }

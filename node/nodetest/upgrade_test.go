@@ -8,7 +8,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 // TestStopCheck: a node may be stopped while the others are there, and hands leadership over first. From the moment on that another one
@@ -19,7 +19,7 @@ func testStopCheck(t *testing.T) {
 	c := Start(t, 3)
 	leader := c.Leader()
 	check := func(m *Member, want bool) error {
-		answer, err := m.Call(t.Context(), operator.CheckStopOp, operator.CheckStopInput{})
+		answer, err := m.Call(t.Context(), cluster.CheckStop, cluster.CheckStopInput{})
 		if err == nil && (answer.Ready != want || want != (len(answer.Reasons) == 0)) {
 			err = fmt.Errorf("check of node %s is %+v", m.Config.Name, answer)
 		}
@@ -47,21 +47,21 @@ func TestUpgradeIsHeld(t *testing.T) { nettest.Run(t, testUpgradeIsHeld) }
 func testUpgradeIsHeld(t *testing.T) {
 	c := Start(t, 3)
 	for i, held := range []bool{true, false} {
-		say := operator.HoldUpgradeOp
+		say := cluster.HoldUpgrade
 		if !held {
-			say = operator.ResumeUpgradeOp
+			say = cluster.ResumeUpgrade
 		}
 		if answer, err := c.Members[i].Call(t.Context(), say, api.None{}); err != nil || answer.Held != held {
 			t.Errorf("node %d was told, and answers %+v, %v", i+1, answer, err)
 		}
 		for _, m := range c.Members {
-			answer, err := m.Call(t.Context(), operator.GetUpgradeOp, api.None{})
+			answer, err := m.Call(t.Context(), cluster.GetUpgrade, api.None{})
 			if err != nil || answer.Held != held || answer.Next != 0 || len(answer.Nodes) != 3 {
 				t.Errorf("node %s says %+v, %v; want held %v", m.Config.Name, answer, err, held)
 			}
 		}
 	}
-	if _, err := c.Members[2].Call(t.Context(), operator.FinishUpgradeOp, api.None{}); err != nil {
+	if _, err := c.Members[2].Call(t.Context(), cluster.FinishUpgrade, api.None{}); err != nil {
 		t.Errorf("to finish what is finished: %v", err)
 	}
 	c.Check()
@@ -77,9 +77,9 @@ func testStopCheckWaitsForLinksOfOthers(t *testing.T) {
 	c := Start(t, 3)
 	leader := c.Leader() // The others stay ready as long as they reach it.
 	others := slices.DeleteFunc(slices.Clone(c.Members), func(m *Member) bool { return m == leader })
-	await := func(what string, done func(*operator.StopCheck) bool) {
+	await := func(what string, done func(*cluster.StopCheck) bool) {
 		c.Eventually(FormTimeout, what, func() error {
-			answer, err := leader.Call(t.Context(), operator.CheckStopOp, operator.CheckStopInput{})
+			answer, err := leader.Call(t.Context(), cluster.CheckStop, cluster.CheckStopInput{})
 			if err == nil && !done(answer) {
 				err = fmt.Errorf("%+v", answer)
 			}
@@ -89,14 +89,14 @@ func testStopCheckWaitsForLinksOfOthers(t *testing.T) {
 	c.Cut(others[0], others[1])
 	c.Eventually(FormTimeout, "the broken link is known", func() error {
 		status, err := leader.Status()
-		if err == nil && status.Health == operator.HealthOK {
+		if err == nil && status.Health == cluster.HealthOK {
 			err = errors.New("the status is ok")
 		}
 		return err
 	})
-	await("the check names the link", func(answer *operator.StopCheck) bool {
+	await("the check names the link", func(answer *cluster.StopCheck) bool {
 		return !answer.Ready && slices.Contains(answer.Reasons, fmt.Sprintf("node %s does not reach %s", others[0].Config.Name, others[1].Config.Name))
 	})
 	c.Heal(others[0], others[1])
-	await("the node may stop", func(answer *operator.StopCheck) bool { return answer.Ready })
+	await("the node may stop", func(answer *cluster.StopCheck) bool { return answer.Ready })
 }

@@ -14,9 +14,9 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -157,7 +157,7 @@ func testFewerVotersOnlyForProtectedZones(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if voters := slices.DeleteFunc(status.Nodes, func(n operator.NodeStatus) bool { return !n.Voter }); len(voters) != want {
+		if voters := slices.DeleteFunc(status.Nodes, func(n cluster.NodeStatus) bool { return !n.Voter }); len(voters) != want {
 			return fmt.Errorf("%d nodes vote, not %d: %+v", len(voters), want, voters)
 		}
 		return nil

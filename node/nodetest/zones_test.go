@@ -12,10 +12,9 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/backup"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/settings"
-	"github.com/atollregistry/atoll/node/space"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -39,7 +38,7 @@ func (c *Cluster) inZones(zones string) []*Member {
 
 func (m *Member) setRedundancy(value string) {
 	m.cluster.t.Helper()
-	var setting space.Setting
+	var setting cluster.Setting
 	if status, code := m.ask("PUT", "/settings/redundancy?value="+value, &setting); status != http.StatusOK || setting.Value != value {
 		m.cluster.t.Fatalf("set redundancy to %s: %d %s, %+v", value, status, code, setting)
 	}
@@ -114,7 +113,7 @@ func testThreeZones(t *testing.T) {
 
 	drained := c.inZones("a")[0]
 	c.Eventually(settleTimeout, "a node is drained", func() error {
-		drain, err := via.Call(t.Context(), operator.DrainOp, operator.DrainInput{Node: drained.Config.Name})
+		drain, err := via.Call(t.Context(), cluster.DrainNode, cluster.DrainInput{Node: drained.Config.Name})
 		if err == nil && drain.Shards > 0 {
 			err = fmt.Errorf("drain is %+v", drain)
 		}
@@ -169,7 +168,7 @@ func testRedundancyIsSetAndRestored(t *testing.T) {
 	if got := restored.running().Metadata().LocalSettings().GetRedundancy(); got != atoll.Redundancy_REDUNDANCY_ZONE {
 		t.Errorf("after the restore, redundancy is %v", got)
 	}
-	var setting space.Setting
+	var setting cluster.Setting
 	if status, _ := restored.ask("DELETE", "/settings/redundancy", &setting); status != http.StatusOK || setting.Value != "auto" || setting.Set {
 		t.Errorf("unset: %d, %+v", status, setting)
 	}

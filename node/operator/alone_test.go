@@ -19,7 +19,7 @@ func TestNodeThatIsAloneDespiteJoin(t *testing.T) {
 		{0, "n2:5100", ""},
 		{2, "n2:5100 n3:5100", ""},
 	} {
-		s := &Status{}
+		s := &assessment{}
 		s.noteAlone(records[:test.nodes], strings.Fields(test.join))
 		if got := strings.Join(s.Notes, ""); !strings.Contains(got, test.want) || test.want == "" && got != "" {
 			t.Errorf("%+v: %q", test, got)

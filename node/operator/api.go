@@ -4,119 +4,115 @@ import (
 	"context"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
+	"github.com/atollregistry/atoll/gateway/api/keys"
+	"github.com/atollregistry/atoll/gateway/api/retention"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/operator/socket"
-	"github.com/atollregistry/atoll/node/space"
-	"github.com/atollregistry/atoll/node/verify"
 )
 
 // Register adds the operations to the JSON API. The socket also has a few routes of its own (handler.go).
 func (o *Operations) Register(a *api.API) {
 	g := api.Group{API: a, Trail: &o.Trail}
-	GetStatusOp.HandlePointer(g, func(ctx context.Context, in *Quickly) (*Status, error) {
+	cluster.GetStatus.HandlePointer(g, func(ctx context.Context, in *cluster.Quickly) (*cluster.Status, error) {
 		if in.Quick {
 			return o.status(ctx, pageWait)
 		}
 		return o.Status(ctx)
 	})
-	CollectOp.HandlePointer(g, func(ctx context.Context, in *CollectInput) (*Collection, error) {
+	cluster.Collect.HandlePointer(g, func(ctx context.Context, in *cluster.CollectInput) (*cluster.Collection, error) {
 		if in.Quick && in.DryRun {
 			return o.lastGarbage(ctx)
 		}
 		return o.Collect(ctx, in.DryRun)
 	})
-	GetDrainOp.HandlePointer(g, func(ctx context.Context, in *AboutNode) (*Drain, error) { return o.Drain(ctx, in.Node) })
-	DrainOp.HandlePointer(g, func(ctx context.Context, in *DrainInput) (*Drain, error) {
+	cluster.GetDrain.HandlePointer(g, func(ctx context.Context, in *cluster.AboutNode) (*cluster.Drain, error) { return o.Drain(ctx, in.Node) })
+	cluster.DrainNode.HandlePointer(g, func(ctx context.Context, in *cluster.DrainInput) (*cluster.Drain, error) {
 		if in.Cancel {
 			return o.CancelDrain(ctx, in.Node)
 		}
 		return o.StartDrain(ctx, in.Node)
 	})
 	o.registerMaintenance(g)
-	RemoveNodeOp.HandlePointer(g, func(ctx context.Context, in *RemoveNodeInput) (*Removal, error) {
+	cluster.RemoveNode.HandlePointer(g, func(ctx context.Context, in *cluster.RemoveNodeInput) (*cluster.Removal, error) {
 		return o.Remove(ctx, in.Node, in.Force)
 	})
-	GetRepairOp.HandlePointer(g, func(context.Context, *api.None) (*Repair, error) { return o.Repair() })
-	ChangeRepairOp.HandlePointer(g, func(ctx context.Context, in *ChangeRepairInput) (*Repair, error) {
-		change, err := decodeRepairChange(ChangeRepairOp.Request(*in).Query)
+	cluster.GetRepair.HandlePointer(g, func(context.Context, *api.None) (*cluster.Repair, error) { return o.Repair() })
+	cluster.ChangeRepair.HandlePointer(g, func(ctx context.Context, in *cluster.ChangeRepairInput) (*cluster.Repair, error) {
+		change, err := decodeRepairChange(cluster.ChangeRepair.Request(*in).Query)
 		if err != nil {
 			return nil, err
 		}
 		return o.changeRepair(ctx, change)
 	})
-	MeasureLinksOp.Handle(g, func(ctx context.Context, _ *api.None) ([]Link, error) {
+	cluster.MeasureLinks.Handle(g, func(ctx context.Context, _ *api.None) ([]cluster.Link, error) {
 		return o.measureLinks(ctx), nil
 	})
-	GetScrubOp.Handle(g, func(ctx context.Context, _ *api.None) ([]Scrub, error) { return o.Scrub(ctx), nil })
-	ScrubOp.Handle(g, func(ctx context.Context, _ *api.None) ([]Scrub, error) { return o.StartScrub(ctx), nil })
-	ContinueOp.HandlePointer(g, func(ctx context.Context, in *ContinueInput) (*Continuation, error) {
+	cluster.GetScrub.Handle(g, func(ctx context.Context, _ *api.None) ([]cluster.Scrub, error) { return o.Scrub(ctx), nil })
+	cluster.StartScrub.Handle(g, func(ctx context.Context, _ *api.None) ([]cluster.Scrub, error) { return o.StartScrub(ctx), nil })
+	cluster.Continue.HandlePointer(g, func(ctx context.Context, in *cluster.ContinueInput) (*cluster.Continuation, error) {
 		return o.Continue(ctx, in.Without)
 	})
-	ListJoinTokensOp.Handle(g, func(ctx context.Context, _ *api.None) ([]JoinTokenInfo, error) { return o.JoinTokens(ctx) })
-	CreateJoinTokenOp.HandlePointer(g, func(ctx context.Context, in *CreateJoinTokenInput) (*JoinToken, error) {
+	cluster.ListJoinTokens.Handle(g, func(ctx context.Context, _ *api.None) ([]cluster.JoinTokenInfo, error) { return o.JoinTokens(ctx) })
+	cluster.CreateJoinToken.HandlePointer(g, func(ctx context.Context, in *cluster.CreateJoinTokenInput) (*cluster.JoinToken, error) {
 		request, err := decodeJoinTokenRequest(in)
 		if err != nil {
 			return nil, err
 		}
 		return o.CreateJoinToken(ctx, request)
 	})
-	RevokeJoinTokenOp.Handle(g, func(ctx context.Context, in *RevokeJoinTokenInput) (struct{}, error) {
+	cluster.RevokeJoinToken.Handle(g, func(ctx context.Context, in *cluster.RevokeJoinTokenInput) (struct{}, error) {
 		return struct{}{}, o.RevokeJoinToken(ctx, in.ID)
 	})
-	GetAuthorityOp.HandlePointer(g, func(context.Context, *api.None) (*AuthorityStatus, error) { return o.Authority() })
-	RotateAuthorityOp.HandlePointer(g, func(ctx context.Context, _ *api.None) (*AuthorityStatus, error) { return o.RotateAuthority(ctx) })
-	RotateKeysOp.HandlePointer(g, func(ctx context.Context, _ *api.None) (*KeysRotated, error) { return o.RotateKeys(ctx) })
+	cluster.GetAuthority.HandlePointer(g, func(context.Context, *api.None) (*cluster.AuthorityStatus, error) { return o.Authority() })
+	cluster.RotateAuthority.HandlePointer(g, func(ctx context.Context, _ *api.None) (*cluster.AuthorityStatus, error) {
+		return o.RotateAuthority(ctx)
+	})
+	keys.RotateKeys.HandlePointer(g, func(ctx context.Context, _ *api.None) (*keys.KeysRotated, error) { return o.RotateKeys(ctx) })
 	o.Access.Register(a)
-	GetUpgradeOp.HandlePointer(g, func(ctx context.Context, _ *api.None) (*Upgrade, error) { return o.Upgrade(ctx), nil })
-	HoldUpgradeOp.HandlePointer(g, func(ctx context.Context, _ *api.None) (*Upgrade, error) { return o.HoldUpgrade(ctx) })
-	ResumeUpgradeOp.HandlePointer(g, func(ctx context.Context, _ *api.None) (*Upgrade, error) { return o.ResumeUpgrade(ctx) })
-	FinishUpgradeOp.HandlePointer(g, func(ctx context.Context, _ *api.None) (*Upgrade, error) { return o.FinishUpgrade(ctx) })
-	CheckStopOp.HandlePointer(g, func(ctx context.Context, in *CheckStopInput) (*StopCheck, error) {
+	cluster.GetUpgrade.HandlePointer(g, func(ctx context.Context, _ *api.None) (*cluster.Upgrade, error) { return o.Upgrade(ctx), nil })
+	cluster.HoldUpgrade.HandlePointer(g, func(ctx context.Context, _ *api.None) (*cluster.Upgrade, error) { return o.HoldUpgrade(ctx) })
+	cluster.ResumeUpgrade.HandlePointer(g, func(ctx context.Context, _ *api.None) (*cluster.Upgrade, error) { return o.ResumeUpgrade(ctx) })
+	cluster.FinishUpgrade.HandlePointer(g, func(ctx context.Context, _ *api.None) (*cluster.Upgrade, error) { return o.FinishUpgrade(ctx) })
+	cluster.CheckStop.HandlePointer(g, func(ctx context.Context, in *cluster.CheckStopInput) (*cluster.StopCheck, error) {
 		check, err := o.CheckStopOf(ctx, in.Node)
 		if err == nil && check.Ready {
 			check.OthersRead = o.othersRead(ctx, check.Node)
 		}
 		return check, err
 	})
-	VerifyOp.HandlePointer(g, func(ctx context.Context, in *VerifyInput) (*Task, error) {
+	tasks.Verify.HandlePointer(g, func(ctx context.Context, in *tasks.VerifyInput) (*tasks.Task, error) {
 		return o.StartVerify(ctx, in.Rate)
 	})
-	ListTasksOp.Handle(g, func(ctx context.Context, in *api.Page) (api.List[Task], error) {
+	tasks.ListTasks.Handle(g, func(ctx context.Context, in *api.Page) (api.List[tasks.Task], error) {
 		return o.ListTasks(ctx, *in), nil
 	})
-	GetTaskOp.HandlePointer(g, func(ctx context.Context, in *OfTask) (*Task, error) { return o.Task(ctx, in.ID) })
-	ListTaskFaultsOp.Handle(g, func(ctx context.Context, in *ListTaskFaultsInput) (api.List[verify.VerifyFault], error) {
+	tasks.GetTask.HandlePointer(g, func(ctx context.Context, in *tasks.OfTask) (*tasks.Task, error) { return o.Task(ctx, in.ID) })
+	tasks.ListTaskFaults.Handle(g, func(ctx context.Context, in *tasks.ListTaskFaultsInput) (api.List[tasks.VerifyFault], error) {
 		return o.TaskFaults(ctx, in.ID, in.Page)
 	})
-	EndTaskOp.Handle(g, func(ctx context.Context, in *OfTask) (struct{}, error) { return struct{}{}, o.EndTask(ctx, in.ID) })
-	RunRetentionOp.HandlePointer(g, func(ctx context.Context, in *RunRetentionInput) (*Task, error) {
+	tasks.EndTask.Handle(g, func(ctx context.Context, in *tasks.OfTask) (struct{}, error) {
+		return struct{}{}, o.EndTask(ctx, in.ID)
+	})
+	retention.RunRetention.HandlePointer(g, func(ctx context.Context, in *retention.RunRetentionInput) (*tasks.Task, error) {
 		return o.StartRetention(ctx, in.Repository, in.Forever)
 	})
-	CollectNowOp.HandlePointer(g, func(ctx context.Context, in *CollectNowInput) (*Freed, error) {
+	cluster.CollectNow.HandlePointer(g, func(ctx context.Context, in *cluster.CollectNowInput) (*cluster.Freed, error) {
 		spare, err := policy.ParseAge(in.Spare)
 		if err != nil {
 			return nil, socket.Malformed("spare: " + err.Error())
 		}
 		return o.CollectNow(ctx, spare, in.DryRun)
 	})
-	ListSettingsOp.Handle(g, func(ctx context.Context, _ *api.None) (api.List[space.Setting], error) {
+	cluster.ListSettings.Handle(g, func(ctx context.Context, _ *api.None) (api.List[cluster.Setting], error) {
 		settings, err := o.Space.Settings(ctx)
-		return api.List[space.Setting]{Items: settings}, err
+		return api.List[cluster.Setting]{Items: settings}, err
 	})
-	SetSettingOp.Handle(g, func(ctx context.Context, in *SetSettingInput) (space.Setting, error) {
+	cluster.SetSetting.Handle(g, func(ctx context.Context, in *cluster.SetSettingInput) (cluster.Setting, error) {
 		return o.set(ctx, in.Name, in.Value)
 	})
-	UnsetSettingOp.Handle(g, func(ctx context.Context, in *OfSetting) (space.Setting, error) {
+	cluster.UnsetSetting.Handle(g, func(ctx context.Context, in *cluster.OfSetting) (cluster.Setting, error) {
 		return o.set(ctx, in.Name, "")
 	})
-}
-
-// Quickly has a request answered without counts that take long.
-type Quickly struct {
-	Quick bool `query:"quick" doc:"Do not wait for counts that may take long, but give the last ones."`
-}
-
-// AboutNode has a request name a node. huma fills what is embedded only if it is exported.
-type AboutNode struct {
-	Node string `query:"node" required:"true" doc:"The node's name."`
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/audit"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/identity"
@@ -77,13 +78,13 @@ func TestOperatorIsAudited(t *testing.T) {
 func TestAuditSaysWhatWasRefused(t *testing.T) {
 	late := trail.AfterChange(errors.New("not yet out of the Raft group"))
 	for name, test := range map[string]struct {
-		removal *Removal
+		removal *cluster.Removal
 		err     error
 		want    string
 	}{
-		"done":              {&Removal{Removed: true}, nil, `"result":"ok"`},
-		"done, group later": {&Removal{Removed: true}, late, `"result":"ok"`},
-		"refused":           {&Removal{Refusal: "n2 is alive"}, nil, `"result":"failed"`},
+		"done":              {&cluster.Removal{Removed: true}, nil, `"result":"ok"`},
+		"done, group later": {&cluster.Removal{Removed: true}, late, `"result":"ok"`},
+		"refused":           {&cluster.Removal{Refusal: "n2 is alive"}, nil, `"result":"failed"`},
 		"no such node":      {nil, socket.Refusal("no node"), `"result":"failed"`},
 		"no answer":         {nil, fmt.Errorf("remove: %w", metadata.ErrOutcomeUnknown), `"result":"unknown"`},
 	} {
@@ -94,7 +95,7 @@ func TestAuditSaysWhatWasRefused(t *testing.T) {
 		}
 		var own bytes.Buffer
 		a := &trail.Trail{Audit: audit, Log: zerolog.New(&own)}
-		a.RecordChange(t.Context(), "node remove", "n2", "", test.removal.outcome(test.err))
+		a.RecordChange(t.Context(), "node remove", "n2", "", outcomeOf(test.removal, test.err))
 		written, err := os.ReadFile(file)
 		if err != nil || !strings.Contains(string(written), test.want) {
 			t.Errorf("%s: written down is %s, %v", name, written, err)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/operator/socket"
@@ -15,40 +16,8 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// AuthorityStatus describes the cluster's certificate authority, as one node sees it.
-type AuthorityStatus struct {
-	// State is settled, spreading while the nodes learn to trust a new authority, or
-	// renewing while they get certificates from it.
-	State    string `json:"state"`
-	Revision uint64 `json:"revision"`
-	// Authorities are all trusted ones; the first signs.
-	Authorities []AuthorityInfo `json:"authorities"`
-	Nodes       []HoldingInfo   `json:"nodes"`
-	// Waiting says what the next step of a rotation waits for.
-	Waiting []string `json:"waiting,omitempty"`
-}
-
-// AuthorityInfo is one certificate of the authority.
-type AuthorityInfo struct {
-	// Fingerprint is the SHA-256 of the certificate, in hex.
-	Fingerprint string    `json:"fingerprint"`
-	Signs       bool      `json:"signs"`
-	Created     time.Time `json:"created"`
-	Expires     time.Time `json:"expires"`
-}
-
-// HoldingInfo describes one node's certificate as far as it is known.
-type HoldingInfo struct {
-	Node string `json:"node"`
-	// Issuer is the fingerprint of the authority that signed it; empty if unknown.
-	Issuer  string     `json:"issuer,omitempty"`
-	Expires *time.Time `json:"expires,omitempty"`
-	// Down says that the node is down, so that the rotation does not wait for it.
-	Down bool `json:"down,omitempty"`
-}
-
 // RotateAuthority begins to replace the cluster's certificate authority. The leader completes it.
-func (o *Operations) RotateAuthority(ctx context.Context) (*AuthorityStatus, error) {
+func (o *Operations) RotateAuthority(ctx context.Context) (*cluster.AuthorityStatus, error) {
 	if err := o.CheckAudit(); err != nil {
 		return nil, err
 	}
@@ -93,13 +62,13 @@ func (o *Operations) rotateAuthority(ctx context.Context) (string, error) {
 }
 
 // Authority describes the cluster's certificate authority from this node's state. It needs no quorum.
-func (o *Operations) Authority() (*AuthorityStatus, error) {
+func (o *Operations) Authority() (*cluster.AuthorityStatus, error) {
 	record := o.Store.LocalAuthority()
 	if record.GetRevision() == 0 {
 		return nil, socket.Refusal(identity.ErrNoAuthority.Error())
 	}
 	nodes := o.Peers.Holdings()
-	status := &AuthorityStatus{State: identity.RotationOf(record).String(), Revision: record.GetRevision()}
+	status := &cluster.AuthorityStatus{State: identity.RotationOf(record).String(), Revision: record.GetRevision()}
 	_, status.Waiting = identity.NextAuthority(record, nodes)
 	for i, recorded := range record.GetCertificates() {
 		certificate, err := x509.ParseCertificate(recorded.GetDer())
@@ -107,13 +76,13 @@ func (o *Operations) Authority() (*AuthorityStatus, error) {
 			return nil, fmt.Errorf("parse the cluster's certificate authority: %w", err)
 		}
 		fingerprint := identity.HashOf(certificate)
-		status.Authorities = append(status.Authorities, AuthorityInfo{
+		status.Authorities = append(status.Authorities, cluster.AuthorityInfo{
 			Fingerprint: hex.EncodeToString(fingerprint[:]), Signs: i == 0,
 			Created: time.UnixMilli(recorded.GetCreatedUnixMs()).UTC(), Expires: certificate.NotAfter,
 		})
 	}
 	for _, node := range nodes {
-		info := HoldingInfo{Node: node.Name, Down: node.Down, Issuer: hex.EncodeToString(node.Issuer)}
+		info := cluster.HoldingInfo{Node: node.Name, Down: node.Down, Issuer: hex.EncodeToString(node.Issuer)}
 		if node.Known {
 			info.Expires = &node.Expires
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api/addresses"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -27,13 +28,13 @@ func TestRegistryCertificateIsJudged(t *testing.T) {
 		{"none to be had", time.Time{}, failed, []string{"the last 3 attempts to get a certificate from https://ca.example/dir failed"}},
 		{"no new one to be had", time.Now().Add(20 * 24 * time.Hour), failed, []string{"connection refused"}},
 	} {
-		status := &Status{Health: HealthOK}
+		status := &assessment{Health: cluster.HealthOK}
 		status.judgeRegistryCertificate(test.expires, 90*24*time.Hour, test.record)
 		if len(status.Problems) != len(test.want) {
 			t.Errorf("%s: %q", test.name, status.Problems)
 			continue
 		}
-		if (status.Health == HealthOK) != (len(test.want) == 0) {
+		if (status.Health == cluster.HealthOK) != (len(test.want) == 0) {
 			t.Errorf("%s: the health is %s", test.name, status.Health)
 		}
 		for i, want := range test.want {
@@ -54,7 +55,7 @@ func TestNoticeFollowsTheLifetime(t *testing.T) {
 		{lifetime: 45 * day, left: 13 * day}, {lifetime: 45 * day, left: 7 * day, notes: 1}, {lifetime: 45 * day, left: 2 * day, problems: 1},
 		{lifetime: 800 * day, left: 31 * day}, {lifetime: 800 * day, left: 29 * day, notes: 1},
 	} {
-		var s Status
+		var s assessment
 		s.judgeRegistryCertificate(time.Now().Add(test.left), test.lifetime, nil)
 		if len(s.Notes) != test.notes || len(s.Problems) != test.problems {
 			t.Errorf("%s of %s are left: notes %q, problems %q", test.left, test.lifetime, s.Notes, s.Problems)
@@ -68,9 +69,9 @@ func TestDeadAddressesAreConcluded(t *testing.T) {
 	for want, floating := range map[string][]addresses.FloatingAddress{
 		conditionPartial: {working, dead}, conditionUnavailable: {dead}, "degraded": {beyondBrokenLink},
 	} {
-		s := Status{
-			Node: "n1", Nodes: []NodeStatus{{ID: "n1"}, {ID: "n2", State: StateUnreachable, runs: true}},
-			Condition: "degraded", Works: &Works{Tags: true}, Addresses: floating,
+		s := assessment{
+			Node: "n1", Nodes: []assessedNode{{ID: "n1"}, {ID: "n2", State: cluster.StateUnreachable, runs: true}},
+			Condition: "degraded", Works: &cluster.Works{Tags: true}, Addresses: floating,
 		}
 		if s.concludeClients(); s.Condition != want || s.Works.Tags == (want == conditionUnavailable) {
 			t.Errorf("%s with %+v, want %s", s.Condition, s.Works, want)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/certificate"
 	"github.com/atollregistry/atoll/node/internal/scrape"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -45,53 +46,53 @@ func (o *Operations) exportCertificate(out scrape.Output) {
 
 // judgeRegistryCertificate warns of the end of the certificate that clients see on the answering node, and adds failed attempts to
 // get a new one. judgeUnserved has those that clients already reject.
-func (s *Status) judgeRegistryCertificate(expires time.Time, lifetime time.Duration, record *atoll.RegistryCertificate) {
+func (s *assessment) judgeRegistryCertificate(expires time.Time, lifetime time.Duration, record *atoll.RegistryCertificate) {
 	const ends = "this node's certificate for clients expires on %s: replace the files of registry.tls"
 	switch left := time.Until(expires); {
 	case left < 0 || left >= min(lifetime/noticeShare, maxNotice):
 	case left < urgentNotice:
-		s.worsen(HealthDegraded, seeRenewCertificate, ends, expires.Format(time.DateTime))
+		s.worsen(cluster.HealthDegraded, seeRenewCertificate, ends, expires.Format(time.DateTime))
 	default:
 		s.note(ends, expires.Format(time.DateTime))
 	}
 	if record.GetFailures() > 0 && record.GetProblem() != "" {
-		s.worsen(HealthDegraded, seeExpiredCertificate, "the last %d attempts to get a certificate from %s failed, most recently on %s: %s",
+		s.worsen(cluster.HealthDegraded, seeExpiredCertificate, "the last %d attempts to get a certificate from %s failed, most recently on %s: %s",
 			record.GetFailures(), record.GetDirectory(),
 			time.UnixMilli(record.GetAttemptedUnixMs()).Format(time.DateTime), record.GetProblem())
 	}
 }
 
-func (n NodeStatus) isUnserved() bool { return n.Unserved != "" }
+func (n assessedNode) isUnserved() bool { return n.Unserved != "" }
 
 // judgeUnserved adds the nodes that run, but that clients can't connect to.
-func (s *Status) judgeUnserved() {
+func (s *assessment) judgeUnserved() {
 	for _, n := range s.Nodes {
 		if n.isUnserved() {
-			s.worsen(HealthDegraded, seeClients, "clients can't connect to node %s: %s", n.ID, n.Unserved)
+			s.worsen(cluster.HealthDegraded, seeClients, "clients can't connect to node %s: %s", n.ID, n.Unserved)
 		}
 	}
 }
 
 // takesClients reports whether clients can connect to the node, as far as any node knows.
-func (n NodeStatus) takesClients() bool {
+func (n assessedNode) takesClients() bool {
 	answers := n.runs || !n.isSilent()
 	return answers && !n.Witness && !n.isUnserved()
 }
 
 // concludeClients corrects a conclusion that takes the clients' connections for granted.
-func (s *Status) concludeClients() {
+func (s *assessment) concludeClients() {
 	var deadAddresses []string
-	hidden := s.namesOf(func(n NodeStatus) bool { return n.runs }) // Only this node can't see what they hold.
+	hidden := s.namesOf(func(n assessedNode) bool { return n.runs }) // Only this node can't see what they hold.
 	for _, address := range s.Addresses {
 		if address.Unserved && !slices.Contains(hidden, address.Node) {
 			deadAddresses = append(deadAddresses, address.Address)
 		}
 	}
-	deadNodes := s.namesOf(NodeStatus.isUnserved)
+	deadNodes := s.namesOf(assessedNode.isUnserved)
 	if len(deadNodes)+len(deadAddresses) == 0 {
 		return
 	}
-	noNode := !slices.ContainsFunc(s.Nodes, NodeStatus.takesClients)
+	noNode := !slices.ContainsFunc(s.Nodes, assessedNode.takesClients)
 	noAddress := len(deadAddresses) > 0 && len(deadAddresses) == len(s.Addresses)
 	condition := conditionUnavailable
 	switch {
@@ -103,20 +104,20 @@ func (s *Status) concludeClients() {
 		s.Summary = fmt.Sprintf("clients can't connect to %s; apart from that, %s", listOf(slices.Concat(deadNodes, deadAddresses), "or"), s.Summary)
 		condition = conditionPartial
 	}
-	if gone := s.Blobs.gone(); gone > 0 && condition == conditionUnavailable {
+	if gone := s.Blobs.Gone(); gone > 0 && condition == conditionUnavailable {
 		s.Summary += fmt.Sprintf("; %d blobs are gone", gone)
 	}
-	if !slices.Contains([]string{conditionRescue, string(HealthLosing), conditionUnavailable}, s.Condition) {
+	if !slices.Contains([]string{conditionRescue, string(cluster.HealthLosing), conditionUnavailable}, s.Condition) {
 		s.Condition = condition
 	}
 	if noNode || noAddress || slices.Contains(deadNodes, s.Node) {
-		s.Works = &Works{Quorum: s.Works.Quorum, Repair: s.Works.Repair}
+		s.Works = &cluster.Works{Quorum: s.Works.Quorum, Repair: s.Works.Repair}
 	}
 	s.Remedy = cmp.Or(s.Remedy, s.connectionRemedy())
 }
 
-func (s *Status) connectionRemedy() string {
-	if at := slices.IndexFunc(s.Nodes, NodeStatus.isUnserved); at >= 0 {
+func (s *assessment) connectionRemedy() string {
+	if at := slices.IndexFunc(s.Nodes, assessedNode.isUnserved); at >= 0 {
 		return fmt.Sprintf("mend node %s, since %s", s.Nodes[at].ID, s.Nodes[at].Unserved)
 	}
 	return "start atoll-address on the nodes, or mend what else the problems say of the floating addresses"

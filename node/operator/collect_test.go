@@ -29,7 +29,7 @@ func TestStatusTellsOfDifferentCollectSettings(t *testing.T) {
 	day := &atoll.CollectSettings{GraceMs: 24 * hour, IntervalMs: hour / 60}
 	two := &atoll.CollectSettings{GraceMs: 24 * hour, UntaggedMs: 48 * hour, IntervalMs: hour / 60}
 	nodes := map[string]*atoll.HeartbeatResponse{"n1": {Collect: day}, "n2": {Collect: day}, "old": {}}
-	var status Status
+	var status assessment
 	if status.noteUnequalSettings(nodes); len(status.Notes) > 0 {
 		t.Errorf("all say the same, the status says %q", status.Notes)
 	}

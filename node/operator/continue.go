@@ -8,20 +8,13 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // continueTimeout bounds the wait for the election that 'atoll cluster continue' allows.
 const continueTimeout = time.Minute
-
-// Continuation is the result of letting nodes that were rolled back vote.
-type Continuation struct {
-	// Without are the names of the voters that the cluster no longer waits for.
-	Without []string `json:"without"`
-	// RolledBack are those of the nodes that have waited.
-	RolledBack []string `json:"rolled_back"`
-}
 
 // Stalemate returns, while a replica has no leader, the names of the voters that were rolled back, and of those that don't answer.
 // If there are both, the first wait for the second. Only a voter knows of any.
@@ -69,13 +62,13 @@ func refuseContinuing(without, rolledBack, silent []string, voters int) string {
 
 // Continue lets the nodes that were rolled back elect a leader without the named voters, and so gives up what only those had. It
 // needs no quorum.
-func (o *Operations) Continue(ctx context.Context, without []string) (*Continuation, error) {
+func (o *Operations) Continue(ctx context.Context, without []string) (*cluster.Continuation, error) {
 	continuation, err := o.continueWithout(ctx, without)
 	o.RecordChange(ctx, "continue", strings.Join(without, ","), "", err)
 	return continuation, err
 }
 
-func (o *Operations) continueWithout(ctx context.Context, without []string) (*Continuation, error) {
+func (o *Operations) continueWithout(ctx context.Context, without []string) (*cluster.Continuation, error) {
 	if o.Replica.IsLed() {
 		return nil, socket.Refusal("the cluster has a leader, so nothing was changed: use 'atoll node remove' for a node that is gone for good")
 	}
@@ -98,5 +91,5 @@ func (o *Operations) continueWithout(ctx context.Context, without []string) (*Co
 	if err := o.Replica.ContinueWithout(ctx, gone); err != nil {
 		return nil, socket.Refusal(fmt.Sprintf("could not go on without %s: %v; see 'atoll status', and try again", strings.Join(silent, ", "), err))
 	}
-	return &Continuation{Without: silent, RolledBack: rolledBack}, nil
+	return &cluster.Continuation{Without: silent, RolledBack: rolledBack}, nil
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/scrape"
 	"github.com/atollregistry/atoll/node/operator/internal/tally"
@@ -17,8 +18,8 @@ import (
 
 // Counts are the last counts of what takes long to count.
 type Counts struct {
-	blobs   tally.Tally[BlobCounts]
-	garbage tally.Tally[*Collection]
+	blobs   tally.Tally[cluster.BlobCounts]
+	garbage tally.Tally[*cluster.Collection]
 	margin  tally.Tally[measuredMargin]
 	needs   tally.Tally[shardNeeds]
 }
@@ -42,15 +43,15 @@ func (o *Operations) counts() *Counts {
 }
 
 // CountBlobs counts the blobs by how many of their shards are on nodes that answer.
-func CountBlobs(ctx context.Context, store *metadata.Store, peers *peers.Watcher) (BlobCounts, error) {
+func CountBlobs(ctx context.Context, store *metadata.Store, peers *peers.Watcher) (cluster.BlobCounts, error) {
 	counts, err := store.CountBlobsAndDisks(ctx, func(nodeID string) bool { return !peers.HasItsShards(nodeID) }, peers.LackingDisks())
 	if err != nil {
-		return BlobCounts{}, fmt.Errorf("count blobs: %w", err)
+		return cluster.BlobCounts{}, fmt.Errorf("count blobs: %w", err)
 	}
 	readable, err := StillRead(store, peers)
 	spared := min(uint64(len(readable)), counts.OutOfReach)
 	counts.Degraded, counts.OutOfReach = counts.Degraded+spared, counts.OutOfReach-spared
-	return BlobCounts{Whole: counts.Whole, Degraded: counts.Degraded, Lost: counts.OutOfReach + counts.Gone, OutOfReach: counts.OutOfReach}, err
+	return cluster.BlobCounts{Whole: counts.Whole, Degraded: counts.Degraded, Lost: counts.OutOfReach + counts.Gone, OutOfReach: counts.OutOfReach}, err
 }
 
 // StillRead returns the blobs that are lost by the records, while clients read them from a disk that is out of service.
@@ -79,10 +80,10 @@ func StillRead(store *metadata.Store, peers *peers.Watcher) (map[string]bool, er
 const pageWait = 40 * time.Millisecond
 
 // lastBlobs returns the last count of blobs, which is being made anew if it is old.
-func (o *Operations) lastBlobs(ctx context.Context, patience time.Duration) (BlobCounts, error) {
-	last := o.counts().blobs.Get(ctx, patience, func(ctx context.Context) (BlobCounts, error) { return CountBlobs(ctx, o.Store, o.Peers) })
+func (o *Operations) lastBlobs(ctx context.Context, patience time.Duration) (cluster.BlobCounts, error) {
+	last := o.counts().blobs.Get(ctx, patience, func(ctx context.Context) (cluster.BlobCounts, error) { return CountBlobs(ctx, o.Store, o.Peers) })
 	if last.At.IsZero() {
-		return BlobCounts{AgeMS: -1}, ctx.Err()
+		return cluster.BlobCounts{AgeMS: -1}, ctx.Err()
 	}
 	last.Value.AgeMS = time.Since(last.At).Milliseconds()
 	return last.Value, last.Err

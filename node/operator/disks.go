@@ -5,21 +5,22 @@ import (
 	"slices"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 // This file says what the state of a disk means, and what mends it.
 
 // isHindered reports whether the disk takes no shards, however many images are deleted.
-func (d DiskStatus) isHindered() bool { return d.Fault != "" || d.State.IsObstacle() }
+func isHindered(d cluster.DiskStatus) bool { return d.Fault != "" || d.State.IsObstacle() }
 
 // mayHaveLastCopies reports whether a blob may need the shards of a disk that is hindered.
-func (s *Status) mayHaveLastCopies() bool {
-	isInDoubt := func(n NodeStatus) bool { return n.diskInDoubt }
+func (s *assessment) mayHaveLastCopies() bool {
+	isInDoubt := func(n assessedNode) bool { return n.diskInDoubt }
 	return s.Blobs.Degraded+s.Blobs.Lost > 0 || s.Blobs.AgeMS < 0 || slices.ContainsFunc(s.Nodes, isInDoubt)
 }
 
 // remedyOf says how a disk that is hindered takes shards again.
-func (s *Status) remedyOf(disk DiskStatus) string {
+func (s *assessment) remedyOf(disk cluster.DiskStatus) string {
 	remedy := "mount it again"
 	switch disk.State {
 	case layout.DiskOutOfInodes:
@@ -42,29 +43,29 @@ func (s *Status) remedyOf(disk DiskStatus) string {
 }
 
 // judgeDisk adds a disk that is hindered.
-func (s *Status) judgeDisk(n NodeStatus, disk DiskStatus) {
+func (s *assessment) judgeDisk(n assessedNode, disk cluster.DiskStatus) {
 	const failing = "disk %s of node %s is out of service: %s; %s: %s, and it is used again as soon as it works"
 	switch remedy := s.remedyOf(disk); {
-	case !disk.isHindered():
+	case !isHindered(disk):
 	case disk.Fault == "":
-		s.worsen(HealthDegraded, seeDiskStates, "disk %s of node %s %v, so it takes no new shards: %s", disk.Folder, n.ID, disk.State, remedy)
+		s.worsen(cluster.HealthDegraded, seeDiskStates, "disk %s of node %s %v, so it takes no new shards: %s", disk.Folder, n.ID, disk.State, remedy)
 	case s.mayHaveLastCopies():
-		s.worsen(HealthDegraded, seeFailedDisk, failing, disk.Folder, n.ID, disk.Fault, "it may have last copies, so keep it until no blob lacks shards", remedy)
+		s.worsen(cluster.HealthDegraded, seeFailedDisk, failing, disk.Folder, n.ID, disk.Fault, "it may have last copies, so keep it until no blob lacks shards", remedy)
 	default:
-		s.worsen(HealthDegraded, seeFailedDisk, failing, disk.Folder, n.ID, disk.Fault, "no blob lacks shards", remedy)
+		s.worsen(cluster.HealthDegraded, seeFailedDisk, failing, disk.Folder, n.ID, disk.Fault, "no blob lacks shards", remedy)
 	}
 }
 
 // diskRemedy says how to mend the first disk that keeps a node from taking shards; empty if there is none.
-func (s *Status) diskRemedy() string {
+func (s *assessment) diskRemedy() string {
 	for _, n := range s.Nodes {
-		if at := slices.IndexFunc(n.Disks, DiskStatus.isHindered); at >= 0 && n.isFull() {
+		if at := slices.IndexFunc(n.Disks, isHindered); at >= 0 && n.isFull() {
 			return s.mendingOf(n, n.Disks[at])
 		}
 	}
 	return ""
 }
 
-func (s *Status) mendingOf(n NodeStatus, disk DiskStatus) string {
+func (s *assessment) mendingOf(n assessedNode, disk cluster.DiskStatus) string {
 	return fmt.Sprintf("mend disk %s of node %s, which %v: %s", disk.Folder, n.ID, disk.State, s.remedyOf(disk))
 }

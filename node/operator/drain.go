@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/operator/socket"
@@ -18,28 +19,8 @@ import (
 // drainTries bounds the attempts to plan a drain while nodes come and go.
 const drainTries = 5
 
-// Drain is the progress of moving all shards off a node.
-type Drain struct {
-	// Node is the node's name.
-	Node string `json:"node"`
-	// Draining says that the node gives its shards away and takes no new ones.
-	Draining bool `json:"draining"`
-	// Shards and Bytes are what it still holds.
-	Shards uint64 `json:"shards"`
-	Bytes  uint64 `json:"bytes"`
-	// Waiting says why some shards can't be moved now, and what to do; empty if nothing holds them up.
-	Waiting string `json:"waiting,omitempty"`
-	// Warning says what the cluster no longer survives without the node. Only the start of a drain reports that. After a
-	// request to cancel, it says that there was no drain.
-	Warning string `json:"warning,omitempty"`
-	// Without says what the cluster would no longer survive once the node is removed; empty if nothing changes.
-	Without string `json:"without,omitempty"`
-	// OthersRead says how long ago the scrub has read the shards of the other nodes.
-	OthersRead string `json:"others_read,omitempty"`
-}
-
 // Drain reports the progress of a drain, from the newest records.
-func (o *Operations) Drain(ctx context.Context, name string) (*Drain, error) {
+func (o *Operations) Drain(ctx context.Context, name string) (*cluster.Drain, error) {
 	member, err := o.find(ctx, name)
 	if err != nil {
 		return nil, err
@@ -49,7 +30,7 @@ func (o *Operations) Drain(ctx context.Context, name string) (*Drain, error) {
 		return nil, fmt.Errorf("count the shards of node %s: %w", name, err)
 	}
 	of := usage[member.Id]
-	drain := &Drain{Node: name, Draining: member.State == atoll.NodeState_NODE_STATE_DRAINING, Shards: of.GetShards(), Bytes: of.GetBytes()}
+	drain := &cluster.Drain{Node: name, Draining: member.State == atoll.NodeState_NODE_STATE_DRAINING, Shards: of.GetShards(), Bytes: of.GetBytes()}
 	if len(o.Peers.Members()) > 1 { // The only node can't be removed.
 		drain.Without = o.departure(member).warning()
 	}
@@ -64,7 +45,7 @@ func (o *Operations) Drain(ctx context.Context, name string) (*Drain, error) {
 
 // StartDrain begins to move all shards off a node, if the others can hold them. Drains
 // that run at the same time are taken into account: see metadata.Store.DrainNode.
-func (o *Operations) StartDrain(ctx context.Context, name string) (drain *Drain, err error) {
+func (o *Operations) StartDrain(ctx context.Context, name string) (drain *cluster.Drain, err error) {
 	defer func() { o.RecordChange(ctx, "node drain", name, "start", err) }()
 	for range drainTries {
 		switch warning, err := o.tryDrain(ctx, name); {
@@ -81,7 +62,7 @@ func (o *Operations) StartDrain(ctx context.Context, name string) (drain *Drain,
 }
 
 // CancelDrain lets a node hold shards again.
-func (o *Operations) CancelDrain(ctx context.Context, name string) (drain *Drain, err error) {
+func (o *Operations) CancelDrain(ctx context.Context, name string) (drain *cluster.Drain, err error) {
 	defer func() { o.RecordChange(ctx, "node drain", name, "cancel", err) }()
 	member, err := o.find(ctx, name)
 	if err != nil {
@@ -168,13 +149,13 @@ type departure struct {
 
 // departure gathers the facts about a member. Other nodes that are being drained count as gone.
 func (o *Operations) departure(member *atoll.Node) departure {
-	nodes := slices.DeleteFunc(o.nodeStatuses(), func(n NodeStatus) bool { return n.Draining && n.UUID != member.Id })
+	nodes := slices.DeleteFunc(o.nodeStatuses(), func(n assessedNode) bool { return n.Draining && n.UUID != member.Id })
 	d := departure{
 		name: member.Name, before: o.Blobs.Protection(), after: o.Blobs.Protection(member.Id), placesBefore: places(nodes), left: len(nodes) - 1,
 		demanded: o.Store.LocalSettings().GetRedundancy() == atoll.Redundancy_REDUNDANCY_ZONE, witness: member.Witness,
 	}
 	for _, zone := range zonesOf(nodes) {
-		if zone != member.Zone && !slices.ContainsFunc(nodes, func(n NodeStatus) bool { return n.Zone == zone && !n.isSilent() }) {
+		if zone != member.Zone && !slices.ContainsFunc(nodes, func(n assessedNode) bool { return n.Zone == zone && !n.isSilent() }) {
 			d.awayZones = append(d.awayZones, zone)
 		}
 	}
@@ -184,7 +165,7 @@ func (o *Operations) departure(member *atoll.Node) departure {
 		}
 	}
 	slices.Sort(d.silent)
-	d.placesAfter = places(slices.DeleteFunc(nodes, func(n NodeStatus) bool { return n.UUID == member.Id }))
+	d.placesAfter = places(slices.DeleteFunc(nodes, func(n assessedNode) bool { return n.UUID == member.Id }))
 	return d
 }
 

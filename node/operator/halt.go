@@ -8,7 +8,7 @@ import (
 )
 
 // adviseOnHalt replaces the remedy if this node has halted at a log entry, since no other remedy works then.
-func (s *Status) adviseOnHalt(report *atoll.ApplyReport) {
+func (s *assessment) adviseOnHalt(report *atoll.ApplyReport) {
 	if report.GetHalted() == nil {
 		return
 	}

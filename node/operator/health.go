@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/internal/cite"
@@ -22,8 +23,8 @@ const slowSync = 100 * time.Millisecond
 const longProcessorWait = slowSync / 2
 
 // judge sets the health, what works, the problems, worst first, and the notes.
-func (s *Status) judge(in situation) {
-	s.Health = HealthOK
+func (s *assessment) judge(in situation) {
+	s.Health = cluster.HealthOK
 	worsen, v := s.worsen, votesOf(s.Nodes)
 	s.judgeWorks(in, v)
 	s.judgeLostWrites()
@@ -39,22 +40,22 @@ func (s *Status) judge(in situation) {
 	switch {
 	case s.Blobs.Degraded == 0, in.onlyMaintenance:
 	case !s.Works.Quorum:
-		worsen(HealthDegraded, seeNodeAway, "%d blobs lack shards, but can be read; there is no repair without a quorum", s.Blobs.Degraded)
+		worsen(cluster.HealthDegraded, seeNodeAway, "%d blobs lack shards, but can be read; there is no repair without a quorum", s.Blobs.Degraded)
 	case !s.Works.Repair:
-		worsen(HealthDegraded, seeNodeAway, "%d blobs lack shards, but can be read; their repair waits for nodes that can take shards", s.Blobs.Degraded)
+		worsen(cluster.HealthDegraded, seeNodeAway, "%d blobs lack shards, but can be read; their repair waits for nodes that can take shards", s.Blobs.Degraded)
 	default:
-		worsen(HealthDegraded, seeNodeAway, "%d blobs lack shards: 'atoll cluster repair' shows the progress of their repair", s.Blobs.Degraded)
+		worsen(cluster.HealthDegraded, seeNodeAway, "%d blobs lack shards: 'atoll cluster repair' shows the progress of their repair", s.Blobs.Degraded)
 	}
 	for _, reason := range slices.Sorted(maps.Keys(s.Waiting)) {
-		worsen(HealthDegraded, seeRoomToHeal, "%d extents can't be repaired or moved: %s: %s", s.Waiting[reason], reason, s.waitingRemedy(reason))
+		worsen(cluster.HealthDegraded, seeRoomToHeal, "%d extents can't be repaired or moved: %s: %s", s.Waiting[reason], reason, s.waitingRemedy(reason))
 	}
 	for _, fault := range s.clockFaults {
-		worsen(HealthDegraded, seeClocks, "%s: synchronise the clocks by NTP; until then tokens and certificates may be refused, and little garbage is collected",
+		worsen(cluster.HealthDegraded, seeClocks, "%s: synchronise the clocks by NTP; until then tokens and certificates may be refused, and little garbage is collected",
 			fault)
 	}
 	for _, node := range s.Nodes {
 		if node.certificateLate {
-			worsen(HealthDegraded, seeNodeCertificate, "the certificate of node %s expires on %s and was not renewed: see the node's log",
+			worsen(cluster.HealthDegraded, seeNodeCertificate, "the certificate of node %s expires on %s and was not renewed: see the node's log",
 				node.ID, node.CertificateExpires.Format(time.DateTime))
 		}
 	}
@@ -67,10 +68,10 @@ func (s *Status) judge(in situation) {
 
 // judgeLostWrites adds the nodes that have writes which the cluster has lost. Nothing is worse, since an operator who
 // treats such a node like any other dead one destroys the only copy.
-func (s *Status) judgeLostWrites() {
+func (s *assessment) judgeLostWrites() {
 	for _, n := range s.Nodes {
 		if n.LostWrites != nil {
-			s.worsen(HealthDegraded, seeRescue, "node %s has stopped, because it has acknowledged writes that the cluster has lost in a rollback of "+
+			s.worsen(cluster.HealthDegraded, seeRescue, "node %s has stopped, because it has acknowledged writes that the cluster has lost in a rollback of "+
 				"other nodes (found on %s): its data folder has the only copy, so keep it as it is, and run 'atoll node rescue' with the "+
 				"configuration of %s on its machine; until then, shards that no record names are not swept",
 				n.ID, n.LostWrites.Format(time.DateTime), n.ID)
@@ -79,39 +80,39 @@ func (s *Status) judgeLostWrites() {
 }
 
 // judgeRolledBack adds the nodes whose data folders were reset.
-func (s *Status) judgeRolledBack(v votes) {
+func (s *assessment) judgeRolledBack(v votes) {
 	next := "it catches up by itself"
 	if !v.led && len(v.silent) > 0 {
 		next = "it waits for " + listOf(v.silent, "and")
 	}
 	for _, n := range s.Nodes {
 		if n.RolledBack {
-			s.worsen(HealthDegraded, seeRollback, "node %s was rolled back to an earlier copy of its data folder, and counts for no quorum until it has "+
+			s.worsen(cluster.HealthDegraded, seeRollback, "node %s was rolled back to an earlier copy of its data folder, and counts for no quorum until it has "+
 				"caught up: %s", n.ID, next)
 		}
 	}
 }
 
 // judgePlacement adds that new blobs find too few nodes. Nodes that are full have problems of their own.
-func (s *Status) judgePlacement(in situation) {
-	if s.Works.Quorum && errors.Is(in.placement, blobstore.ErrInsufficientNodes) && slices.ContainsFunc(s.Nodes, NodeStatus.isAway) {
-		s.worsen(HealthDegraded, seeOutage, "pushes of new layers are refused, since too few data nodes are left to store them with redundancy: %s",
+func (s *assessment) judgePlacement(in situation) {
+	if s.Works.Quorum && errors.Is(in.placement, blobstore.ErrInsufficientNodes) && slices.ContainsFunc(s.Nodes, assessedNode.isAway) {
+		s.worsen(cluster.HealthDegraded, seeOutage, "pushes of new layers are refused, since too few data nodes are left to store them with redundancy: %s",
 			s.placementRemedy(in))
 	}
 }
 
 // judgeDisks adds the disks that have failed or are full. Slow ones are only noted, since everything works with them.
-func (s *Status) judgeDisks() {
+func (s *assessment) judgeDisks() {
 	for _, n := range s.Nodes {
 		for _, disk := range n.Disks {
 			s.judgeDisk(n, disk)
 		}
-		if n.isFull() && !slices.ContainsFunc(n.Disks, DiskStatus.isHindered) {
+		if n.isFull() && !slices.ContainsFunc(n.Disks, isHindered) {
 			remedy := "add nodes or space, or delete images forever and run 'atoll cluster gc --skip-grace'"
 			if n.filledByOthers {
 				remedy = "delete files of other programs there, or enlarge it"
 			}
-			s.worsen(HealthDegraded, seeFullDisk, "node %s takes no new shards: its disk is full up to the reserve: %s", n.ID, remedy)
+			s.worsen(cluster.HealthDegraded, seeFullDisk, "node %s takes no new shards: its disk is full up to the reserve: %s", n.ID, remedy)
 		}
 		if sync := time.Duration(n.SyncMicroseconds) * time.Microsecond; sync >= slowSync && !n.isSilent() {
 			s.note("node %s has a slow disk: a sync takes %d ms, which slows pushes and elections: give %s a faster or less busy disk "+
@@ -125,10 +126,10 @@ func (s *Status) judgeDisks() {
 }
 
 // healthOrder has the values of Health, from good to bad.
-var healthOrder = []Health{HealthOK, HealthDegraded, HealthReadOnly, HealthLosing}
+var healthOrder = []cluster.Health{cluster.HealthOK, cluster.HealthDegraded, cluster.HealthReadOnly, cluster.HealthLosing}
 
 // worsen adds a problem, with the section of the manual that explains it. The worst one sets the health.
-func (s *Status) worsen(health Health, section, format string, args ...any) {
+func (s *assessment) worsen(health cluster.Health, section, format string, args ...any) {
 	if slices.Index(healthOrder, health) > slices.Index(healthOrder, s.Health) {
 		s.Health = health
 	}
@@ -136,14 +137,14 @@ func (s *Status) worsen(health Health, section, format string, args ...any) {
 }
 
 // note adds what is worth knowing, but does not affect the health.
-func (s *Status) note(format string, args ...any) {
+func (s *assessment) note(format string, args ...any) {
 	s.Notes = append(s.Notes, fmt.Sprintf(format, args...))
 }
 
 // noteCertificates adds the expiry of the nodes' certificates.
-func (s *Status) noteCertificates(holdings []identity.Holding) {
+func (s *assessment) noteCertificates(holdings []identity.Holding) {
 	for _, h := range holdings {
-		at := slices.IndexFunc(s.Nodes, func(n NodeStatus) bool { return n.ID == h.Name })
+		at := slices.IndexFunc(s.Nodes, func(n assessedNode) bool { return n.ID == h.Name })
 		if at < 0 || !h.Known {
 			continue
 		}
@@ -153,7 +154,7 @@ func (s *Status) noteCertificates(holdings []identity.Holding) {
 }
 
 // noteUpgrade adds notes on an upgrade under way, and on releases that differ.
-func (s *Status) noteUpgrade(plan *upgrade.Plan) {
+func (s *assessment) noteUpgrade(plan *upgrade.Plan) {
 	s.Level = plan.Level
 	if releases := plan.Releases(); releases != "" {
 		s.Notes = append(s.Notes, "the nodes run different releases: "+releases)
@@ -164,8 +165,8 @@ func (s *Status) noteUpgrade(plan *upgrade.Plan) {
 }
 
 // noteRecovery adds how to bring back nodes that have been away since a recovery.
-func (s *Status) noteRecovery(recoveries []*atoll.Recovery) {
-	if len(recoveries) == 0 || !slices.ContainsFunc(s.Nodes, NodeStatus.isAway) {
+func (s *assessment) noteRecovery(recoveries []*atoll.Recovery) {
+	if len(recoveries) == 0 || !slices.ContainsFunc(s.Nodes, assessedNode.isAway) {
 		return
 	}
 	last := recoveries[len(recoveries)-1]
@@ -174,21 +175,23 @@ func (s *Status) noteRecovery(recoveries []*atoll.Recovery) {
 }
 
 // isAway reports whether the node does not answer, or is down on record.
-func (n NodeStatus) isAway() bool { return n.State == StateUnreachable || n.State == StateDown }
+func (n assessedNode) isAway() bool {
+	return n.State == cluster.StateUnreachable || n.State == cluster.StateDown
+}
 
 // isSilent reports whether the node does not answer.
-func (n NodeStatus) isSilent() bool { return n.isAway() && !n.returned }
+func (n assessedNode) isSilent() bool { return n.isAway() && !n.returned }
 
 // hasSeat reports whether the size of a quorum takes the node into account.
-func (n NodeStatus) hasSeat() bool { return n.Voter || n.suspended }
+func (n assessedNode) hasSeat() bool { return n.Voter || n.suspended }
 
 // isFull reports whether an active data node that answers has no room for new shards.
-func (n NodeStatus) isFull() bool {
-	return n.State == StateActive && !n.Witness && n.LastContactMS >= 0 && n.FreeBytes == 0
+func (n assessedNode) isFull() bool {
+	return n.State == cluster.StateActive && !n.Witness && n.LastContactMS >= 0 && n.FreeBytes == 0
 }
 
 // logFolder names the data folder with the node's Raft log, as part of a sentence.
-func (n NodeStatus) logFolder() string {
+func (n assessedNode) logFolder() string {
 	if len(n.Disks) == 0 {
 		return "its data folder"
 	}
@@ -196,10 +199,10 @@ func (n NodeStatus) logFolder() string {
 }
 
 // spaceOf sums up the nodes that can take new shards while they have room.
-func spaceOf(nodes []NodeStatus) *Space {
-	space := &Space{}
+func spaceOf(nodes []assessedNode) *cluster.Space {
+	space := &cluster.Space{}
 	for _, n := range nodes {
-		if n.State == StateActive && !n.Witness {
+		if n.State == cluster.StateActive && !n.Witness {
 			space.Nodes++
 			space.FreeBytes += n.FreeBytes
 			space.CapacityBytes += n.CapacityBytes
@@ -209,7 +212,7 @@ func spaceOf(nodes []NodeStatus) *Space {
 }
 
 // seen says when the node last answered, as part of a sentence.
-func (n NodeStatus) seen() string {
+func (n assessedNode) seen() string {
 	if n.LastContactMS < 0 {
 		return "not seen since this node started"
 	}
@@ -217,7 +220,7 @@ func (n NodeStatus) seen() string {
 }
 
 // drainNote describes the progress of a drain.
-func (n NodeStatus) drainNote() string {
+func (n assessedNode) drainNote() string {
 	if n.Shards == 0 {
 		return fmt.Sprintf("node %s is empty: 'atoll node remove %s' takes it out of the cluster", n.ID, n.ID)
 	}

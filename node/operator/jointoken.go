@@ -8,38 +8,13 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	"github.com/atollregistry/atoll/node/operator/trail"
 	atoll "github.com/atollregistry/atoll/proto"
 )
-
-// DefaultJoinTokenTTL is how long a join token is valid by default.
-const DefaultJoinTokenTTL = 24 * time.Hour
-
-// JoinTokenInfo describes a join token without revealing it.
-type JoinTokenInfo struct {
-	// ID identifies the token, as for revoking it.
-	ID          string    `json:"id"`
-	Description string    `json:"description,omitempty"`
-	Created     time.Time `json:"created"`
-	Expires     time.Time `json:"expires"`
-	// Uses is how many more nodes it admits.
-	Uses uint32 `json:"uses"`
-	// Member is the one member that it readmits; empty if it is for new nodes.
-	Member string `json:"member,omitempty"`
-	// Nodes are the names of the nodes that it admitted.
-	Nodes []string `json:"nodes,omitempty"`
-	// State is active, expired or used up.
-	State string `json:"state"`
-}
-
-// JoinToken is a newly created token. Secret.
-type JoinToken struct {
-	JoinTokenInfo
-	Token string `json:"token"`
-}
 
 // JoinTokenRequest says what join token to create.
 type JoinTokenRequest struct {
@@ -54,7 +29,7 @@ type JoinTokenRequest struct {
 }
 
 // decodeJoinTokenRequest reads the parameters of a request. Error: socket.Malformed.
-func decodeJoinTokenRequest(in *CreateJoinTokenInput) (JoinTokenRequest, error) {
+func decodeJoinTokenRequest(in *cluster.CreateJoinTokenInput) (JoinTokenRequest, error) {
 	request := JoinTokenRequest{Member: in.Member, Description: in.Description}
 	var err error
 	if request.TTL, err = time.ParseDuration(in.TTL); err != nil {
@@ -67,7 +42,7 @@ func decodeJoinTokenRequest(in *CreateJoinTokenInput) (JoinTokenRequest, error) 
 }
 
 // CreateJoinToken creates a join token. It can't be shown again.
-func (o *Operations) CreateJoinToken(ctx context.Context, request JoinTokenRequest) (*JoinToken, error) {
+func (o *Operations) CreateJoinToken(ctx context.Context, request JoinTokenRequest) (*cluster.JoinToken, error) {
 	if err := o.CheckAudit(); err != nil {
 		return nil, err
 	}
@@ -81,13 +56,13 @@ func (o *Operations) CreateJoinToken(ctx context.Context, request JoinTokenReque
 }
 
 // JoinTokens lists all join tokens, newest first.
-func (o *Operations) JoinTokens(ctx context.Context) ([]JoinTokenInfo, error) {
+func (o *Operations) JoinTokens(ctx context.Context) ([]cluster.JoinTokenInfo, error) {
 	records, err := o.Store.JoinTokens(ctx)
-	tokens := make([]JoinTokenInfo, 0, len(records))
+	tokens := make([]cluster.JoinTokenInfo, 0, len(records))
 	for _, record := range records {
 		tokens = append(tokens, joinTokenInfo(record, time.Now()))
 	}
-	slices.SortStableFunc(tokens, func(x, y JoinTokenInfo) int { return y.Created.Compare(x.Created) })
+	slices.SortStableFunc(tokens, func(x, y cluster.JoinTokenInfo) int { return y.Created.Compare(x.Created) })
 	return tokens, err
 }
 
@@ -104,7 +79,7 @@ func (o *Operations) RevokeJoinToken(ctx context.Context, id string) error {
 	return err
 }
 
-func (o *Operations) createToken(ctx context.Context, request JoinTokenRequest) (*JoinToken, error) {
+func (o *Operations) createToken(ctx context.Context, request JoinTokenRequest) (*cluster.JoinToken, error) {
 	switch {
 	case request.TTL <= 0 || request.TTL > metadata.MaxJoinTokenTTL:
 		return nil, socket.Refusal(fmt.Sprintf("a join token must be valid for more than 0 and at most %s, not %s", metadata.MaxJoinTokenTTL, request.TTL))
@@ -139,11 +114,11 @@ func (o *Operations) createToken(ctx context.Context, request JoinTokenRequest) 
 	if err != nil {
 		return nil, err
 	}
-	return &JoinToken{JoinTokenInfo: joinTokenInfo(record, now), Token: token.Encode()}, nil
+	return &cluster.JoinToken{JoinTokenInfo: joinTokenInfo(record, now), Token: token.Encode()}, nil
 }
 
-func joinTokenInfo(record *atoll.JoinToken, now time.Time) JoinTokenInfo {
-	info := JoinTokenInfo{
+func joinTokenInfo(record *atoll.JoinToken, now time.Time) cluster.JoinTokenInfo {
+	info := cluster.JoinTokenInfo{
 		ID: record.GetId(), Description: record.GetDescription(), Member: record.GetMember(), Uses: record.GetUses(), State: "active",
 		Created: time.UnixMilli(record.GetCreatedUnixMs()).UTC(), Expires: time.UnixMilli(record.GetExpiresUnixMs()).UTC(),
 	}

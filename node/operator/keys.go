@@ -1,15 +1,13 @@
 package operator
 
-import "context"
+import (
+	"context"
 
-// KeysRotated is the result of RotateKeys.
-type KeysRotated struct {
-	// TokenKey is the number of the new signing key.
-	TokenKey uint32 `json:"token_key"`
-}
+	"github.com/atollregistry/atoll/gateway/api/keys"
+)
 
 // RotateKeys replaces the keys that sign tokens and redirects. All clients have to log in again.
-func (o *Operations) RotateKeys(ctx context.Context) (*KeysRotated, error) {
+func (o *Operations) RotateKeys(ctx context.Context) (*keys.KeysRotated, error) {
 	if err := o.CheckAudit(); err != nil {
 		return nil, err
 	}
@@ -18,7 +16,7 @@ func (o *Operations) RotateKeys(ctx context.Context) (*KeysRotated, error) {
 	if err != nil {
 		return nil, err
 	}
-	rotated := &KeysRotated{}
+	rotated := &keys.KeysRotated{}
 	if keys := o.Store.TokenKeys(); len(keys) > 0 {
 		rotated.TokenKey = keys[0].GetId()
 	}

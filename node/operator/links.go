@@ -7,33 +7,16 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// Link is a measurement of the network from one node to another.
-type Link struct {
-	// From and To are names of nodes.
-	From string `json:"from"`
-	To   string `json:"to"`
-	// RoundTripMicroseconds is that of a small packet.
-	RoundTripMicroseconds int64 `json:"round_trip_us,omitempty"`
-	// LargePackets is ok, lost or unknown.
-	LargePackets string `json:"large_packets"`
-	// BytesPerSecond is what one connection has got beside all other traffic.
-	BytesPerSecond uint64 `json:"bytes_per_second,omitempty"`
-	// Slow says that the nodes have found this link much slower than others, and Busy that it is full of clients' transfers.
-	Slow bool `json:"slow,omitempty"`
-	Busy bool `json:"busy,omitempty"`
-	// Error says why the measurement is incomplete.
-	Error string `json:"error,omitempty"`
-}
-
 // measureLinks works in rounds in which each node sends to one node and receives from one, so that measurements share no link.
-func (o *Operations) measureLinks(ctx context.Context) []Link {
+func (o *Operations) measureLinks(ctx context.Context) []cluster.Link {
 	members := o.Peers.Members()
-	links := []Link{}
+	links := []cluster.Link{}
 	for distance := 1; distance < len(members); distance++ {
-		round := make([]Link, len(members))
+		round := make([]cluster.Link, len(members))
 		var measuring sync.WaitGroup
 		for i, from := range members {
 			measuring.Go(func() { round[i] = o.measureLink(ctx, from, members[(i+distance)%len(members)]) })
@@ -41,13 +24,13 @@ func (o *Operations) measureLinks(ctx context.Context) []Link {
 		measuring.Wait()
 		links = append(links, round...)
 	}
-	slices.SortFunc(links, func(a, b Link) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To)) })
+	slices.SortFunc(links, func(a, b cluster.Link) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To)) })
 	return links
 }
 
-func (o *Operations) measureLink(ctx context.Context, from, to *atoll.Node) Link {
+func (o *Operations) measureLink(ctx context.Context, from, to *atoll.Node) cluster.Link {
 	measured, err := o.askToMeasure(ctx, from, to)
-	link := Link{
+	link := cluster.Link{
 		From: from.Name, To: to.Name, LargePackets: "unknown",
 		RoundTripMicroseconds: measured.GetRoundTripUs(), BytesPerSecond: measured.GetBytesPerSecond(), Error: measured.GetError(),
 	}

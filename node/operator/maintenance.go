@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/internal/scrape"
@@ -15,49 +16,20 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// The routes of maintenance.
-var (
-	BeginMaintenanceOp = api.Op[BeginMaintenanceInput, Maintenance]{ID: "beginMaintenance", Method: "PUT", Path: "/maintenance", Needs: api.NeedsOperate,
-		Audit: "node maintenance", Summary: "Hold off repair and alerts for a node, and move its leadership and floating addresses to others."}
-	EndMaintenanceOp = api.Op[AboutNode, Maintenance]{ID: "endMaintenance", Method: "DELETE", Path: "/maintenance", Needs: api.NeedsOperate,
-		Audit: "node maintenance", Summary: "End a node's maintenance before its time."}
-)
-
-// BeginMaintenanceInput is the input of BeginMaintenanceOp.
-type BeginMaintenanceInput struct {
-	Node  string `query:"node" required:"true" doc:"The node's name."`
-	For   string `query:"for" required:"true" maxLength:"32" doc:"How long it lasts from now on, 7d at most." example:"4h"`
-	Force bool   `query:"force" doc:"Begin even if the other nodes can't do without it."`
-}
-
-// Maintenance is the state of a node's maintenance.
-type Maintenance struct {
-	// Node is the node's name.
-	Node string `json:"node"`
-	// Until is when the maintenance ends; nil if there is none.
-	Until *time.Time `json:"until,omitempty"`
-	// Objections say why it should not be stopped.
-	Objections []string `json:"objections,omitempty"`
-	// Warning says that there was no maintenance to end.
-	Warning string `json:"warning,omitempty"`
-	// OthersRead says how long ago the scrub has read the shards of the other nodes.
-	OthersRead string `json:"others_read,omitempty"`
-}
-
 func (o *Operations) registerMaintenance(g api.Group) {
-	BeginMaintenanceOp.HandlePointer(g, func(ctx context.Context, in *BeginMaintenanceInput) (*Maintenance, error) {
+	cluster.BeginMaintenance.HandlePointer(g, func(ctx context.Context, in *cluster.BeginMaintenanceInput) (*cluster.Maintenance, error) {
 		begun, err := o.beginMaintenance(ctx, in)
 		api.Record(ctx, in.Node, "for "+in.For, err)
 		return begun, err
 	})
-	EndMaintenanceOp.HandlePointer(g, func(ctx context.Context, in *AboutNode) (*Maintenance, error) {
+	cluster.EndMaintenance.HandlePointer(g, func(ctx context.Context, in *cluster.AboutNode) (*cluster.Maintenance, error) {
 		ended, err := o.endMaintenance(ctx, in.Node)
 		api.Record(ctx, in.Node, "end", err)
 		return ended, err
 	})
 }
 
-func (o *Operations) beginMaintenance(ctx context.Context, in *BeginMaintenanceInput) (*Maintenance, error) {
+func (o *Operations) beginMaintenance(ctx context.Context, in *cluster.BeginMaintenanceInput) (*cluster.Maintenance, error) {
 	lasts, err := policy.ParseAge(in.For)
 	if err != nil || lasts < time.Second || lasts > metadata.MaxMaintenance {
 		return nil, socket.Malformed(fmt.Sprintf("a maintenance can't last for %q: give a time from 1s to %s, like 4h", in.For, policy.FormatAge(metadata.MaxMaintenance)))
@@ -81,7 +53,7 @@ func (o *Operations) beginMaintenance(ctx context.Context, in *BeginMaintenanceI
 		return nil, err
 	}
 	until := api.OptionalTime(member.MaintenanceUntilUnixMs)
-	return &Maintenance{Node: member.Name, Until: until, Objections: objections, OthersRead: o.othersRead(ctx, member.Name)}, nil
+	return &cluster.Maintenance{Node: member.Name, Until: until, Objections: objections, OthersRead: o.othersRead(ctx, member.Name)}, nil
 }
 
 // objectionsTo returns why a member should not be stopped. If this node knows no reason, a member that runs is asked too, and hands over
@@ -102,24 +74,24 @@ func (o *Operations) objectionsTo(ctx context.Context, member *atoll.Node) ([]st
 	return check.Reasons, nil
 }
 
-func (o *Operations) endMaintenance(ctx context.Context, name string) (*Maintenance, error) {
+func (o *Operations) endMaintenance(ctx context.Context, name string) (*cluster.Maintenance, error) {
 	member, err := o.find(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	if !o.Peers.InMaintenance(member) {
-		return &Maintenance{Node: name, Warning: fmt.Sprintf("node %s is not in maintenance, so nothing was changed", name)}, nil
+		return &cluster.Maintenance{Node: name, Warning: fmt.Sprintf("node %s is not in maintenance, so nothing was changed", name)}, nil
 	}
 	if err := o.Store.SetMaintenance(ctx, member.Id, 0); err != nil {
 		return nil, err
 	}
-	return &Maintenance{Node: name}, o.Store.CatchUp(ctx)
+	return &cluster.Maintenance{Node: name}, o.Store.CatchUp(ctx)
 }
 
 // onlyMaintenance reports whether a node in maintenance is away, all others answer, and the records know of no missing shard.
-func (o *Operations) onlyMaintenance(nodes []NodeStatus) bool {
-	planned := func(n NodeStatus) bool { return n.isAway() && n.MaintenanceUntil != nil }
-	unplanned := func(n NodeStatus) bool { return n.isAway() && !planned(n) }
+func (o *Operations) onlyMaintenance(nodes []assessedNode) bool {
+	planned := func(n assessedNode) bool { return n.isAway() && n.MaintenanceUntil != nil }
+	unplanned := func(n assessedNode) bool { return n.isAway() && !planned(n) }
 	if !slices.ContainsFunc(nodes, planned) || slices.ContainsFunc(nodes, unplanned) {
 		return false
 	}
@@ -127,7 +99,7 @@ func (o *Operations) onlyMaintenance(nodes []NodeStatus) bool {
 	return err == nil && len(degraded) == 0
 }
 
-func (s *Status) noteMaintenance(n NodeStatus) {
+func (s *assessment) noteMaintenance(n assessedNode) {
 	now := "it answers"
 	if n.isSilent() {
 		now = "it does not answer, and its shards are not rebuilt before then"

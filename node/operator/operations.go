@@ -17,6 +17,7 @@ import (
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/addresses"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/certificate"
 	"github.com/atollregistry/atoll/gateway/proxies"
 	"github.com/atollregistry/atoll/metadata"
@@ -84,7 +85,7 @@ type Operations struct {
 
 // Status asks the other nodes, and gathers what this one knows then. It needs no quorum: operators need it most when
 // there is none.
-func (o *Operations) Status(ctx context.Context) (*Status, error) {
+func (o *Operations) Status(ctx context.Context) (*cluster.Status, error) {
 	return o.status(ctx, statusWait)
 }
 
@@ -95,11 +96,11 @@ const statusWait = 10 * time.Minute
 const leastAskWait = 2 * time.Second
 
 // status is Status with as much patience for counts that take long. It asks the nodes all the same.
-func (o *Operations) status(ctx context.Context, patience time.Duration) (*Status, error) {
+func (o *Operations) status(ctx context.Context, patience time.Duration) (*cluster.Status, error) {
 	asking, cancel := context.WithTimeout(ctx, max(patience, leastAskWait))
 	defer cancel()
 	silent := o.Peers.FindSilent(asking)
-	status := &Status{Cluster: o.Store.ClusterID(), Node: o.Self.Name, Nodes: o.nodeStatuses(silent...), Standby: !o.Store.IsPrimary()}
+	status := &assessment{Cluster: o.Store.ClusterID(), Node: o.Self.Name, Nodes: o.nodeStatuses(silent...), Standby: !o.Store.IsPrimary()}
 	if o.Store.IsFrozen() {
 		status.Frozen = o.Store.LocalFreeze().GetReason()
 	}
@@ -125,7 +126,7 @@ func (o *Operations) status(ctx context.Context, patience time.Duration) (*Statu
 	if err != nil {
 		return nil, err
 	}
-	status.Redundancy = &Redundancy{Zones: p.protection.Zones, Factor: p.protection.Factor(), ZoneFactor: p.protection.ZoneFactor()}
+	status.Redundancy = &cluster.Redundancy{Zones: p.protection.Zones, Factor: p.protection.Factor(), ZoneFactor: p.protection.ZoneFactor()}
 	if status.Blobs, err = o.lastBlobs(ctx, patience); err != nil {
 		return nil, err
 	}
@@ -154,7 +155,7 @@ func (o *Operations) status(ctx context.Context, patience time.Duration) (*Statu
 		return nil, err
 	}
 	if problem := o.RestoreProblem(); problem != "" {
-		status.worsen(HealthDegraded, seeRestore, "%s", problem)
+		status.worsen(cluster.HealthDegraded, seeRestore, "%s", problem)
 	}
 	status.Backups, _ = backupsOf(status.Nodes, o.heartbeats())
 	if o.Addresses != nil {
@@ -169,25 +170,25 @@ func (o *Operations) status(ctx context.Context, patience time.Duration) (*Statu
 	err = status.judgeCapabilities(ctx, o.Problems)
 	status.conclude(in)
 	status.adviseOnHalt(o.Store.ApplyReport())
-	return status, err
+	return status.answer(), err
 }
 
 // nodeStatuses describes the members, sorted by name, without what they hold.
-func (o *Operations) nodeStatuses(silent ...string) []NodeStatus {
-	raft, nodes := o.Replica.Status(), []NodeStatus{}
+func (o *Operations) nodeStatuses(silent ...string) []assessedNode {
+	raft, nodes := o.Replica.Status(), []assessedNode{}
 	faults := o.Peers.Links().Faults
 	for _, member := range o.Peers.Members() {
 		n := o.nodeStatus(member, raft, o.Peers.Reachable(member.Id) && !slices.Contains(silent, member.Id))
 		n.losesPackets = n.isSilent() && faults[member.Id].GetKind() == atoll.LinkFault_KIND_LOSES_LARGE_PACKETS
 		nodes = append(nodes, n)
 	}
-	slices.SortFunc(nodes, func(x, y NodeStatus) int { return strings.Compare(x.ID, y.ID) })
+	slices.SortFunc(nodes, func(x, y assessedNode) int { return strings.Compare(x.ID, y.ID) })
 	addLinks(nodes, o.Peers.Reports())
 	return nodes
 }
 
 // addLinks adds what the nodes report of each other.
-func addLinks(nodes []NodeStatus, reports map[string]peers.Report) {
+func addLinks(nodes []assessedNode, reports map[string]peers.Report) {
 	for i := range nodes {
 		n, report := &nodes[i], reports[nodes[i].UUID]
 		n.unready = report.StaysUnready()
@@ -200,8 +201,8 @@ func addLinks(nodes []NodeStatus, reports map[string]peers.Report) {
 	}
 }
 
-func (o *Operations) nodeStatus(member *atoll.Node, raft consensus.Status, reachable bool) NodeStatus {
-	s := NodeStatus{
+func (o *Operations) nodeStatus(member *atoll.Node, raft consensus.Status, reachable bool) assessedNode {
+	s := assessedNode{
 		ID: member.Name, UUID: member.Id, Zone: member.Zone, Witness: member.Witness, LostWrites: api.OptionalTime(member.LostWritesUnixMs),
 		Cluster: member.ClusterAddress, Registry: member.RegistryUrl, Redirect: member.RedirectUrl, Operations: member.OperationsAddress,
 		Leader: member.Id == raft.LeaderID, CapacityBytes: member.CapacityBytes, LastContactMS: -1,
@@ -236,7 +237,7 @@ func (o *Operations) nodeStatus(member *atoll.Node, raft consensus.Status, reach
 			s.Voter, s.suspended = false, s.Voter
 		}
 		for _, disk := range stats.Disks {
-			s.Disks = append(s.Disks, DiskStatus{
+			s.Disks = append(s.Disks, cluster.DiskStatus{
 				Folder: disk.Folder, State: peers.StateOf(disk), FreeBytes: disk.FreeBytes, CapacityBytes: disk.CapacityBytes, Fault: disk.Fault,
 			})
 		}
@@ -249,18 +250,18 @@ func (o *Operations) nodeStatus(member *atoll.Node, raft consensus.Status, reach
 func StateOf(member *atoll.Node, reachable bool) string {
 	switch {
 	case member.Liveness == atoll.Liveness_LIVENESS_DOWN:
-		return StateDown
+		return cluster.StateDown
 	case !reachable:
-		return StateUnreachable
+		return cluster.StateUnreachable
 	case member.State == atoll.NodeState_NODE_STATE_DRAINING:
-		return StateDraining
+		return cluster.StateDraining
 	default:
-		return StateActive
+		return cluster.StateActive
 	}
 }
 
 // noteUnequalSettings adds a note for each group of settings that should be the same on all nodes, and is not.
-func (s *Status) noteUnequalSettings(nodes map[string]*atoll.HeartbeatResponse) {
+func (s *assessment) noteUnequalSettings(nodes map[string]*atoll.HeartbeatResponse) {
 	s.noteUnequal(nodes, "the auth.* settings differ between nodes, and a client can choose", (*atoll.HeartbeatResponse).GetLoginRules)
 	s.noteUnequal(nodes, "the collect.* settings differ between nodes, and the leader's apply", func(node *atoll.HeartbeatResponse) string {
 		text := func(ms int64) string { return (time.Duration(ms) * time.Millisecond).String() }
@@ -272,10 +273,10 @@ func (s *Status) noteUnequalSettings(nodes map[string]*atoll.HeartbeatResponse) 
 }
 
 // noteUnequal leaves out witnesses, whose settings never apply.
-func (s *Status) noteUnequal(nodes map[string]*atoll.HeartbeatResponse, what string, describe func(*atoll.HeartbeatResponse) string) {
+func (s *assessment) noteUnequal(nodes map[string]*atoll.HeartbeatResponse, what string, describe func(*atoll.HeartbeatResponse) string) {
 	by := make(map[string][]string)
 	for _, name := range slices.Sorted(maps.Keys(nodes)) {
-		witness := slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.ID == name && n.Witness })
+		witness := slices.ContainsFunc(s.Nodes, func(n assessedNode) bool { return n.ID == name && n.Witness })
 		if settings := describe(nodes[name]); settings != "" && !witness {
 			by[settings] = append(by[settings], name)
 		}

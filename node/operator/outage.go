@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 // This file says what works during an outage, and remedy.go what to do about it.
@@ -48,7 +50,7 @@ type votes struct {
 	silent, rolledBack []string
 }
 
-func votesOf(nodes []NodeStatus) (v votes) {
+func votesOf(nodes []assessedNode) (v votes) {
 	for _, n := range nodes {
 		v.led = v.led || n.Leader
 		if !n.hasSeat() {
@@ -85,20 +87,20 @@ func (v votes) isElecting(in situation) bool {
 }
 
 // judgeWorks sets what works at the answering node.
-func (s *Status) judgeWorks(in situation, v votes) {
+func (s *assessment) judgeWorks(in situation, v votes) {
 	quorum := v.hasQuorum(in.writes)
 	serves := quorum && in.writes == nil
-	s.Works = &Works{
+	s.Works = &cluster.Works{
 		Quorum: quorum, Tags: (serves || in.staleTags) && !in.refusesPulls(), StaleTags: in.staleTags && !quorum,
 		Pushes: serves && in.placement == nil && !in.unaudited && s.Frozen == "", Repair: quorum && in.placement == nil,
 	}
 }
 
 // judgeQuorum adds why tags and pushes fail, if they do.
-func (s *Status) judgeQuorum(in situation, v votes) {
-	health, why, what := HealthReadOnly, in.writes, "tags or pushes"
+func (s *assessment) judgeQuorum(in situation, v votes) {
+	health, why, what := cluster.HealthReadOnly, in.writes, "tags or pushes"
 	if why == nil {
-		health, why = HealthDegraded, ErrNoMajority
+		health, why = cluster.HealthDegraded, ErrNoMajority
 	}
 	if in.staleTags {
 		what = "pushes"
@@ -117,34 +119,34 @@ func (s *Status) judgeQuorum(in situation, v votes) {
 }
 
 // judgeUnreadable adds the blobs that can't be read, and how to get them back.
-func (s *Status) judgeUnreadable() {
-	if gone := s.Blobs.gone(); gone > 0 {
-		s.worsen(HealthLosing, seeLostBlobs, "%d blobs are lost, since too many of their shards are gone or damaged: "+
+func (s *assessment) judgeUnreadable() {
+	if gone := s.Blobs.Gone(); gone > 0 {
+		s.worsen(cluster.HealthLosing, seeLostBlobs, "%d blobs are lost, since too many of their shards are gone or damaged: "+
 			"if 'atoll cluster refill' finds no copy, push their images again, or show a node an old disk with 'atoll cluster refill --from'; "+
 			"to give their images up, run 'atoll delete --forever', and run 'atoll cluster gc --skip-grace'", gone)
 	}
 	if s.Blobs.OutOfReach > 0 {
-		s.worsen(HealthLosing, seeOutage, "%d blobs are out of reach, but not gone while their nodes keep their disks: %s, and don't wipe or remove "+
+		s.worsen(cluster.HealthLosing, seeOutage, "%d blobs are out of reach, but not gone while their nodes keep their disks: %s, and don't wipe or remove "+
 			"a node before that", s.Blobs.OutOfReach, s.reachRemedy())
 	}
 }
 
 // judgeLinks adds the broken links between nodes that answer.
-func (s *Status) judgeLinks() {
+func (s *assessment) judgeLinks() {
 	for _, link := range s.brokenLinks() {
-		s.worsen(HealthDegraded, seeNetwork, "a broken link separates %s, although they run: check the network and the firewalls between their cluster ports", link)
+		s.worsen(cluster.HealthDegraded, seeNetwork, "a broken link separates %s, although they run: check the network and the firewalls between their cluster ports", link)
 	}
 }
 
 // brokenLinks describes the broken links between nodes that answer, like "n1 and n2 from n5".
-func (s *Status) brokenLinks() (links []string) {
+func (s *assessment) brokenLinks() (links []string) {
 	var told []string
 	for _, n := range s.Nodes {
 		far := slices.DeleteFunc(slices.Clone(n.cutFrom), func(name string) bool { return slices.Contains(told, name) })
 		if len(far) == 0 || slices.Contains(told, n.ID) {
 			continue
 		}
-		near := s.namesOf(func(other NodeStatus) bool { return slices.Equal(other.cutFrom, n.cutFrom) })
+		near := s.namesOf(func(other assessedNode) bool { return slices.Equal(other.cutFrom, n.cutFrom) })
 		told = append(told, near...)
 		links = append(links, listOf(near, "and")+" from "+listOf(far, "and"))
 	}
@@ -152,26 +154,26 @@ func (s *Status) brokenLinks() (links []string) {
 }
 
 // judgeUnready adds the nodes that answer, but have no part in the quorum. Without a quorum, that is true of all.
-func (s *Status) judgeUnready(in situation) {
+func (s *assessment) judgeUnready(in situation) {
 	if !s.Works.Quorum || in.writes != nil {
 		return
 	}
 	for _, n := range s.Nodes {
 		if n.unready && !n.RolledBack {
-			s.worsen(HealthDegraded, seeNodeAddress, "node %s answers, but stays unready, so it serves no tags or pushes and counts for no quorum: "+
+			s.worsen(cluster.HealthDegraded, seeNodeAddress, "node %s answers, but stays unready, so it serves no tags or pushes and counts for no quorum: "+
 				"'atoll status' on its machine says why", n.ID)
 		}
 	}
 }
 
 // judgeAway adds the zones and nodes that don't answer.
-func (s *Status) judgeAway(in situation) {
+func (s *assessment) judgeAway(in situation) {
 	for _, zone := range zonesOf(s.Nodes) {
-		all := s.namesOf(func(n NodeStatus) bool { return n.Zone == zone })
-		if len(all) > 1 && !slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool {
+		all := s.namesOf(func(n assessedNode) bool { return n.Zone == zone })
+		if len(all) > 1 && !slices.ContainsFunc(s.Nodes, func(n assessedNode) bool {
 			return n.Zone == zone && (!n.isSilent() || n.runs || n.MaintenanceUntil != nil)
 		}) {
-			s.worsen(HealthDegraded, seeZoneAway, "no node of zone %s answers (%s): check its power and network", zone, strings.Join(all, ", "))
+			s.worsen(cluster.HealthDegraded, seeZoneAway, "no node of zone %s answers (%s): check its power and network", zone, strings.Join(all, ", "))
 		}
 	}
 	for _, n := range s.Nodes {
@@ -179,28 +181,28 @@ func (s *Status) judgeAway(in situation) {
 		case n.LostWrites != nil:
 		case n.MaintenanceUntil != nil:
 			s.noteMaintenance(n)
-		case n.State == StateDown && !n.isSilent():
-			s.worsen(HealthDegraded, seeNodeAway, "node %s answers again, but counts as down until a quorum has recorded that", n.ID)
-		case (n.SetAside || n.losesPackets) && n.State == StateUnreachable: // It runs, and has a problem that says what is wrong.
+		case n.State == cluster.StateDown && !n.isSilent():
+			s.worsen(cluster.HealthDegraded, seeNodeAway, "node %s answers again, but counts as down until a quorum has recorded that", n.ID)
+		case (n.SetAside || n.losesPackets) && n.State == cluster.StateUnreachable: // It runs, and has a problem that says what is wrong.
 		case n.runs:
-			s.worsen(HealthDegraded, seeNodeAway, "node %s does not answer this node, %s, but answers others: mend the link to it", n.ID, n.seen())
-		case n.State == StateUnreachable:
-			s.worsen(HealthDegraded, seeNodeAway, "node %s does not answer, %s: %s", n.ID, n.seen(), s.awayRemedy(n, in))
-		case n.State == StateDown:
-			s.worsen(HealthDegraded, seeNodeAway, "node %s is down, %s: %s", n.ID, n.seen(), s.awayRemedy(n, in))
+			s.worsen(cluster.HealthDegraded, seeNodeAway, "node %s does not answer this node, %s, but answers others: mend the link to it", n.ID, n.seen())
+		case n.State == cluster.StateUnreachable:
+			s.worsen(cluster.HealthDegraded, seeNodeAway, "node %s does not answer, %s: %s", n.ID, n.seen(), s.awayRemedy(n, in))
+		case n.State == cluster.StateDown:
+			s.worsen(cluster.HealthDegraded, seeNodeAway, "node %s is down, %s: %s", n.ID, n.seen(), s.awayRemedy(n, in))
 		}
 	}
 }
 
 // conclude sets the condition, the summary and the remedy, once all problems are known.
-func (s *Status) conclude(in situation) {
+func (s *assessment) conclude(in situation) {
 	electing := votesOf(s.Nodes).isElecting(in)
 	s.Summary, s.Remedy = s.summary(in, electing), s.remedy(in)
 	switch w := s.Works; {
-	case slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.LostWrites != nil }):
+	case slices.ContainsFunc(s.Nodes, func(n assessedNode) bool { return n.LostWrites != nil }):
 		s.Condition = conditionRescue
-	case s.Blobs.gone() > 0:
-		s.Condition = string(HealthLosing)
+	case s.Blobs.Gone() > 0:
+		s.Condition = string(cluster.HealthLosing)
 	case electing:
 		s.Condition = conditionElecting
 	case !w.Tags:
@@ -208,7 +210,7 @@ func (s *Status) conclude(in situation) {
 	case s.Blobs.OutOfReach > 0:
 		s.Condition = conditionPartial
 	case !w.Pushes:
-		s.Condition = string(HealthReadOnly)
+		s.Condition = string(cluster.HealthReadOnly)
 	default:
 		s.Condition = string(s.Health)
 	}
@@ -216,7 +218,7 @@ func (s *Status) conclude(in situation) {
 }
 
 // summary says what clients can do, what they can't, and whether data is gone.
-func (s *Status) summary(in situation, electing bool) string {
+func (s *assessment) summary(in situation, electing bool) string {
 	var first string
 	switch w := s.Works; {
 	case in.refusesPulls():
@@ -246,14 +248,14 @@ func (s *Status) summary(in situation, electing bool) string {
 	if !s.Works.Tags {
 		pulls = "pulls by digest work"
 	}
-	switch away, gone := s.Blobs.OutOfReach, s.Blobs.gone(); {
+	switch away, gone := s.Blobs.OutOfReach, s.Blobs.Gone(); {
 	case s.Blobs.AgeMS < 0:
 		return first + "; the blobs that can be pulled are still being counted"
 	case gone > 0 && away > 0:
 		return fmt.Sprintf("%s; %s, except for %d blobs that are gone and %d that are out of reach", first, pulls, gone, away)
 	case gone > 0:
 		return fmt.Sprintf("%s; %s, except for %d blobs that are gone", first, pulls, gone)
-	case away > 0 && slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.diskInDoubt }):
+	case away > 0 && slices.ContainsFunc(s.Nodes, func(n assessedNode) bool { return n.diskInDoubt }):
 		// Until that disk is written off, the records don't tell which of its node's shards are on it.
 		return fmt.Sprintf("%s; %s, except for up to %d blobs that are out of reach; no blob is known to be gone", first, pulls, away)
 	case away > 0:
@@ -262,11 +264,8 @@ func (s *Status) summary(in situation, electing bool) string {
 	return first + "; " + pulls
 }
 
-// gone counts the blobs that can't be read even when all nodes answer.
-func (b BlobCounts) gone() uint64 { return b.Lost - b.OutOfReach }
-
 // namesOf returns the names of the nodes that match.
-func (s *Status) namesOf(matches func(NodeStatus) bool) (names []string) {
+func (s *assessment) namesOf(matches func(assessedNode) bool) (names []string) {
 	for _, n := range s.Nodes {
 		if matches(n) {
 			names = append(names, n.ID)

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/atollregistry/atoll/consensus/brief"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/certificate"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/cite"
@@ -25,9 +26,9 @@ const (
 
 // judgeOwn adds faults in the answering node's configuration and files, and in the certificate that clients see
 // there.
-func (s *Status) judgeOwn(warnings []error, followed map[string]Follower, certificates certificate.Certificates, record *atoll.RegistryCertificate) {
+func (s *assessment) judgeOwn(warnings []error, followed map[string]Follower, certificates certificate.Certificates, record *atoll.RegistryCertificate) {
 	for _, warning := range warnings {
-		s.worsen(HealthDegraded, seeSettings, "fault in this node's configuration: %v", warning)
+		s.worsen(cluster.HealthDegraded, seeSettings, "fault in this node's configuration: %v", warning)
 	}
 	s.judgeFiles(followed)
 	if certificates != nil {
@@ -37,7 +38,7 @@ func (s *Status) judgeOwn(warnings []error, followed map[string]Follower, certif
 
 // noteAlone notes that the cluster has never had a second node, although join names some. That is no problem, since every
 // cluster with join tokens begins so.
-func (s *Status) noteAlone(records []*atoll.Node, join []string) {
+func (s *assessment) noteAlone(records []*atoll.Node, join []string) {
 	if len(records) != 1 {
 		return
 	}
@@ -53,7 +54,7 @@ func OwnProblems(
 	configFault *ConfigFault, doubts []error, followed map[string]Follower,
 	certificates certificate.Certificates, logins []LoginSource,
 ) []string {
-	own := &Status{Health: HealthOK}
+	own := &assessment{Health: cluster.HealthOK}
 	own.judgeConfig(configFault)
 	own.judgeOwn(doubts, followed, certificates, nil)
 	own.judgeLogins(logins)
@@ -83,12 +84,12 @@ type LoginSource struct {
 }
 
 // judgeLogins adds why people can't log in at the answering node.
-func (s *Status) judgeLogins(sources []LoginSource) {
+func (s *assessment) judgeLogins(sources []LoginSource) {
 	for _, source := range sources {
 		if fault := source.Fault(); fault != "" && source.Misconfigured != nil && source.Misconfigured() {
-			s.worsen(HealthDegraded, seeLogins, "users of %s can't log in at this node, because of a mistake in the settings: %s", source.Name, fault)
+			s.worsen(cluster.HealthDegraded, seeLogins, "users of %s can't log in at this node, because of a mistake in the settings: %s", source.Name, fault)
 		} else if fault != "" {
-			s.worsen(HealthDegraded, seeLogins, "users of %s can't log in at this node: %s: check its servers and the settings of %s, for example with 'atoll config check'",
+			s.worsen(cluster.HealthDegraded, seeLogins, "users of %s can't log in at this node: %s: check its servers and the settings of %s, for example with 'atoll config check'",
 				source.Name, fault, source.Setting)
 		}
 		if source.Findings != nil {
@@ -99,7 +100,7 @@ func (s *Status) judgeLogins(sources []LoginSource) {
 }
 
 // judgeCapabilities adds what the node's capabilities report; ask may be nil.
-func (s *Status) judgeCapabilities(ctx context.Context, ask func(context.Context) (problems, notes []string, err error)) error {
+func (s *assessment) judgeCapabilities(ctx context.Context, ask func(context.Context) (problems, notes []string, err error)) error {
 	if ask == nil {
 		return nil
 	}
@@ -108,22 +109,22 @@ func (s *Status) judgeCapabilities(ctx context.Context, ask func(context.Context
 	return err
 }
 
-func (s *Status) judgeFindings(section string, problems, notes []string) {
+func (s *assessment) judgeFindings(section string, problems, notes []string) {
 	for _, problem := range problems {
-		s.worsen(HealthDegraded, section, "%s", problem)
+		s.worsen(cluster.HealthDegraded, section, "%s", problem)
 	}
 	s.Notes = append(s.Notes, notes...)
 }
 
 // judgeOthers adds the problems and notes that the other nodes report of themselves.
-func (s *Status) judgeOthers(heartbeats map[string]*atoll.HeartbeatResponse) {
+func (s *assessment) judgeOthers(heartbeats map[string]*atoll.HeartbeatResponse) {
 	for _, name := range slices.Sorted(maps.Keys(heartbeats)) {
-		away := slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.ID == name && n.isAway() })
+		away := slices.ContainsFunc(s.Nodes, func(n assessedNode) bool { return n.ID == name && n.isAway() })
 		if name == s.Node || away {
 			continue
 		}
 		for _, problem := range heartbeats[name].GetProblems() {
-			s.worsen(HealthDegraded, seeOtherNode, "node %s reports: %s", name, problem)
+			s.worsen(cluster.HealthDegraded, seeOtherNode, "node %s reports: %s", name, problem)
 		}
 		for _, note := range heartbeats[name].GetNotes() {
 			s.Notes = append(s.Notes, fmt.Sprintf("node %s reports: %s", name, note))
@@ -133,10 +134,10 @@ func (s *Status) judgeOthers(heartbeats map[string]*atoll.HeartbeatResponse) {
 
 // judgeFiles adds the files that the answering node can't use as they are now, so that
 // it goes on with their previous content.
-func (s *Status) judgeFiles(followed map[string]Follower) {
+func (s *assessment) judgeFiles(followed map[string]Follower) {
 	for _, setting := range slices.Sorted(maps.Keys(followed)) {
 		if problem := followed[setting].Problem(); problem != "" {
-			s.worsen(HealthDegraded, seeSettings, "this node can't use the file of %s, and keeps what it has last read there since its start: replace the file: %s",
+			s.worsen(cluster.HealthDegraded, seeSettings, "this node can't use the file of %s, and keeps what it has last read there since its start: replace the file: %s",
 				setting, problem)
 		}
 	}
@@ -170,7 +171,7 @@ func (f *ConfigFault) Set(why error) {
 }
 
 // judgeConfig adds why the answering node could not start with its present configuration; configFault may be nil.
-func (s *Status) judgeConfig(configFault *ConfigFault) {
+func (s *assessment) judgeConfig(configFault *ConfigFault) {
 	if configFault == nil {
 		return
 	}
@@ -178,7 +179,7 @@ func (s *Status) judgeConfig(configFault *ConfigFault) {
 		s.Notes = append(s.Notes, "restart this node to apply its changed settings: "+strings.Join(*keys, ", "))
 	}
 	if why := configFault.text.Load(); why != nil {
-		s.worsen(HealthDegraded, seeSettings, "this node can't use its new configuration and keeps using the old one: fix it and send SIGHUP, or the node won't start again: %s",
+		s.worsen(cluster.HealthDegraded, seeSettings, "this node can't use its new configuration and keeps using the old one: fix it and send SIGHUP, or the node won't start again: %s",
 			*why)
 	}
 }
@@ -188,8 +189,8 @@ const leaderAnnouncesLevel = 8
 
 // AnnouncesProblems reports whether this node leads. Without a leader that answers, the first name among the data nodes stands in.
 func (o *Operations) AnnouncesProblems() bool {
-	nodes := slices.DeleteFunc(o.nodeStatuses(), func(n NodeStatus) bool { return n.Witness || n.isSilent() })
-	turn := max(0, slices.IndexFunc(nodes, func(n NodeStatus) bool { return n.Leader }))
+	nodes := slices.DeleteFunc(o.nodeStatuses(), func(n assessedNode) bool { return n.Witness || n.isSilent() })
+	turn := max(0, slices.IndexFunc(nodes, func(n assessedNode) bool { return n.Leader }))
 	if o.Store.Level() < leaderAnnouncesLevel {
 		turn = 0
 	}

@@ -9,12 +9,13 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/upkeep"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
 
 // remedy returns the one thing to do first; empty if nothing fails for clients, or if it mends itself. A quorum comes first,
 // since all other remedies need one. What is only away comes before what is gone.
-func (s *Status) remedy(in situation) string {
+func (s *assessment) remedy(in situation) string {
 	switch v := votesOf(s.Nodes); {
 	case v.isElecting(in), in.writes != nil && !errors.Is(in.writes, ErrNoMajority):
 		return s.rescueRemedy()
@@ -26,17 +27,17 @@ func (s *Status) remedy(in situation) string {
 		return s.reachRemedy()
 	case in.placement != nil:
 		return s.placementRemedy(in)
-	case s.Blobs.gone() > 0:
+	case s.Blobs.Gone() > 0:
 		return "run 'atoll cluster refill', which tries other copies, and says what to do for each broken image"
-	case slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.unready || n.runs }):
+	case slices.ContainsFunc(s.Nodes, func(n assessedNode) bool { return n.unready || n.runs }):
 		return s.linkRemedy()
 	}
 	return ""
 }
 
 // quorumRemedy says how to get a quorum back.
-func (s *Status) quorumRemedy(v votes) string {
-	running := s.namesOf(func(n NodeStatus) bool { return n.hasSeat() && n.runs })
+func (s *assessment) quorumRemedy(v votes) string {
+	running := s.namesOf(func(n assessedNode) bool { return n.hasSeat() && n.runs })
 	switch {
 	case v.present+len(running) >= v.needed() && s.linkRemedy() != "":
 		return s.linkRemedy()
@@ -50,7 +51,7 @@ func (s *Status) quorumRemedy(v votes) string {
 	case len(v.silent) == 0:
 		return "wait: all voters answer, so they will elect the one with the most complete log; if that takes more than a minute, the log of a node that was not rolled back says what to do"
 	case v.canContinue():
-		away := s.namesOf(func(n NodeStatus) bool { return n.hasSeat() && n.isSilent() })
+		away := s.namesOf(func(n assessedNode) bool { return n.hasSeat() && n.isSilent() })
 		return fmt.Sprintf("%s; if that is impossible for good, run 'atoll cluster continue --without %s' on the machine of %s",
 			s.bringBack(v.silent), strings.Join(away, ","), v.rolledBack[0])
 	}
@@ -58,8 +59,8 @@ func (s *Status) quorumRemedy(v votes) string {
 }
 
 // rescueRemedy says how to get back the writes that the cluster has lost; empty if there are none.
-func (s *Status) rescueRemedy() string {
-	stopped := s.namesOf(func(n NodeStatus) bool { return n.LostWrites != nil })
+func (s *assessment) rescueRemedy() string {
+	stopped := s.namesOf(func(n assessedNode) bool { return n.LostWrites != nil })
 	if len(stopped) == 0 {
 		return ""
 	}
@@ -67,12 +68,12 @@ func (s *Status) rescueRemedy() string {
 }
 
 // reachRemedy says how to read the blobs that are out of reach.
-func (s *Status) reachRemedy() string {
-	if holders := s.namesOf(func(n NodeStatus) bool { return n.isSilent() && n.Shards > 0 && n.LostWrites == nil }); len(holders) > 0 {
+func (s *assessment) reachRemedy() string {
+	if holders := s.namesOf(func(n assessedNode) bool { return n.isSilent() && n.Shards > 0 && n.LostWrites == nil }); len(holders) > 0 {
 		return s.bringBack(holders)
 	}
 	for _, n := range s.Nodes {
-		if at := slices.IndexFunc(n.Disks, func(disk DiskStatus) bool { return disk.Fault != "" }); at >= 0 {
+		if at := slices.IndexFunc(n.Disks, func(disk cluster.DiskStatus) bool { return disk.Fault != "" }); at >= 0 {
 			return s.mendingOf(n, n.Disks[at])
 		}
 	}
@@ -80,25 +81,25 @@ func (s *Status) reachRemedy() string {
 }
 
 // placementRemedy says how new blobs find nodes again.
-func (s *Status) placementRemedy(in situation) string {
+func (s *assessment) placementRemedy(in situation) string {
 	if _, isOfDisk := errors.AsType[layout.DiskState](in.placement); isOfDisk && s.diskRemedy() != "" {
 		return s.diskRemedy()
 	}
 	if errors.Is(in.placement, blobstore.ErrNoSpace) {
-		if filled := s.namesOf(func(n NodeStatus) bool { return n.filledByOthers }); len(filled) > 0 {
+		if filled := s.namesOf(func(n assessedNode) bool { return n.filledByOthers }); len(filled) > 0 {
 			return fmt.Sprintf("delete files of other programs on %s, or enlarge the disks", listOf(filled, "and"))
 		}
 		return "add nodes or space, or delete images forever and run 'atoll cluster gc --skip-grace'"
 	}
-	if silent := s.namesOf(func(n NodeStatus) bool { return n.isSilent() && !n.Witness && n.LostWrites == nil }); len(silent) > 0 {
+	if silent := s.namesOf(func(n assessedNode) bool { return n.isSilent() && !n.Witness && n.LostWrites == nil }); len(silent) > 0 {
 		return s.bringBack(silent) + ", or add nodes"
 	}
 	return "add nodes that can take shards"
 }
 
 // waitingRemedy says what to do for extents whose repair waits.
-func (s *Status) waitingRemedy(reason string) string {
-	zones := zonesOf(slices.DeleteFunc(slices.Clone(s.Nodes), func(n NodeStatus) bool { return n.Witness }))
+func (s *assessment) waitingRemedy(reason string) string {
+	zones := zonesOf(slices.DeleteFunc(slices.Clone(s.Nodes), func(n assessedNode) bool { return n.Witness }))
 	if at := slices.IndexFunc(zones, s.zoneIsAway); at >= 0 {
 		return fmt.Sprintf("bring zone %s back, or remove its nodes if it is gone for good", zones[at])
 	}
@@ -109,10 +110,10 @@ func (s *Status) waitingRemedy(reason string) string {
 	if remedy := s.diskRemedy(); remedy != "" {
 		steps = append(steps, remedy)
 	}
-	if down := s.namesOf(func(n NodeStatus) bool { return n.isSilent() && n.Shards > 0 }); len(down) > 0 {
+	if down := s.namesOf(func(n assessedNode) bool { return n.isSilent() && n.Shards > 0 }); len(down) > 0 {
 		steps = append(steps, "bring "+listOf(down, "and")+" back")
 	}
-	if draining := s.namesOf(func(n NodeStatus) bool { return n.Draining }); len(draining) > 0 {
+	if draining := s.namesOf(func(n assessedNode) bool { return n.Draining }); len(draining) > 0 {
 		steps = append(steps, fmt.Sprintf("end a drain with 'atoll node drain %s --cancel'", draining[0]))
 	}
 	if reason != upkeep.WaitsForRoom || s.Space == nil || s.Space.MissingBytes == 0 {
@@ -123,8 +124,8 @@ func (s *Status) waitingRemedy(reason string) string {
 }
 
 // linkRemedy says which link to mend, those of this node first; empty if none is known to be broken.
-func (s *Status) linkRemedy() string {
-	if running := s.namesOf(func(n NodeStatus) bool { return n.runs }); len(running) > 0 {
+func (s *assessment) linkRemedy() string {
+	if running := s.namesOf(func(n assessedNode) bool { return n.runs }); len(running) > 0 {
 		return s.bringBack(running)
 	}
 	if links := s.brokenLinks(); len(links) > 0 {
@@ -134,15 +135,15 @@ func (s *Status) linkRemedy() string {
 }
 
 // bringBack says how to get an answer from these silent nodes.
-func (s *Status) bringBack(names []string) string {
-	if lossy := s.namesOf(func(n NodeStatus) bool { return slices.Contains(names, n.ID) && n.losesPackets }); len(lossy) > 0 {
+func (s *assessment) bringBack(names []string) string {
+	if lossy := s.namesOf(func(n assessedNode) bool { return slices.Contains(names, n.ID) && n.losesPackets }); len(lossy) > 0 {
 		return fmt.Sprintf("correct the MTU between this node and %s, since large packets are lost", listOf(lossy, "and"))
 	}
 	var steps []string
-	if stopped := s.namesOf(func(n NodeStatus) bool { return slices.Contains(names, n.ID) && !n.runs }); len(stopped) > 0 {
+	if stopped := s.namesOf(func(n assessedNode) bool { return slices.Contains(names, n.ID) && !n.runs }); len(stopped) > 0 {
 		steps = append(steps, fmt.Sprintf("start %s again, with the same data", listOf(stopped, "and")))
 	}
-	if running := s.namesOf(func(n NodeStatus) bool { return slices.Contains(names, n.ID) && n.runs }); len(running) > 0 {
+	if running := s.namesOf(func(n assessedNode) bool { return slices.Contains(names, n.ID) && n.runs }); len(running) > 0 {
 		steps = append(steps, fmt.Sprintf("mend the link from this node to %s, which other nodes still reach", listOf(running, "and")))
 	}
 	return strings.Join(steps, ", and ")
@@ -150,18 +151,18 @@ func (s *Status) bringBack(names []string) string {
 
 // awayRemedy says what becomes of the shards of a node that is away, and what to do. It promises only the repair that can
 // happen, and advises to give a node up only if no data depends on it.
-func (s *Status) awayRemedy(n NodeStatus, in situation) string {
+func (s *assessment) awayRemedy(n assessedNode, in situation) string {
 	const start = "start it again"
 	options := fmt.Sprintf("%s, replace it by one of the same name with an empty data folder, or run 'atoll node remove %s'", start, n.ID)
 	keep := fmt.Sprintf("%s, or add a new node; keep its disks until it holds no shards, and 'atoll node remove %s' waits for that", start, n.ID)
 	switch {
 	case !s.Works.Quorum:
 		return start
-	case n.Witness && n.State == StateDown:
+	case n.Witness && n.State == cluster.StateDown:
 		return "it is a witness, and holds no shards; " + options
 	case n.Witness:
 		return "it is a witness, and holds no shards; " + start
-	case n.Shards == 0 && n.State == StateDown:
+	case n.Shards == 0 && n.State == cluster.StateDown:
 		return "all its shards have been rebuilt on other nodes, so its disks may go; " + options
 	case s.Blobs.OutOfReach > 0:
 		return start + ", with the same data; blobs that are out of reach can't be repaired"
@@ -169,7 +170,7 @@ func (s *Status) awayRemedy(n NodeStatus, in situation) string {
 		return start + ", or add a node: no other node can take its shards"
 	case s.zoneIsAway(n.Zone):
 		return start + "; until its zone is back, repair does only what is needed to survive the loss of another node"
-	case n.State == StateUnreachable:
+	case n.State == cluster.StateUnreachable:
 		return fmt.Sprintf("%s; its shards are rebuilt on other nodes once it has been away for %s", start, in.downAfter)
 	case len(s.Waiting) > 0:
 		return "the repair of its shards may have to wait; " + keep
@@ -178,7 +179,7 @@ func (s *Status) awayRemedy(n NodeStatus, in situation) string {
 }
 
 // zoneIsAway reports whether a zone that the layout protects against has no data node that answers.
-func (s *Status) zoneIsAway(zone string) bool {
+func (s *assessment) zoneIsAway(zone string) bool {
 	return zone != "" && s.Redundancy != nil && s.Redundancy.Zones &&
-		!slices.ContainsFunc(s.Nodes, func(n NodeStatus) bool { return n.Zone == zone && !n.Witness && !n.isSilent() })
+		!slices.ContainsFunc(s.Nodes, func(n assessedNode) bool { return n.Zone == zone && !n.Witness && !n.isSilent() })
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/membership"
 	"github.com/atollregistry/atoll/node/operator/socket"
@@ -26,37 +27,8 @@ const (
 	groupPoll = 100 * time.Millisecond
 )
 
-// Removal is the result of a request to remove a node.
-type Removal struct {
-	// Node is the node's name.
-	Node string `json:"node"`
-	// Removed says that the node is no longer a member, for good; Refusal why it still is.
-	Removed bool   `json:"removed"`
-	Refusal string `json:"refusal,omitempty"`
-	// Waits describes the repair of a dead node's shards, while that is all that keeps the node. Ask again then.
-	Waits *Drain `json:"waits,omitempty"`
-	// Warnings say what else the cluster gives up with the node.
-	Warnings []string `json:"warnings,omitempty"`
-	// Blobs and Uploads count the blobs and uploads in progress that are unreadable without
-	// the node, and Lost lists the first of the blobs.
-	Blobs   uint64     `json:"blobs"`
-	Uploads uint64     `json:"uploads"`
-	Lost    []LostBlob `json:"lost,omitempty"`
-}
-
-// LostBlob is a blob that is lost with the node.
-type LostBlob struct {
-	Digest string `json:"digest"`
-	// Bytes is its size.
-	Bytes uint64 `json:"bytes"`
-	// Repositories are the first ten that have the blob.
-	Repositories []string `json:"repositories"`
-	// Images are the first that need it.
-	Images []string `json:"images,omitempty"`
-}
-
-// outcome returns err, or the refusal as an error, for the logs.
-func (r *Removal) outcome(err error) error {
+// outcomeOf returns err, or the refusal as an error, for the logs.
+func outcomeOf(r *cluster.Removal, err error) error {
 	if err == nil && r.Refusal != "" {
 		return socket.Refusal(r.Refusal)
 	}
@@ -65,7 +37,7 @@ func (r *Removal) outcome(err error) error {
 
 // Remove removes a node from the cluster for good. Unless forced, it refuses to lose data, and keeps a dead node until its shards
 // were rebuilt: only then it is known that the other shards can be read.
-func (o *Operations) Remove(ctx context.Context, name string, force bool) (*Removal, error) {
+func (o *Operations) Remove(ctx context.Context, name string, force bool) (*cluster.Removal, error) {
 	removal, err := o.remove(ctx, name, force)
 	if err == nil && removal.Waits != nil && o.awaitEmpty(ctx, name) {
 		removal, err = o.remove(ctx, name, force)
@@ -74,11 +46,11 @@ func (o *Operations) Remove(ctx context.Context, name string, force bool) (*Remo
 		return removal, nil
 	}
 	// No checkAudit: a full disk must not delay shutting out a compromised node.
-	o.RecordChange(ctx, "node remove", name, fmt.Sprintf("force %v", force), removal.outcome(err))
+	o.RecordChange(ctx, "node remove", name, fmt.Sprintf("force %v", force), outcomeOf(removal, err))
 	return removal, err
 }
 
-func (o *Operations) remove(ctx context.Context, name string, force bool) (*Removal, error) {
+func (o *Operations) remove(ctx context.Context, name string, force bool) (*cluster.Removal, error) {
 	member, err := o.find(ctx, name)
 	if err != nil {
 		return nil, err
@@ -87,7 +59,7 @@ func (o *Operations) remove(ctx context.Context, name string, force bool) (*Remo
 	if err != nil {
 		return nil, err
 	}
-	removal := &Removal{Node: name, Refusal: c.refusal(force)}
+	removal := &cluster.Removal{Node: name, Refusal: c.refusal(force)}
 	if removal.Refusal != "" {
 		return removal, nil
 	}
@@ -122,7 +94,7 @@ func (o *Operations) remove(ctx context.Context, name string, force bool) (*Remo
 }
 
 // rebuildFirst drains a dead node, and tells the removal how far that is.
-func (o *Operations) rebuildFirst(ctx context.Context, removal *Removal, draining bool) (err error) {
+func (o *Operations) rebuildFirst(ctx context.Context, removal *cluster.Removal, draining bool) (err error) {
 	if draining {
 		removal.Waits, err = o.Drain(ctx, removal.Node)
 	} else {
@@ -180,7 +152,7 @@ func (o *Operations) awaitGroup(ctx context.Context, id string) error {
 
 // listLosses adds what would be lost, assuming that nodes which don't answer now are
 // gone as well.
-func (o *Operations) listLosses(ctx context.Context, id string, removal *Removal) error {
+func (o *Operations) listLosses(ctx context.Context, id string, removal *cluster.Removal) error {
 	losses, err := o.Store.Losses(ctx, id, func(other string) bool { return !o.Peers.HasItsShards(other) })
 	if err != nil {
 		return err
@@ -191,7 +163,7 @@ func (o *Operations) listLosses(ctx context.Context, id string, removal *Removal
 		if err != nil {
 			return err
 		}
-		removal.Lost = append(removal.Lost, LostBlob{Digest: blob.Digest, Bytes: blob.Size, Repositories: blob.Repositories, Images: images})
+		removal.Lost = append(removal.Lost, cluster.LostBlob{Digest: blob.Digest, Bytes: blob.Size, Repositories: blob.Repositories, Images: images})
 	}
 	return nil
 }
@@ -220,10 +192,10 @@ func (o *Operations) removalCase(member *atoll.Node) (removalCase, error) {
 		name: member.Name, draining: member.State == atoll.NodeState_NODE_STATE_DRAINING, shards: usage[member.Id].GetShards(),
 		alive: o.Peers.Reachable(member.Id) || member.Liveness == atoll.Liveness_LIVENESS_UNSPECIFIED, lostWrites: member.LostWritesUnixMs != 0,
 	}
-	others := slices.DeleteFunc(o.nodeStatuses(), func(n NodeStatus) bool { return n.UUID == member.Id })
+	others := slices.DeleteFunc(o.nodeStatuses(), func(n assessedNode) bool { return n.UUID == member.Id })
 	v := votesOf(others)
 	c.voters, c.answering = v.seats, v.present
-	c.onlyWitnesses = len(others) > 0 && !slices.ContainsFunc(others, func(n NodeStatus) bool { return !n.Witness })
+	c.onlyWitnesses = len(others) > 0 && !slices.ContainsFunc(others, func(n assessedNode) bool { return !n.Witness })
 	return c, nil
 }
 

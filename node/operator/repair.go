@@ -8,56 +8,11 @@ import (
 	"strconv"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	atoll "github.com/atollregistry/atoll/proto"
 )
-
-// Repair describes the repair: its queue, its progress and its settings.
-type Repair struct {
-	// Leader is the name of the leader, which plans the repair; empty if none is known.
-	// Then only the queue and the settings are known.
-	Leader string `json:"leader"`
-	// DegradedExtents lack a shard or have a damaged one. DownShards are on nodes that are
-	// down, DrainingShards on nodes that are being drained.
-	DegradedExtents uint64 `json:"degraded_extents"`
-	DownShards      uint64 `json:"down_shards"`
-	DrainingShards  uint64 `json:"draining_shards"`
-	// UnreachableShards are on nodes that don't answer but are not down yet. They are not rebuilt so far.
-	UnreachableShards uint64 `json:"unreachable_shards"`
-	// Blocked says why no shard can be rebuilt now, and what to do; empty if shards can be.
-	Blocked string `json:"blocked,omitempty"`
-	// Running counts the extents being worked on, by node name.
-	Running map[string]uint32 `json:"running,omitempty"`
-	// Done and Failed count tasks since this leader took over; DoneBytes were written by
-	// those done.
-	Done      uint64 `json:"done"`
-	DoneBytes uint64 `json:"done_bytes"`
-	Failed    uint64 `json:"failed"`
-	// Waiting counts the extents that can't be repaired with the present nodes, by reason.
-	Waiting map[string]uint32 `json:"waiting,omitempty"`
-	// MissingBytes is about how much space the nodes lack for those that wait for it.
-	MissingBytes uint64 `json:"missing_bytes,omitempty"`
-	// OutdatedExtents lacked the layout of new ones when the leader last went through all.
-	OutdatedExtents uint64 `json:"outdated_extents,omitempty"`
-	// LastError is that of the last task that failed.
-	LastError string         `json:"last_error,omitempty"`
-	Settings  RepairSettings `json:"settings"`
-}
-
-// RepairSettings are the cluster's settings for repair and rebalancing.
-type RepairSettings struct {
-	// BytesPerSecond bounds what each node rebuilds or moves; 0 for no bound. With AutoRate, it bounds only nodes of 0.4.0.
-	BytesPerSecond uint64 `json:"bytes_per_second"`
-	// AutoRate is true while no rate is set, so that repair uses what clients leave.
-	AutoRate bool `json:"auto_rate,omitempty"`
-	// Concurrency is how many extents each node works on at a time.
-	Concurrency uint32 `json:"concurrency"`
-	// RebalancePaused stops moving shards for balance alone.
-	RebalancePaused bool `json:"rebalance_paused"`
-	// Reencode is true until all extents have the layout of new ones.
-	Reencode bool `json:"reencode"`
-}
 
 // repairChange says which settings to change; nil leaves one as it is.
 type repairChange struct {
@@ -72,8 +27,8 @@ type repairChange struct {
 // autoRate is the value of bytes-per-second for repairChange.AutoRate.
 const autoRate = "auto"
 
-func (c repairChange) input() ChangeRepairInput {
-	input := ChangeRepairInput{
+func (c repairChange) input() cluster.ChangeRepairInput {
+	input := cluster.ChangeRepairInput{
 		BytesPerSecond: textOrEmpty(c.BytesPerSecond), Concurrency: textOrEmpty(c.Concurrency),
 		RebalancePaused: textOrEmpty(c.RebalancePaused), Reencode: textOrEmpty(c.Reencode),
 	}
@@ -141,9 +96,9 @@ func (c repairChange) apply(settings *atoll.Settings) {
 }
 
 // changeRepair changes the repair settings and returns the new status. Concurrent changes of other settings are kept.
-func (o *Operations) changeRepair(ctx context.Context, change repairChange) (repair *Repair, err error) {
+func (o *Operations) changeRepair(ctx context.Context, change repairChange) (repair *cluster.Repair, err error) {
 	defer func() {
-		o.RecordChange(ctx, "repair change", "cluster", ChangeRepairOp.Request(change.input()).Query.Encode(), err)
+		o.RecordChange(ctx, "repair change", "cluster", cluster.ChangeRepair.Request(change.input()).Query.Encode(), err)
 	}()
 	err = o.Store.ChangeSettings(ctx, change.apply)
 	if errors.Is(err, metadata.ErrInvalid) {
@@ -159,10 +114,10 @@ func (o *Operations) changeRepair(ctx context.Context, change repairChange) (rep
 }
 
 // Repair describes the repair as far as this node knows. It needs no quorum.
-func (o *Operations) Repair() (*Repair, error) {
+func (o *Operations) Repair() (*cluster.Repair, error) {
 	settings := o.Store.LocalSettings()
 	rate, set := metadata.RepairRate(settings)
-	repair := &Repair{Settings: RepairSettings{
+	repair := &cluster.Repair{Settings: cluster.RepairSettings{
 		BytesPerSecond: rate, AutoRate: !set, Concurrency: settings.RepairConcurrency,
 		RebalancePaused: settings.RebalancePaused, Reencode: settings.Reencode,
 	}}
@@ -183,7 +138,7 @@ func (o *Operations) Repair() (*Repair, error) {
 		case member.State == atoll.NodeState_NODE_STATE_DRAINING:
 			repair.DrainingShards += usage[member.Id].GetShards()
 		}
-		if StateOf(member, o.Peers.Reachable(member.Id)) == StateUnreachable {
+		if StateOf(member, o.Peers.Reachable(member.Id)) == cluster.StateUnreachable {
 			repair.UnreachableShards += usage[member.Id].GetShards()
 		}
 	}

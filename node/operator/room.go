@@ -36,7 +36,7 @@ func (o *Operations) Healing() *trends.Healing {
 }
 
 // describeRoom adds what can still be pushed and healed to a status.
-func (o *Operations) describeRoom(s *Status) {
+func (o *Operations) describeRoom(s *assessment) {
 	pushable := o.Blobs.Pushable()
 	s.Space.PushableBytes = &pushable
 	s.Space.BeforeEvictionBytes = o.Blobs.PushableBeforeEviction()

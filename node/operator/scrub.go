@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/internal/await"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -15,70 +16,42 @@ import (
 // scrubAskTimeout bounds the request to one node.
 const scrubAskTimeout = 5 * time.Second
 
-// Scrub is one node's progress in reading all its shards again.
-type Scrub struct {
-	// Node is the node's name.
-	Node string `json:"node"`
-	// Error says why the node's progress is unknown; empty if it is known.
-	Error string `json:"error,omitempty"`
-	// Running says that a pass is under way; DonePercent is its progress.
-	Running     bool    `json:"running"`
-	DonePercent float64 `json:"done_percent"`
-	// Current is the pass under way, or else the last one. Last is the last completed
-	// pass; nil if there is none.
-	Current *ScrubPass `json:"current,omitempty"`
-	Last    *ScrubPass `json:"last,omitempty"`
-}
-
-// ScrubPass is one check of all shards of a node.
-type ScrubPass struct {
-	Started time.Time `json:"started"`
-	// Ended is nil while the pass is under way.
-	Ended *time.Time `json:"ended,omitempty"`
-	// Shards and Bytes have been read so far.
-	Shards uint64 `json:"shards"`
-	Bytes  uint64 `json:"bytes"`
-	// Damaged counts shards that failed their checksum, Missing those not found.
-	Damaged uint64 `json:"damaged"`
-	Missing uint64 `json:"missing"`
-}
-
 // Scrub reports the progress of the scrub on all nodes.
-func (o *Operations) Scrub(ctx context.Context) []Scrub { return o.scrub(ctx, false) }
+func (o *Operations) Scrub(ctx context.Context) []cluster.Scrub { return o.scrub(ctx, false) }
 
 // StartScrub makes all nodes that answer scrub their shards now.
-func (o *Operations) StartScrub(ctx context.Context) []Scrub {
+func (o *Operations) StartScrub(ctx context.Context) []cluster.Scrub {
 	o.RecordChange(ctx, "scrub", "cluster", "start", nil)
 	return o.scrub(ctx, true)
 }
 
 // scrub asks all nodes at once.
-func (o *Operations) scrub(ctx context.Context, now bool) []Scrub {
+func (o *Operations) scrub(ctx context.Context, now bool) []cluster.Scrub {
 	ctx, cancel := context.WithTimeout(ctx, scrubAskTimeout)
 	defer cancel()
 	members := slices.DeleteFunc(o.Peers.Members(), (*atoll.Node).GetWitness)
-	scrubs := await.All(members, func(member *atoll.Node) Scrub {
+	scrubs := await.All(members, func(member *atoll.Node) cluster.Scrub {
 		if member.Id != o.Self.Id && !o.Peers.Reachable(member.Id) { // Who asks need not wait for the time-out.
-			return Scrub{Node: member.Name, Error: "the node does not answer"}
+			return cluster.Scrub{Node: member.Name, Error: "the node does not answer"}
 		}
 		answer, err := o.Blobs.ScrubOn(ctx, member.Id, now)
 		if err != nil {
-			return Scrub{Node: member.Name, Error: err.Error()}
+			return cluster.Scrub{Node: member.Name, Error: err.Error()}
 		}
-		return Scrub{
+		return cluster.Scrub{
 			Node: member.Name, Running: answer.Running, DonePercent: float64(answer.DonePermille) / 10,
 			Current: scrubPass(answer.Current), Last: scrubPass(answer.Last),
 		}
 	})
-	slices.SortFunc(scrubs, func(x, y Scrub) int { return strings.Compare(x.Node, y.Node) })
+	slices.SortFunc(scrubs, func(x, y cluster.Scrub) int { return strings.Compare(x.Node, y.Node) })
 	return scrubs
 }
 
-func scrubPass(p *atoll.ScrubPass) *ScrubPass {
+func scrubPass(p *atoll.ScrubPass) *cluster.ScrubPass {
 	if p.GetStartedUnixMs() == 0 {
 		return nil
 	}
-	pass := &ScrubPass{Started: time.UnixMilli(p.StartedUnixMs), Shards: p.Shards, Bytes: p.Bytes, Damaged: p.Damaged, Missing: p.Missing}
+	pass := &cluster.ScrubPass{Started: time.UnixMilli(p.StartedUnixMs), Shards: p.Shards, Bytes: p.Bytes, Damaged: p.Damaged, Missing: p.Missing}
 	if p.EndedUnixMs != 0 {
 		pass.Ended = new(time.UnixMilli(p.EndedUnixMs))
 	}
@@ -87,10 +60,10 @@ func scrubPass(p *atoll.ScrubPass) *ScrubPass {
 
 // othersRead says how long ago the shards were read that remain without a node. Rot since then is not known yet.
 func (o *Operations) othersRead(ctx context.Context, absent string) string {
-	return describeReads(slices.DeleteFunc(o.Scrub(ctx), func(s Scrub) bool { return s.Node == absent }), time.Now())
+	return describeReads(slices.DeleteFunc(o.Scrub(ctx), func(s cluster.Scrub) bool { return s.Node == absent }), time.Now())
 }
 
-func describeReads(scrubs []Scrub, now time.Time) string {
+func describeReads(scrubs []cluster.Scrub, now time.Time) string {
 	const remedy = "'atoll cluster scrub --now' reads them"
 	var unread []string
 	oldest := now

@@ -4,14 +4,16 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 func TestAgeOfTheRemainingCopies(t *testing.T) {
 	now := time.Now()
-	read := func(node string, ago time.Duration) Scrub {
-		return Scrub{Node: node, Last: &ScrubPass{Started: now.Add(-ago)}}
+	read := func(node string, ago time.Duration) cluster.Scrub {
+		return cluster.Scrub{Node: node, Last: &cluster.ScrubPass{Started: now.Add(-ago)}}
 	}
-	for says, scrubs := range map[string][]Scrub{
+	for says, scrubs := range map[string][]cluster.Scrub{
 		"within the last 1m":  {read("n1", time.Second)},
 		"within the last 10d": {read("n1", time.Hour), read("n2", 9*24*time.Hour+time.Hour)},
 		"copies on n2 and n3": {read("n1", time.Hour), {Node: "n2"}, {Node: "n3", Error: "the node does not answer"}},

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -52,7 +53,7 @@ func (o *Operations) serveStateSlices(w http.ResponseWriter, r *http.Request) {
 }
 
 // backupsOf returns what the nodes that answer report of their scheduled backups, and which of them keep these beside their data.
-func backupsOf(nodes []NodeStatus, heartbeats map[string]*atoll.HeartbeatResponse) (backups []BackupStatus, beside []string) {
+func backupsOf(nodes []assessedNode, heartbeats map[string]*atoll.HeartbeatResponse) (backups []cluster.BackupStatus, beside []string) {
 	type view struct {
 		folder, fault string
 		last          int64
@@ -66,7 +67,7 @@ func backupsOf(nodes []NodeStatus, heartbeats map[string]*atoll.HeartbeatRespons
 		seen := view{r.Folder, r.Fault, r.LastUnixMs}
 		if _, known := places[seen]; !known {
 			places[seen] = len(backups)
-			backups = append(backups, BackupStatus{Folder: r.Folder, Last: api.OptionalTime(r.LastUnixMs), Bytes: r.Bytes, Kept: r.Kept, Next: api.OptionalTime(r.NextUnixMs), Fault: r.Fault})
+			backups = append(backups, cluster.BackupStatus{Folder: r.Folder, Last: api.OptionalTime(r.LastUnixMs), Bytes: r.Bytes, Kept: r.Kept, Next: api.OptionalTime(r.NextUnixMs), Fault: r.Fault})
 		}
 		b := &backups[places[seen]]
 		b.Nodes, b.Running, b.Overdue = append(b.Nodes, n.ID), b.Running || r.Running, b.Overdue || r.Overdue
@@ -90,7 +91,7 @@ func (o *Operations) BackupProblems() (problems, notes []string) {
 				"check whether its disk or server hangs, or is too slow for that", b.Folder, nodes))
 		}
 	}
-	if i := slices.IndexFunc(backups, func(b BackupStatus) bool { return b.Unencrypted }); i >= 0 {
+	if i := slices.IndexFunc(backups, func(b cluster.BackupStatus) bool { return b.Unencrypted }); i >= 0 {
 		notes = append(notes, fmt.Sprintf("the backups in %s are not encrypted, so whoever reads them has all images, the password hashes and the passwords "+
 			"for other servers: run 'atoll backup keygen', and set backup.key-file and a new backup.to", backups[i].Folder))
 	}

@@ -3,62 +3,23 @@ package operator
 import (
 	"fmt"
 
-	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata/policy"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// The routes of compaction.
-var (
-	GetCompactionOp = api.Op[api.None, []Compaction]{ID: "getCompaction", Method: "GET", Path: "/compact", Needs: api.NeedsOperate,
-		Summary: "The progress of each node's compaction, or the result of its last one."}
-	CompactOp = api.Op[api.None, []Compaction]{ID: "compact", Method: "POST", Path: "/compact", Needs: api.NeedsOperate,
-		Audit: "compact", Summary: "Start to compact the state on all nodes that answer, one at a time."}
-)
-
-// States of a Compaction.
-const (
-	CompactionIdle    = "idle"
-	CompactionWaiting = "waiting"
-	CompactionRunning = "running"
-	CompactionDone    = "done"
-	CompactionFailed  = "failed"
-	CompactionUnknown = "unknown"
-)
-
-// Compaction is the current or last compaction of one node's state.
-type Compaction struct {
-	Node        string `json:"node"`
-	State       string `json:"state" enum:"idle,waiting,running,done,failed,unknown" doc:"It is idle if there was none since the node's start."`
-	Error       string `json:"error,omitempty" doc:"Why it has failed, or is unknown."`
-	BeforeBytes uint64 `json:"before_bytes,omitempty" doc:"The size of the old file."`
-	CopiedBytes uint64 `json:"copied_bytes,omitempty" doc:"The size of the copy while it runs."`
-	AfterBytes  uint64 `json:"after_bytes,omitempty" doc:"The size of the new file once it is done."`
-}
-
-// StateFile is the file in which a node keeps the replicated state.
-type StateFile struct {
-	Bytes           uint64 `json:"bytes"`
-	LiveBytes       uint64 `json:"live_bytes" doc:"The size of a compacted copy as of the last check; 0 before the first."`
-	NeededBytes     uint64 `json:"needed_bytes" doc:"The free space with which the node can always compact or receive the state."`
-	FreeBytes       uint64 `json:"free_bytes" doc:"The free space on its disk, reserve included."`
-	Verified        bool   `json:"verified" doc:"A whole check has passed since the node's start."`
-	Compacting      bool   `json:"compacting"`
-	CompactionError string `json:"compaction_error,omitempty" doc:"Why the last compaction has failed."`
-}
-
-func stateFileOf(report *atoll.StateFileReport) *StateFile {
+func stateFileOf(report *atoll.StateFileReport) *cluster.StateFile {
 	if report == nil {
 		return nil
 	}
-	return &StateFile{
+	return &cluster.StateFile{
 		Bytes: report.FileBytes, LiveBytes: report.LiveBytes, NeededBytes: report.NeededBytes, FreeBytes: report.FreeBytes,
 		Verified: report.Verified, Compacting: report.Compacting, CompactionError: report.Last.GetError(),
 	}
 }
 
 // noteStateFiles adds notes about the states of the nodes that answer.
-func (s *Status) noteStateFiles() {
+func (s *assessment) noteStateFiles() {
 	note := func(format string, args ...any) { s.Notes = append(s.Notes, fmt.Sprintf(format, args...)) }
 	var largest uint64 // A node that waits for the state does not know its size.
 	for _, n := range s.Nodes {

@@ -11,23 +11,13 @@ import (
 
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/brief"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // HandOverTimeout bounds the search for a new leader when this node stops.
 const HandOverTimeout = 5 * time.Second
-
-// StopCheck says whether a node can be stopped now without clients noticing.
-type StopCheck struct {
-	// Node is the name of the node that was asked.
-	Node string `json:"node"`
-	// Ready says that it can be stopped; Reasons why not.
-	Ready   bool     `json:"ready"`
-	Reasons []string `json:"reasons"`
-	// OthersRead says how long ago the scrub has read the shards of the other nodes.
-	OthersRead string `json:"others_read,omitempty"`
-}
 
 func noMajority(left, needed int) string {
 	voters := fmt.Sprintf("only %d voters", left)
@@ -41,7 +31,7 @@ func noMajority(left, needed int) string {
 }
 
 // CheckStop says whether this node can be stopped now. If so and it leads, it hands leadership over first.
-func (o *Operations) CheckStop(ctx context.Context) (*StopCheck, error) {
+func (o *Operations) CheckStop(ctx context.Context) (*cluster.StopCheck, error) {
 	check, err := o.checkAbsence(ctx, o.Self)
 	if err != nil {
 		return nil, err
@@ -71,8 +61,8 @@ func (o *Operations) whyNoRestart() error {
 }
 
 // checkAbsence finds the reasons why the others can't do without a member.
-func (o *Operations) checkAbsence(ctx context.Context, absent *atoll.Node) (*StopCheck, error) {
-	check := &StopCheck{Node: absent.Name, Reasons: []string{}}
+func (o *Operations) checkAbsence(ctx context.Context, absent *atoll.Node) (*cluster.StopCheck, error) {
+	check := &cluster.StopCheck{Node: absent.Name, Reasons: []string{}}
 	object := func(format string, args ...any) { check.Reasons = append(check.Reasons, fmt.Sprintf(format, args...)) }
 	asked, well := time.Now(), map[string]bool{}
 	o.Peers.AskAll(ctx) // so that a node that has just died does not count
@@ -124,7 +114,7 @@ func (o *Operations) checkAbsence(ctx context.Context, absent *atoll.Node) (*Sto
 }
 
 // CheckStopOf asks the node with this name whether it can be stopped now; an empty name is for this node.
-func (o *Operations) CheckStopOf(ctx context.Context, name string) (*StopCheck, error) {
+func (o *Operations) CheckStopOf(ctx context.Context, name string) (*cluster.StopCheck, error) {
 	if name == "" || name == o.Self.Name {
 		return o.CheckStop(ctx)
 	}
@@ -140,7 +130,7 @@ func (o *Operations) CheckStopOf(ctx context.Context, name string) (*StopCheck, 
 	if err != nil {
 		return nil, socket.Refusal(fmt.Sprintf("node %s does not answer node %s: %s", name, o.Self.Name, status.Convert(err).Message()))
 	}
-	return &StopCheck{Node: name, Ready: len(answer.GetReasons()) == 0, Reasons: append([]string{}, answer.GetReasons()...)}, nil
+	return &cluster.StopCheck{Node: name, Ready: len(answer.GetReasons()) == 0, Reasons: append([]string{}, answer.GetReasons()...)}, nil
 }
 
 // faultOf says why a member can't replace another, by its answers since asked; empty if it can.

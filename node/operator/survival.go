@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/scrape"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -24,7 +25,7 @@ const zoneLevel = 3
 
 // prospects has what decides which further failures the cluster survives.
 type prospects struct {
-	nodes  []NodeStatus
+	nodes  []assessedNode
 	quorum bool
 	// stored is the margin of the stored extents; nil while it is being measured.
 	stored *metadata.Margin
@@ -41,11 +42,11 @@ type prospects struct {
 }
 
 // prospects gathers the facts. It waits for the margin of the extents for so long at most.
-func (o *Operations) prospects(ctx context.Context, nodes []NodeStatus, quorum bool, patience time.Duration) (p prospects, err error) {
+func (o *Operations) prospects(ctx context.Context, nodes []assessedNode, quorum bool, patience time.Duration) (p prospects, err error) {
 	p = prospects{nodes: nodes, quorum: quorum, protection: o.Blobs.Protection(), setting: o.Store.LocalSettings().GetRedundancy()}
 	var leaving []string
 	for _, n := range nodes {
-		if n.Draining || n.State == StateDown {
+		if n.Draining || n.State == cluster.StateDown {
 			leaving = append(leaving, n.UUID)
 		}
 	}
@@ -64,7 +65,7 @@ func (o *Operations) prospects(ctx context.Context, nodes []NodeStatus, quorum b
 
 // pushStoppers returns the zones, and the nodes without a zone, without which check fails. It leaves out a zone that has
 // all nodes.
-func pushStoppers(nodes []NodeStatus, check func(without ...string) error) (stoppers []string) {
+func pushStoppers(nodes []assessedNode, check func(without ...string) error) (stoppers []string) {
 	groups := map[string][]string{}
 	for _, n := range nodes {
 		group := "zone " + n.Zone
@@ -83,42 +84,42 @@ func pushStoppers(nodes []NodeStatus, check func(without ...string) error) (stop
 
 // survival returns what the cluster survives now, and the zones that it can't do without. It returns nil if that depends on
 // a margin which is not known yet.
-func (p prospects) survival() (now *Survival, needed []string) {
+func (p prospects) survival() (now *cluster.Survival, needed []string) {
 	majority := votesOf(p.nodes).needed()
-	voters := slices.DeleteFunc(slices.Clone(p.nodes), func(n NodeStatus) bool { return n.unready || votesOf([]NodeStatus{n}).present == 0 })
+	voters := slices.DeleteFunc(slices.Clone(p.nodes), func(n assessedNode) bool { return n.unready || votesOf([]assessedNode{n}).present == 0 })
 	spareVotes := spare(voters, majority)
 	if !p.quorum || spareVotes <= 0 {
-		return &Survival{}, nil
+		return &cluster.Survival{}, nil
 	}
 	if p.stored == nil {
 		return nil, nil
 	}
-	now = &Survival{Nodes: max(0, min(spareVotes, p.stored.Nodes, p.nextParity))}
+	now = &cluster.Survival{Nodes: max(0, min(spareVotes, p.stored.Nodes, p.nextParity))}
 	for _, zone := range zonesOf(p.nodes) {
-		outside := slices.DeleteFunc(slices.Clone(voters), func(n NodeStatus) bool { return n.Zone == zone })
+		outside := slices.DeleteFunc(slices.Clone(voters), func(n assessedNode) bool { return n.Zone == zone })
 		if !haveQuorum(outside, majority) || p.stored.ByZone[zone] > 0 || slices.Contains(p.nextExposed, zone) {
 			needed = append(needed, zone)
 		}
 	}
 	now.Zone = now.Nodes > 0 && len(needed) == 0 && len(p.zoneless()) == 0 &&
-		!slices.ContainsFunc(p.nodes, func(n NodeStatus) bool { return n.ignoresZones })
+		!slices.ContainsFunc(p.nodes, func(n assessedNode) bool { return n.ignoresZones })
 	return now, needed
 }
 
 // haveQuorum reports whether so many of the voters all reach each other. It is not enough that one reaches the others, since
 // its log may be too short for their votes.
-func haveQuorum(voters []NodeStatus, size int) bool {
+func haveQuorum(voters []assessedNode, size int) bool {
 	if size == 0 || len(voters) < size {
 		return size == 0
 	}
 	first, others := voters[0], voters[1:]
-	linked := slices.DeleteFunc(slices.Clone(others), func(n NodeStatus) bool { return slices.Contains(first.cutFrom, n.ID) })
+	linked := slices.DeleteFunc(slices.Clone(others), func(n assessedNode) bool { return slices.Contains(first.cutFrom, n.ID) })
 	return haveQuorum(linked, size-1) || haveQuorum(others, size)
 }
 
 // spare returns how many of the voters may fail, whichever they are, and leave a quorum of that size; -1 if there is none.
 // It tries all cases, which are few, since few nodes vote.
-func spare(voters []NodeStatus, size int) int {
+func spare(voters []assessedNode, size int) int {
 	if !haveQuorum(voters, size) {
 		return -1
 	}
@@ -132,9 +133,9 @@ func spare(voters []NodeStatus, size int) int {
 // expected returns what the cluster should survive. For nodes, that is what it does survive once all of them answer and all
 // extents have the layout of new ones. It should survive a zone if the operator has asked for that, or has set up three
 // zones and not declined it.
-func (p prospects) expected() Survival {
+func (p prospects) expected() cluster.Survival {
 	voters := max(votesOf(p.nodes).seats, min(len(p.nodes), 3)) // Three nodes always get three votes.
-	return Survival{
+	return cluster.Survival{
 		Nodes: min((voters-1)/2, p.protection.Parity),
 		Zone:  p.setting == atoll.Redundancy_REDUNDANCY_ZONE || p.setting != atoll.Redundancy_REDUNDANCY_NODE && places(p.nodes) >= 3,
 	}
@@ -145,7 +146,7 @@ func (p prospects) hasTwoVoters() bool { return len(p.nodes) == 2 && votesOf(p.n
 
 // votesIn counts the voters in a zone that count for a quorum now.
 func (p prospects) votesIn(zone string) int {
-	return votesOf(slices.DeleteFunc(slices.Clone(p.nodes), func(n NodeStatus) bool { return n.Zone != zone })).present
+	return votesOf(slices.DeleteFunc(slices.Clone(p.nodes), func(n assessedNode) bool { return n.Zone != zone })).present
 }
 
 // zoneless returns the names of the data nodes without a zone. A witness without one counts as being in a place of its own.
@@ -159,7 +160,7 @@ func (p prospects) zoneless() (names []string) {
 }
 
 // zonesOf returns the zones that nodes have named, sorted.
-func zonesOf(nodes []NodeStatus) (zones []string) {
+func zonesOf(nodes []assessedNode) (zones []string) {
 	for _, n := range nodes {
 		if n.Zone != "" && !slices.Contains(zones, n.Zone) {
 			zones = append(zones, n.Zone)
@@ -170,7 +171,7 @@ func zonesOf(nodes []NodeStatus) (zones []string) {
 }
 
 // places counts the zones, and the witnesses without one. Votes survive the loss of a zone only if there are three.
-func places(nodes []NodeStatus) int {
+func places(nodes []assessedNode) int {
 	count := len(zonesOf(nodes))
 	for _, n := range nodes {
 		if n.Witness && n.Zone == "" {
@@ -181,7 +182,7 @@ func places(nodes []NodeStatus) int {
 }
 
 // judgeSurvival sets what the cluster survives now.
-func (s *Status) judgeSurvival(p prospects) {
+func (s *assessment) judgeSurvival(p prospects) {
 	now, needed := p.survival()
 	s.Survives = now
 	if p.hasTwoVoters() {
@@ -191,7 +192,7 @@ func (s *Status) judgeSurvival(p prospects) {
 		s.SurvivesText = "not known yet: the extents are being counted"
 		return
 	}
-	if now.Nodes > 0 && !slices.ContainsFunc(p.nodes, func(n NodeStatus) bool { return n.ignoresZones }) {
+	if now.Nodes > 0 && !slices.ContainsFunc(p.nodes, func(n assessedNode) bool { return n.ignoresZones }) {
 		s.SpareZones = slices.DeleteFunc(zonesOf(p.nodes), func(zone string) bool { return slices.Contains(needed, zone) })
 	}
 	nodes := "any one node"
@@ -222,7 +223,7 @@ func (s *Status) judgeSurvival(p prospects) {
 
 // judgeZones adds why the cluster is not set up to survive the loss of a zone, although its nodes have zones or the
 // operator has asked for it.
-func (s *Status) judgeZones(p prospects) {
+func (s *assessment) judgeZones(p prospects) {
 	zones, zoneless, protection := zonesOf(p.nodes), p.zoneless(), p.protection
 	if len(zones) > 0 && len(zoneless) > 0 {
 		s.note("no zone is set on %s, unlike on other nodes, so it is not known what may fail together: set zone there, and restart",
@@ -234,13 +235,13 @@ func (s *Status) judgeZones(p prospects) {
 				zones[at], zone)
 		}
 	}
-	if old := s.namesOf(func(n NodeStatus) bool { return n.ignoresZones }); len(old) > 0 && len(zones) > 1 {
+	if old := s.namesOf(func(n assessedNode) bool { return n.ignoresZones }); len(old) > 0 && len(zones) > 1 {
 		s.note("layers that are pushed to %s may not survive the loss of a zone, since the release there ignores zones: finish the upgrade",
 			listOf(old, "or"))
 	}
 	switch {
 	case p.setting == atoll.Redundancy_REDUNDANCY_ZONE && !protection.Zones:
-		s.worsen(HealthDegraded, seeRedundancy, "the setting redundancy is zone, but blobs are not protected against the loss of a zone, since %s: "+
+		s.worsen(cluster.HealthDegraded, seeRedundancy, "the setting redundancy is zone, but blobs are not protected against the loss of a zone, since %s: "+
 			"see docs/requirements.md#zones, or run 'atoll cluster settings set redundancy auto'", protection.Why)
 	case p.setting == atoll.Redundancy_REDUNDANCY_NODE:
 		return
@@ -254,8 +255,8 @@ func (s *Status) judgeZones(p prospects) {
 }
 
 // noteAlignment adds the votes and extents that keep a healthy cluster from surviving what it is set up for.
-func (s *Status) noteAlignment(p prospects) {
-	if p.stored == nil || slices.ContainsFunc(p.nodes, NodeStatus.isAway) {
+func (s *assessment) noteAlignment(p prospects) {
+	if p.stored == nil || slices.ContainsFunc(p.nodes, assessedNode.isAway) {
 		return
 	}
 	if p.protection.Zones && p.stored.Exposed > 0 {
@@ -279,7 +280,7 @@ func (s *Status) noteAlignment(p prospects) {
 const convergeLevel = 5
 
 // judgeConvergence adds the extents that have fewer parity shards than new ones. They are a problem unless their conversion proceeds.
-func (s *Status) judgeConvergence(p prospects, settings *atoll.Settings) {
+func (s *assessment) judgeConvergence(p prospects, settings *atoll.Settings) {
 	if p.stored == nil {
 		return
 	}
@@ -295,7 +296,7 @@ func (s *Status) judgeConvergence(p prospects, settings *atoll.Settings) {
 	case !requested && s.Level < convergeLevel:
 		s.note(lack+"'atoll cluster rebalance --reencode' converts them", thin)
 	case !requested && settings.GetRebalancePaused():
-		s.worsen(HealthDegraded, seeSurvival, lack+"their conversion is paused: run 'atoll cluster rebalance --resume'", thin)
+		s.worsen(cluster.HealthDegraded, seeSurvival, lack+"their conversion is paused: run 'atoll cluster rebalance --resume'", thin)
 	case len(s.Waiting) > 0: // That is a problem of its own.
 		s.note(lack+"they are converted as far as that is possible", thin)
 	default:

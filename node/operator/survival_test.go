@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -26,31 +27,31 @@ func TestSurvival(t *testing.T) {
 		stored      *metadata.Margin
 		nextParity  int
 		nextExposed []string
-		want        Survival
+		want        cluster.Survival
 		text        string
 	}{
-		{"alone", "_*", margin(0), 0, nil, Survival{}, "nothing more"},
-		{"two have copies, but no vote to spare", "a* b", margin(1), 1, nil, Survival{}, "nothing more"},
-		{"three without zones", "_* _ _", margin(1), 1, nil, Survival{Nodes: 1}, "any one node"},
-		{"three zones", "a* b c", margin(1), 1, nil, Survival{1, true}, "any one zone"},
-		{"one of them is away", "a* b c-", margin(1), 1, nil, Survival{}, "nothing more"},
-		{"one of them is rolled back", "a* b cr", margin(1), 1, nil, Survival{}, "nothing more"},
-		{"one of them has no zone", "a* b _", margin(1), 1, nil, Survival{Nodes: 1}, "any one node"},
-		{"one of them runs 0.2.0", "a* b co", margin(1), 1, nil, Survival{Nodes: 1}, "any one node"},
-		{"no parity", "a* b c", margin(0, "a", "b", "c"), 0, nil, Survival{}, "nothing more"},
-		{"blobs are lost already", "a* b c", margin(-1), 1, nil, Survival{}, "nothing more"},
-		{"seven in three zones", "a* b c a b cn an", margin(2), 2, nil, Survival{2, true}, "any one zone, or any 2 nodes"},
-		{"three of five votes in a zone", "a* a a b c", margin(2), 2, nil, Survival{Nodes: 2}, "any 2 nodes, but not zone a"},
-		{"stored extents depend on a zone", "a* an b c", margin(1, "a"), 1, nil, Survival{Nodes: 1}, "any one node, but not zone a"},
-		{"the next push would", "a* an b c", margin(1), 1, []string{"a"}, Survival{Nodes: 1}, "any one node, but not zone a"},
-		{"two rooms and a witness", "a* a b b _w", margin(1), 1, nil, Survival{1, true}, "any one zone"},
-		{"a room stays unready", "a* a bu bu _w", margin(2), 2, nil, Survival{}, "nothing more"},
-		{"the witness does not reach a room", "a* a b< b< _w>", margin(2), 2, nil, Survival{Nodes: 1}, "any one node, but not zone a"},
-		{"nor one node of it", "a* a b b< _w>", margin(2), 2, nil, Survival{Nodes: 1}, "any one node, but not zone a"},
-		{"two of three don't reach each other", "a* b< c>", margin(1), 1, nil, Survival{}, "nothing more"},
-		{"the witness is away", "a* a b b _w-", margin(1), 1, nil, Survival{Nodes: 1}, "any one node, but not zone a or b"},
+		{"alone", "_*", margin(0), 0, nil, cluster.Survival{}, "nothing more"},
+		{"two have copies, but no vote to spare", "a* b", margin(1), 1, nil, cluster.Survival{}, "nothing more"},
+		{"three without zones", "_* _ _", margin(1), 1, nil, cluster.Survival{Nodes: 1}, "any one node"},
+		{"three zones", "a* b c", margin(1), 1, nil, cluster.Survival{1, true}, "any one zone"},
+		{"one of them is away", "a* b c-", margin(1), 1, nil, cluster.Survival{}, "nothing more"},
+		{"one of them is rolled back", "a* b cr", margin(1), 1, nil, cluster.Survival{}, "nothing more"},
+		{"one of them has no zone", "a* b _", margin(1), 1, nil, cluster.Survival{Nodes: 1}, "any one node"},
+		{"one of them runs 0.2.0", "a* b co", margin(1), 1, nil, cluster.Survival{Nodes: 1}, "any one node"},
+		{"no parity", "a* b c", margin(0, "a", "b", "c"), 0, nil, cluster.Survival{}, "nothing more"},
+		{"blobs are lost already", "a* b c", margin(-1), 1, nil, cluster.Survival{}, "nothing more"},
+		{"seven in three zones", "a* b c a b cn an", margin(2), 2, nil, cluster.Survival{2, true}, "any one zone, or any 2 nodes"},
+		{"three of five votes in a zone", "a* a a b c", margin(2), 2, nil, cluster.Survival{Nodes: 2}, "any 2 nodes, but not zone a"},
+		{"stored extents depend on a zone", "a* an b c", margin(1, "a"), 1, nil, cluster.Survival{Nodes: 1}, "any one node, but not zone a"},
+		{"the next push would", "a* an b c", margin(1), 1, []string{"a"}, cluster.Survival{Nodes: 1}, "any one node, but not zone a"},
+		{"two rooms and a witness", "a* a b b _w", margin(1), 1, nil, cluster.Survival{1, true}, "any one zone"},
+		{"a room stays unready", "a* a bu bu _w", margin(2), 2, nil, cluster.Survival{}, "nothing more"},
+		{"the witness does not reach a room", "a* a b< b< _w>", margin(2), 2, nil, cluster.Survival{Nodes: 1}, "any one node, but not zone a"},
+		{"nor one node of it", "a* a b b< _w>", margin(2), 2, nil, cluster.Survival{Nodes: 1}, "any one node, but not zone a"},
+		{"two of three don't reach each other", "a* b< c>", margin(1), 1, nil, cluster.Survival{}, "nothing more"},
+		{"the witness is away", "a* a b b _w-", margin(1), 1, nil, cluster.Survival{Nodes: 1}, "any one node, but not zone a or b"},
 	} {
-		s := &Status{Nodes: sketch(test.nodes)}
+		s := &assessment{Nodes: sketch(test.nodes)}
 		s.judgeSurvival(prospects{nodes: s.Nodes, quorum: true, stored: test.stored, nextParity: test.nextParity, nextExposed: test.nextExposed})
 		if *s.Survives != test.want || s.SurvivesText != test.text {
 			t.Errorf("%s: %+v, %q; want %+v, %q", test.name, *s.Survives, s.SurvivesText, test.want, test.text)
@@ -64,7 +65,7 @@ func TestSurvivalIsNotGuessed(t *testing.T) {
 		t.Errorf("before the extents are counted, the cluster survives %+v", *now)
 	}
 	p.quorum, p.stored = false, margin(1)
-	if now, _ := p.survival(); *now != (Survival{}) {
+	if now, _ := p.survival(); *now != (cluster.Survival{}) {
 		t.Errorf("without a quorum, the cluster survives %+v", *now)
 	}
 }
@@ -74,16 +75,16 @@ func TestThinExtentsAreAProblemUnlessTheyConverge(t *testing.T) {
 		nodes    string
 		level    uint32
 		settings *atoll.Settings
-		health   Health
+		health   cluster.Health
 		said     string
 	}{
-		{"_* _ _ _ _", convergeLevel, nil, HealthOK, "they are being converted"},
-		{"_* _ _ _ _", convergeLevel - 1, nil, HealthOK, "'atoll cluster rebalance --reencode' converts them"},
-		{"_* _ _ _ _", convergeLevel, &atoll.Settings{RebalancePaused: true}, HealthDegraded, "their conversion is paused"},
-		{"_* _ _ _ _", convergeLevel, &atoll.Settings{RebalancePaused: true, Reencode: true}, HealthOK, "they are being converted"},
-		{"_* _ _ _ _-", convergeLevel, &atoll.Settings{RebalancePaused: true}, HealthDegraded, "their conversion is paused"},
+		{"_* _ _ _ _", convergeLevel, nil, cluster.HealthOK, "they are being converted"},
+		{"_* _ _ _ _", convergeLevel - 1, nil, cluster.HealthOK, "'atoll cluster rebalance --reencode' converts them"},
+		{"_* _ _ _ _", convergeLevel, &atoll.Settings{RebalancePaused: true}, cluster.HealthDegraded, "their conversion is paused"},
+		{"_* _ _ _ _", convergeLevel, &atoll.Settings{RebalancePaused: true, Reencode: true}, cluster.HealthOK, "they are being converted"},
+		{"_* _ _ _ _-", convergeLevel, &atoll.Settings{RebalancePaused: true}, cluster.HealthDegraded, "their conversion is paused"},
 	} {
-		s := &Status{Nodes: sketch(test.nodes), Level: test.level, Health: HealthOK}
+		s := &assessment{Nodes: sketch(test.nodes), Level: test.level, Health: cluster.HealthOK}
 		s.judgeConvergence(prospects{nodes: s.Nodes, stored: margin(1), lastingParity: 2}, test.settings)
 		said := strings.Join(append(s.Problems, s.Notes...), "\n")
 		if s.Health != test.health || !strings.HasPrefix(said, "7 extents have fewer parity") || !strings.Contains(said, test.said) {
@@ -101,23 +102,23 @@ func TestNotesOnZones(t *testing.T) {
 		setting     atoll.Redundancy
 		protection  blobstore.Protection
 		stored      *metadata.Margin
-		expected    Survival
+		expected    cluster.Survival
 		// said has words of the problems and then of the notes, one each.
 		said []string
 	}{
-		{"no zones", "_* _ _", auto, blobstore.Protection{Parity: 1}, margin(1), Survival{Nodes: 1}, nil},
-		{"protected", "a* b c", auto, protected, margin(1), Survival{1, true}, nil},
-		{"mixed releases", "a* bo co", auto, protected, margin(1), Survival{1, true}, []string{"pushed to n2 or n3 may not survive"}},
-		{"too costly", "a* a b b _w", auto, costly, margin(1, "a"), Survival{1, true}, []string{"take 2 times their size instead of 1.33"}},
-		{"declined", "a* a b b _w", node, costly, margin(1, "a"), Survival{Nodes: 1}, nil},
-		{"two rooms", "a* a b bn", zone, protected, margin(1), Survival{1, true}, []string{"run a witness"}},
-		{"asked for in vain", "a* a a", zone, costly, margin(1), Survival{1, true}, []string{"redundancy is zone, but"}},
-		{"a zone is not set", "a* b _", auto, costly, margin(1), Survival{Nodes: 1}, []string{"no zone is set on n3"}},
-		{"a slip of the shift key", "a* A b", auto, protected, margin(1), Survival{1, true}, []string{"zones A and a differ only in case"}},
-		{"old extents", "a* an b c", auto, protected, margin(1, "a"), Survival{1, true}, []string{"brought into line in the background"}},
-		{"old votes", "a* a b cn", auto, protected, margin(1), Survival{1, true}, []string{"zone a has 2 of the 3 votes"}},
+		{"no zones", "_* _ _", auto, blobstore.Protection{Parity: 1}, margin(1), cluster.Survival{Nodes: 1}, nil},
+		{"protected", "a* b c", auto, protected, margin(1), cluster.Survival{1, true}, nil},
+		{"mixed releases", "a* bo co", auto, protected, margin(1), cluster.Survival{1, true}, []string{"pushed to n2 or n3 may not survive"}},
+		{"too costly", "a* a b b _w", auto, costly, margin(1, "a"), cluster.Survival{1, true}, []string{"take 2 times their size instead of 1.33"}},
+		{"declined", "a* a b b _w", node, costly, margin(1, "a"), cluster.Survival{Nodes: 1}, nil},
+		{"two rooms", "a* a b bn", zone, protected, margin(1), cluster.Survival{1, true}, []string{"run a witness"}},
+		{"asked for in vain", "a* a a", zone, costly, margin(1), cluster.Survival{1, true}, []string{"redundancy is zone, but"}},
+		{"a zone is not set", "a* b _", auto, costly, margin(1), cluster.Survival{Nodes: 1}, []string{"no zone is set on n3"}},
+		{"a slip of the shift key", "a* A b", auto, protected, margin(1), cluster.Survival{1, true}, []string{"zones A and a differ only in case"}},
+		{"old extents", "a* an b c", auto, protected, margin(1, "a"), cluster.Survival{1, true}, []string{"brought into line in the background"}},
+		{"old votes", "a* a b cn", auto, protected, margin(1), cluster.Survival{1, true}, []string{"zone a has 2 of the 3 votes"}},
 	} {
-		s := &Status{Nodes: sketch(test.nodes), Level: zoneLevel}
+		s := &assessment{Nodes: sketch(test.nodes), Level: zoneLevel}
 		p := prospects{nodes: s.Nodes, quorum: true, setting: test.setting, protection: test.protection, stored: test.stored}
 		s.judgeZones(p)
 		s.noteAlignment(p)
@@ -128,7 +129,7 @@ func TestNotesOnZones(t *testing.T) {
 }
 
 func TestNoAlignmentIsPromisedBelowItsLevel(t *testing.T) {
-	s := &Status{Nodes: sketch("a* an b c"), Level: zoneLevel - 1}
+	s := &assessment{Nodes: sketch("a* an b c"), Level: zoneLevel - 1}
 	s.noteAlignment(prospects{nodes: s.Nodes, protection: blobstore.Protection{Zones: true, Parity: 1}, stored: margin(1, "a")})
 	if len(s.Notes) != 1 || !strings.Contains(s.Notes[0], "once the upgrade is final") {
 		t.Errorf("the notes are %q", s.Notes)
@@ -136,9 +137,9 @@ func TestNoAlignmentIsPromisedBelowItsLevel(t *testing.T) {
 }
 
 func TestRefusedPushesAreAnnounced(t *testing.T) {
-	needsTwo := func(nodes []NodeStatus) func(...string) error {
+	needsTwo := func(nodes []assessedNode) func(...string) error {
 		return func(without ...string) error {
-			left := slices.DeleteFunc(slices.Clone(nodes), func(n NodeStatus) bool { return n.Witness || slices.Contains(without, n.UUID) })
+			left := slices.DeleteFunc(slices.Clone(nodes), func(n assessedNode) bool { return n.Witness || slices.Contains(without, n.UUID) })
 			if len(left) < 2 {
 				return errors.New("too few")
 			}
@@ -152,7 +153,7 @@ func TestRefusedPushesAreAnnounced(t *testing.T) {
 		"_* _ _w":     {"without node n1 or node n2,"},
 		"a* a b b cw": nil,
 	} {
-		s := &Status{Nodes: sketch(nodes)}
+		s := &assessment{Nodes: sketch(nodes)}
 		s.judgeSurvival(prospects{nodes: s.Nodes, quorum: true, stored: margin(1), nextParity: 1, noPushesWithout: pushStoppers(s.Nodes, needsTwo(s.Nodes))})
 		if !slices.EqualFunc(s.Notes, want, strings.Contains) {
 			t.Errorf("%s: %q, want %q", nodes, s.Notes, want)

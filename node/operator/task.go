@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/node/internal/await"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	"github.com/atollregistry/atoll/node/task"
@@ -24,48 +25,9 @@ import (
 // taskAskTimeout bounds a question about tasks to another node.
 const taskAskTimeout = 5 * time.Second
 
-// States of a task.
-const (
-	TaskRunning   = "running"
-	TaskDone      = "done"
-	TaskFailed    = "failed"
-	TaskCancelled = "cancelled"
-)
-
-// TaskImport is the kind of task that copies from another registry. Its faults name an image in place of repositories.
-const TaskImport = "import"
-
-// TaskAdvisories is the kind of task that loads a feed of advisories.
-const TaskAdvisories = "advisories"
-
-// TaskRefill is the kind of task that stores lost blobs again. Its faults are those that stay lost.
-const TaskRefill = "refill"
-
-// CodeTaskUnknown is the API's code for a task that there is not, or not any more.
-const CodeTaskUnknown = "task_unknown"
-
-// Task is long work that one node does for an operator. It ends with that node's process.
-type Task struct {
-	ID      string     `json:"id"`
-	Kind    string     `json:"kind" doc:"What it does: verify, refill, retention, import or advisories."`
-	Node    string     `json:"node" doc:"The node that does it."`
-	By      string     `json:"by" doc:"Who has started it."`
-	State   string     `json:"state" enum:"running,done,failed,cancelled"`
-	Error   string     `json:"error,omitempty" doc:"Why it has failed."`
-	Doing   string     `json:"doing,omitempty" doc:"What it is doing or waiting for, in words."`
-	Started time.Time  `json:"started"`
-	Ended   *time.Time `json:"ended,omitempty"`
-	// Blobs, Manifests and Bytes are what it has gone through so far, and Faults how many it has found.
-	Blobs     uint64 `json:"blobs" doc:"How many it has read, deleted or copied so far."`
-	Manifests uint64 `json:"manifests"`
-	Tags      uint64 `json:"tags,omitempty"`
-	Bytes     uint64 `json:"bytes"`
-	Faults    uint64 `json:"faults" doc:"What was wrong so far. Not all of many are listed."`
-}
-
-func taskOf(record *atoll.Task) Task {
-	t := Task{
-		ID: record.GetId(), Kind: record.GetKind(), Node: task.NodeOf(record.GetId()), By: record.GetBy(), State: TaskRunning, Error: record.GetError(),
+func taskOf(record *atoll.Task) tasks.Task {
+	t := tasks.Task{
+		ID: record.GetId(), Kind: record.GetKind(), Node: task.NodeOf(record.GetId()), By: record.GetBy(), State: tasks.TaskRunning, Error: record.GetError(),
 		Started: time.UnixMilli(record.GetStartedUnixMs()).UTC(), Doing: record.GetDoing(),
 		Blobs: record.GetBlobs(), Manifests: record.GetManifests(), Bytes: record.GetBytes(), Tags: record.GetTags(), Faults: record.GetFaults(),
 	}
@@ -75,23 +37,23 @@ func taskOf(record *atoll.Task) Task {
 	t.Ended = new(time.UnixMilli(record.GetEndedUnixMs()).UTC())
 	switch {
 	case record.GetCancelled():
-		t.State = TaskCancelled
+		t.State = tasks.TaskCancelled
 	case t.Error != "":
-		t.State = TaskFailed
+		t.State = tasks.TaskFailed
 	default:
-		t.State = TaskDone
+		t.State = tasks.TaskDone
 	}
 	return t
 }
 
 // StartVerify starts to read all blobs and manifests of the cluster, through this node, at most bytesPerSecond, 0 for no limit.
-func (o *Operations) StartVerify(ctx context.Context, bytesPerSecond uint64) (*Task, error) {
+func (o *Operations) StartVerify(ctx context.Context, bytesPerSecond uint64) (*tasks.Task, error) {
 	return o.StartTask(ctx, "verify", "verify", func(ctx context.Context, t *task.Task) error {
 		var stopped error
 		verify.Run(ctx, o.Store, o.Blobs.Read, bytesPerSecond, func(one verify.Verified) error {
 			t.Progress(one.Blobs, one.Manifests, one.Bytes)
 			if found := one.Found; found != nil {
-				t.Found(found.OfTask())
+				t.Found(verify.TaskFault(*found))
 			}
 			if one.Error != "" {
 				stopped = errors.New(one.Error)
@@ -103,7 +65,7 @@ func (o *Operations) StartVerify(ctx context.Context, bytesPerSecond uint64) (*T
 }
 
 // StartTask starts a task on this node. about is for the audit log.
-func (o *Operations) StartTask(ctx context.Context, kind, about string, work task.Work) (*Task, error) {
+func (o *Operations) StartTask(ctx context.Context, kind, about string, work task.Work) (*tasks.Task, error) {
 	record, err := o.Tasks.Start(kind, api.CallerOf(ctx).Name(), work)
 	if errors.Is(err, task.ErrTooMany) {
 		return nil, socket.Refusal(fmt.Sprintf("node %s can't start another task: %v: wait, or end one with 'atoll cluster task end'", o.Self.Name, err))
@@ -116,7 +78,7 @@ func (o *Operations) StartTask(ctx context.Context, kind, about string, work tas
 }
 
 // ListTasks returns the tasks of all nodes that answer, the newest first.
-func (o *Operations) ListTasks(ctx context.Context, page api.Page) api.List[Task] {
+func (o *Operations) ListTasks(ctx context.Context, page api.Page) api.List[tasks.Task] {
 	ctx, cancel := context.WithTimeout(ctx, taskAskTimeout)
 	defer cancel()
 	answers := await.All(o.Peers.Members(), func(member *atoll.Node) []*atoll.Task {
@@ -126,24 +88,24 @@ func (o *Operations) ListTasks(ctx context.Context, page api.Page) api.List[Task
 		}
 		return records
 	})
-	tasks := []Task{}
+	all := []tasks.Task{}
 	for _, record := range slices.Concat(answers...) {
-		tasks = append(tasks, taskOf(record))
+		all = append(all, taskOf(record))
 	}
-	slices.SortFunc(tasks, func(x, y Task) int { return strings.Compare(y.place(), x.place()) })
+	slices.SortFunc(all, func(x, y tasks.Task) int { return strings.Compare(placeOf(y), placeOf(x)) })
 	if page.After != "" {
-		tasks = slices.DeleteFunc(tasks, func(t Task) bool { return t.place() >= page.After })
+		all = slices.DeleteFunc(all, func(t tasks.Task) bool { return placeOf(t) >= page.After })
 	}
-	list := api.List[Task]{Items: tasks}
-	if len(tasks) > page.Limit {
-		list.Items = tasks[:page.Limit]
-		list.Next = list.Items[page.Limit-1].place()
+	list := api.List[tasks.Task]{Items: all}
+	if len(all) > page.Limit {
+		list.Items = all[:page.Limit]
+		list.Next = placeOf(list.Items[page.Limit-1])
 	}
 	return list
 }
 
-// place is where a task is in the order of their start.
-func (t Task) place() string { return t.Started.Format("20060102150405.000") + " " + t.ID }
+// placeOf is where a task is in the order of their start.
+func placeOf(t tasks.Task) string { return t.Started.Format("20060102150405.000") + " " + t.ID }
 
 func (o *Operations) tasksOn(ctx context.Context, member *atoll.Node) ([]*atoll.Task, error) {
 	if member.Id == o.Self.Id {
@@ -158,8 +120,8 @@ func (o *Operations) tasksOn(ctx context.Context, member *atoll.Node) ([]*atoll.
 }
 
 // Task returns one task.
-func (o *Operations) Task(ctx context.Context, id string) (*Task, error) {
-	return o.onNodeOf(ctx, id, func(ctx context.Context, member *atoll.Node) (*Task, error) {
+func (o *Operations) Task(ctx context.Context, id string) (*tasks.Task, error) {
+	return o.onNodeOf(ctx, id, func(ctx context.Context, member *atoll.Node) (*tasks.Task, error) {
 		records, err := o.tasksOn(ctx, member)
 		for _, record := range records {
 			if record.GetId() == id {
@@ -174,8 +136,8 @@ func (o *Operations) Task(ctx context.Context, id string) (*Task, error) {
 }
 
 // TaskFaults returns a part of what a task has found.
-func (o *Operations) TaskFaults(ctx context.Context, id string, page api.Page) (api.List[verify.VerifyFault], error) {
-	list := api.List[verify.VerifyFault]{Items: []verify.VerifyFault{}}
+func (o *Operations) TaskFaults(ctx context.Context, id string, page api.Page) (api.List[tasks.VerifyFault], error) {
+	list := api.List[tasks.VerifyFault]{Items: []tasks.VerifyFault{}}
 	after := 0
 	if page.After != "" {
 		var err error
@@ -195,7 +157,7 @@ func (o *Operations) TaskFaults(ctx context.Context, id string, page api.Page) (
 		return client.ListTaskFaults(ctx, &atoll.ListTaskFaultsRequest{Id: id, After: uint32(after), Limit: uint32(page.Limit)})
 	})
 	for _, fault := range answer.GetFaults() {
-		list.Items = append(list.Items, verify.VerifyFault{
+		list.Items = append(list.Items, tasks.VerifyFault{
 			Kind: fault.GetKind(), Digest: fault.GetDigest(), Repositories: append([]string{}, fault.GetRepositories()...), Error: fault.GetError(),
 			Images: fault.GetImages(), Tried: fault.GetTried(),
 		})
@@ -231,19 +193,14 @@ func (o *Operations) onNodeOf[T any](ctx context.Context, id string, do func(ctx
 	name := task.NodeOf(id)
 	member, err := o.member(name)
 	if err != nil {
-		return answer, &api.Error{Status: http.StatusNotFound, Code: CodeTaskUnknown, Message: "there is no such task: 'atoll cluster task list' shows all"}
+		return answer, &api.Error{Status: http.StatusNotFound, Code: tasks.CodeTaskUnknown, Message: "there is no such task: 'atoll cluster task list' shows all"}
 	}
 	answer, err = do(ctx, member)
 	switch {
 	case errors.Is(err, task.ErrUnknown), status.Code(err) == codes.NotFound:
-		return answer, &api.Error{Status: http.StatusNotFound, Code: CodeTaskUnknown, Message: "node " + name + " has no such task: it was restarted since, or the task ended long ago"}
+		return answer, &api.Error{Status: http.StatusNotFound, Code: tasks.CodeTaskUnknown, Message: "node " + name + " has no such task: it was restarted since, or the task ended long ago"}
 	case err != nil:
 		return answer, &api.Error{Status: http.StatusServiceUnavailable, Code: "node_unavailable", Message: fmt.Sprintf("node %s, which has the task, does not answer: %s", name, status.Convert(err).Message())}
 	}
 	return answer, nil
-}
-
-// OfTask has a request name a task.
-type OfTask struct {
-	ID string `path:"id" doc:"The task's id."`
 }

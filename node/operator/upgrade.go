@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/peers"
 	"github.com/atollregistry/atoll/node/upgrade"
 )
@@ -12,32 +13,8 @@ import (
 // upgradeCatchUp bounds the wait for the newest state, which without a quorum is in vain.
 const upgradeCatchUp = 2 * time.Second
 
-// Upgrade is the progress of an upgrade.
-type Upgrade struct {
-	// Level is the cluster's, Next the following one; 0 if no node knows it.
-	Level uint32 `json:"level"`
-	Next  uint32 `json:"next"`
-	// Held says that an operator holds the next level back.
-	Held bool `json:"held"`
-	// Waiting says what the next level waits for, and what to do about it.
-	Waiting []string      `json:"waiting"`
-	Nodes   []UpgradeNode `json:"nodes"`
-}
-
-// UpgradeNode says what a node runs.
-type UpgradeNode struct {
-	// ID is the node's name.
-	ID string `json:"id"`
-	// Release is "unknown" for the first release, which does not report it, and empty if the node was never heard from.
-	Release string `json:"release"`
-	// Levels are those that the node knows.
-	Levels []uint32 `json:"levels"`
-	// Away says that the node does not answer: the other fields are from its last answer.
-	Away bool `json:"away,omitempty"`
-}
-
 // Upgrade reports the progress of an upgrade.
-func (o *Operations) Upgrade(ctx context.Context) *Upgrade {
+func (o *Operations) Upgrade(ctx context.Context) *cluster.Upgrade {
 	ctx, cancel := context.WithTimeout(ctx, upgradeCatchUp)
 	defer cancel()
 	_ = o.Store.CatchUp(ctx) // without a quorum, this node's own state has to do
@@ -45,21 +22,21 @@ func (o *Operations) Upgrade(ctx context.Context) *Upgrade {
 }
 
 // HoldUpgrade keeps the next level from beginning, so that the nodes can go back to the previous release.
-func (o *Operations) HoldUpgrade(ctx context.Context) (*Upgrade, error) {
+func (o *Operations) HoldUpgrade(ctx context.Context) (*cluster.Upgrade, error) {
 	return o.changeUpgrade(ctx, "hold", func(ctx context.Context) error { return o.Upgrades.SetHold(ctx, true) })
 }
 
 // ResumeUpgrade releases a hold.
-func (o *Operations) ResumeUpgrade(ctx context.Context) (*Upgrade, error) {
+func (o *Operations) ResumeUpgrade(ctx context.Context) (*cluster.Upgrade, error) {
 	return o.changeUpgrade(ctx, "resume", func(ctx context.Context) error { return o.Upgrades.SetHold(ctx, false) })
 }
 
 // FinishUpgrade begins the newest level that all nodes know, without further delay.
-func (o *Operations) FinishUpgrade(ctx context.Context) (*Upgrade, error) {
+func (o *Operations) FinishUpgrade(ctx context.Context) (*cluster.Upgrade, error) {
 	return o.changeUpgrade(ctx, "finish", o.Upgrades.Finish)
 }
 
-func (o *Operations) changeUpgrade(ctx context.Context, what string, change func(context.Context) error) (*Upgrade, error) {
+func (o *Operations) changeUpgrade(ctx context.Context, what string, change func(context.Context) error) (*cluster.Upgrade, error) {
 	if err := o.CheckAudit(); err != nil {
 		return nil, err
 	}
@@ -69,16 +46,16 @@ func (o *Operations) changeUpgrade(ctx context.Context, what string, change func
 }
 
 // describeUpgrade describes the upgrade by this node's state and the latest heartbeats.
-func (o *Operations) describeUpgrade() *Upgrade {
+func (o *Operations) describeUpgrade() *cluster.Upgrade {
 	plan := o.Upgrades.Plan(time.Now().Add(-peers.HealthyFor))
-	told := &Upgrade{Level: plan.Level, Next: plan.Next(), Held: plan.Held, Waiting: []string{}, Nodes: []UpgradeNode{}}
+	told := &cluster.Upgrade{Level: plan.Level, Next: plan.Next(), Held: plan.Held, Waiting: []string{}, Nodes: []cluster.UpgradeNode{}}
 	told.Waiting = append(told.Waiting, plan.Obstacles()...)
 	if rest := plan.Rest(); told.Next != 0 && len(told.Waiting) == 0 && rest > 0 {
 		told.Waiting = append(told.Waiting, fmt.Sprintf("level %d begins in %s, when all nodes have run for %s: 'atoll upgrade finish' begins it now",
 			told.Next, rest.Round(time.Minute), upgrade.QuietDay))
 	}
 	for _, r := range plan.Members {
-		told.Nodes = append(told.Nodes, UpgradeNode{ID: r.Name, Release: r.Release, Levels: append([]uint32{}, r.Levels...), Away: !r.Present})
+		told.Nodes = append(told.Nodes, cluster.UpgradeNode{ID: r.Name, Release: r.Release, Levels: append([]uint32{}, r.Levels...), Away: !r.Present})
 	}
 	return told
 }

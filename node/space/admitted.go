@@ -4,19 +4,13 @@ import (
 	"slices"
 	"time"
 
+	retentionapi "github.com/atollregistry/atoll/gateway/api/retention"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/artifact"
 	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/metadata/retention"
 )
-
-// KeptImage is one that stays although the rules let it go.
-type KeptImage struct {
-	Digest string   `json:"digest"`
-	Tags   []string `json:"tags,omitempty"`
-	Reason string   `json:"reason" enum:"last_admitted" doc:"The gates admit it, and none of the images that the rules keep."`
-}
 
 // markAdmitted marks the images that all enforcing gates have admitted. Exceptions end, so those that pass by one count only if
 // there are no others.
@@ -75,11 +69,11 @@ func (k *Keeper) servesPlatforms(repository string, parts []string, passes func(
 }
 
 // kept returns the image that stays for the gates' sake, or nil.
-func (v *verdict) kept() *KeptImage {
+func (v *verdict) kept() *retentionapi.KeptImage {
 	if v.spared == "" {
 		return nil
 	}
-	kept := &KeptImage{Digest: v.spared, Reason: "last_admitted"}
+	kept := &retentionapi.KeptImage{Digest: v.spared, Reason: "last_admitted"}
 	for _, tag := range v.inventory.Tags {
 		if tag.Digest == v.spared {
 			kept.Tags = append(kept.Tags, tag.Name)

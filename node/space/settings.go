@@ -14,30 +14,20 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/advisory"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/metadata/yamltext"
 	"github.com/atollregistry/atoll/proto"
 )
 
-// Setting is one of the cluster's.
-type Setting struct {
-	Name  string `json:"name"`
-	Value string `json:"value" doc:"What is in force: a time like 30d, true or false, a word, or a list with commas."`
-	Set   bool   `json:"set" doc:"It is set for the cluster. Otherwise the value is the default, or from the configuration of the node that answers."`
-	About string `json:"about"`
-
-	Warning   string `json:"warning,omitempty" doc:"Why the value that is set may be a mistake."`
-	Unchanged bool   `json:"unchanged,omitempty" doc:"In the answer to a change: it was so already."`
-}
-
-func newSetting(name, value string, set bool, about string) Setting {
-	return Setting{Name: name, Value: value, Set: set, About: about}
+func newSetting(name, value string, set bool, about string) cluster.Setting {
+	return cluster.Setting{Name: name, Value: value, Set: set, About: about}
 }
 
 // field is a setting with its place in a record.
 type field struct {
-	Setting
+	cluster.Setting
 	// set changes the record. An empty text unsets the field.
 	set func(text string) error
 }
@@ -192,7 +182,7 @@ func parseAccount(text string) (policy.Subject, error) {
 }
 
 // Settings returns the cluster's settings.
-func (k *Keeper) Settings(ctx context.Context) (settings []Setting, err error) {
+func (k *Keeper) Settings(ctx context.Context) (settings []cluster.Setting, err error) {
 	if err := k.store.CatchUp(ctx); err != nil {
 		return nil, err
 	}
@@ -204,18 +194,18 @@ func (k *Keeper) Settings(ctx context.Context) (settings []Setting, err error) {
 }
 
 // Set changes a setting, or unsets it by an empty value, and returns what is in force then.
-func (k *Keeper) Set(ctx context.Context, name, value string) (Setting, error) {
+func (k *Keeper) Set(ctx context.Context, name, value string) (cluster.Setting, error) {
 	alone := &proto.Settings{AdvisoriesSource: k.store.LocalSettings().GetAdvisoriesSource()} // Its shown form leaves it as it is.
 	trial := k.fields(alone)
 	i := slices.IndexFunc(trial, func(f field) bool { return f.Name == name })
 	if i < 0 {
-		return Setting{}, &api.Error{Status: http.StatusNotFound, Code: "setting_unknown", Message: fmt.Sprintf("the cluster has no setting %.40q: 'atoll cluster settings list' shows all", name)}
+		return cluster.Setting{}, &api.Error{Status: http.StatusNotFound, Code: "setting_unknown", Message: fmt.Sprintf("the cluster has no setting %.40q: 'atoll cluster settings list' shows all", name)}
 	}
 	if err := trial[i].set(value); err != nil {
-		return Setting{}, api.Invalid("%s: %v", name, err)
+		return cluster.Setting{}, api.Invalid("%s: %v", name, err)
 	}
 	if err := cmp.Or(k.store.CatchUp(ctx), checkUntagged(k.store.Ages(), alone)); err != nil {
-		return Setting{}, err
+		return cluster.Setting{}, err
 	}
 	var unchanged bool
 	err := k.store.ChangeSettings(ctx, func(s *proto.Settings) {
@@ -224,11 +214,11 @@ func (k *Keeper) Set(ctx context.Context, name, value string) (Setting, error) {
 		unchanged = pb.Equal(before, s)
 	})
 	if err != nil {
-		return Setting{}, err
+		return cluster.Setting{}, err
 	}
 	settings, err := k.Settings(ctx)
 	if err != nil {
-		return Setting{}, err
+		return cluster.Setting{}, err
 	}
 	settings[i].Unchanged = unchanged
 	return settings[i], nil

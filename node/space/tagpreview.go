@@ -8,6 +8,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/projects"
+	"github.com/atollregistry/atoll/gateway/api/retention"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
@@ -15,23 +16,6 @@ import (
 
 // sampledTags is how many tags of each kind a preview names in a repository.
 const sampledTags = 8
-
-// PreviewPolicyTags is projects.PreviewTags for the policy.
-var PreviewPolicyTags = api.Op[PreviewPolicyTagsInput, api.List[projects.TagPreview]]{ID: "previewPolicyTags", Method: "POST", Path: "/policy/preview",
-	Needs: api.NeedsOperate, Audit: api.NoAudit,
-	Summary: "Which tags would be immutable, and which retention would delete, with another policy. It changes nothing."}
-
-// PreviewPolicyTagsInput is the input of PreviewPolicyTags.
-type PreviewPolicyTagsInput struct {
-	api.Page
-	Body DraftPolicy
-}
-
-// DraftPolicy is a policy that the cluster does not have yet.
-type DraftPolicy struct {
-	Text    string `json:"text" doc:"The whole policy in YAML."`
-	Pattern string `json:"pattern" doc:"The repositories to look at, like team/**."`
-}
 
 func (k *Keeper) registerPreview(a *api.API) {
 	g := api.Group{API: a, Store: k.store}
@@ -49,7 +33,7 @@ func (k *Keeper) registerPreview(a *api.API) {
 		compiled := k.store.LocalPolicy().WithProjects(policy.Projects{}.With(policy.CompileProject(project)))
 		return k.preview(ctx, compiled, func(found *metadata.Inventory) { found.Project = project }, a.Readable(ctx, names), in.Limit)
 	})
-	PreviewPolicyTags.HandlePointer(g, func(ctx context.Context, in *PreviewPolicyTagsInput) (*api.List[projects.TagPreview], error) {
+	retention.PreviewPolicyTags.HandlePointer(g, func(ctx context.Context, in *retention.PreviewPolicyTagsInput) (*api.List[projects.TagPreview], error) {
 		rules, err := policy.Parse([]byte(in.Body.Text))
 		scope, scopeErr := policy.ParseRepositories(in.Body.Pattern)
 		if err := errors.Join(err, scopeErr); err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/copies"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/gateway/transfer/live"
@@ -23,39 +24,19 @@ import (
 // selectTimeout bounds reading the other registry's catalog, for which the request waits.
 const selectTimeout = 90 * time.Second
 
-// Import says what to import.
-type Import struct {
-	From         string   `json:"from" doc:"The registry's URL."`
-	User         string   `json:"user,omitempty"`
-	Password     string   `json:"password,omitempty" doc:"The password. It is kept only in memory."`
-	CA           string   `json:"ca,omitempty" doc:"CAs to trust in addition to those of the system, in PEM."`
-	Repositories []string `json:"repositories,omitempty" doc:"Like team/app, team/** or team/app:v1.*. By default all."`
-	Prefix       string   `json:"prefix,omitempty" doc:"What precedes their names here, like old/."`
-	Platforms    []string `json:"platforms,omitempty" doc:"Of an index, copy only platforms like linux/amd64. By default all."`
-	Overwrite    bool     `json:"overwrite,omitempty" doc:"Also move tags that were pushed here."`
-
-	PublishPrivate bool `json:"publish_private,omitempty" doc:"Also take a private project's images to a place that is not private."`
-}
-
 type importer struct {
 	operations *operator.Operations
 	registry   http.Handler
 	guard      *outbound.Guard
 }
 
-// StartImport is the route that Register adds.
-var StartImport = api.Op[api.Body[Import], operator.Task]{ID: "import", Method: "POST", Path: "/tasks/import", Needs: api.NeedsOperate,
-	On: api.Unrestricted("repositories"), Audit: "task start", OwnAudit: true,
-	Summary: "Start to copy what another registry has and this one lacks, with your push permissions. This is a task of the node that " +
-		"answers."}
-
 // Register adds the route to the API. registry is the node's handler.
 func Register(a *api.API, operations *operator.Operations, registry http.Handler, guard *outbound.Guard) {
 	g := api.Group{API: a}
-	StartImport.HandlePointer(g, importer{operations, registry, guard}.start)
+	tasks.StartImport.HandlePointer(g, importer{operations, registry, guard}.start)
 }
 
-func (i importer) start(ctx context.Context, in *struct{ Body Import }) (*operator.Task, error) {
+func (i importer) start(ctx context.Context, in *struct{ Body tasks.Import }) (*tasks.Task, error) {
 	asked := in.Body
 	platforms, err := transfer.ParsePlatforms(asked.Platforms)
 	if err != nil {
@@ -81,7 +62,7 @@ func (i importer) start(ctx context.Context, in *struct{ Body Import }) (*operat
 		return nil, api.Invalid("%v", err)
 	}
 	accountEnded := i.watchAccount(api.CallerOf(ctx).Subject.Name)
-	return i.operations.StartTask(ctx, operator.TaskImport, "import from "+client.URL(), func(ctx context.Context, t *task.Task) error {
+	return i.operations.StartTask(ctx, tasks.TaskImport, "import from "+client.URL(), func(ctx context.Context, t *task.Task) error {
 		defer client.Close()
 		ctx, stop := context.WithCancelCause(ctx)
 		defer stop(nil)

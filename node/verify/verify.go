@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -44,35 +45,21 @@ type Verified struct {
 	Bytes     uint64 `json:"bytes"`
 	Bad       uint64 `json:"bad"`
 	// Found is a newly found fault; nil in reports of progress.
-	Found *VerifyFault `json:"found,omitempty"`
+	Found *tasks.VerifyFault `json:"found,omitempty"`
 	// Done says that everything was read. It is the last report.
 	Done bool `json:"done,omitempty"`
 	// Error says why the verification stopped early.
 	Error string `json:"error,omitempty"`
 }
 
-// VerifyFault is a blob or manifest that can't be read, or does not match its digest.
-type VerifyFault struct {
-	// Kind is blob or manifest.
-	Kind   string `json:"kind"`
-	Digest string `json:"digest"`
-	// Repositories are the first 20 that have it.
-	Repositories []string `json:"repositories"`
-	Error        string   `json:"error"`
-	// Images are the first that need the blob, by their tags if they have any.
-	Images []string `json:"images,omitempty" doc:"The first images that need the blob, by their tags if they have any."`
-	// Tried says for each source why the blob could not be refilled from it.
-	Tried []string `json:"tried,omitempty" doc:"For each source, why the blob could not be refilled from it."`
-}
-
-// OfTask returns the fault as a task keeps it.
-func (f VerifyFault) OfTask() *atoll.TaskFault {
+// TaskFault returns a fault as a task keeps it.
+func TaskFault(f tasks.VerifyFault) *atoll.TaskFault {
 	return &atoll.TaskFault{Kind: f.Kind, Digest: f.Digest, Repositories: f.Repositories, Error: f.Error, Images: f.Images, Tried: f.Tried}
 }
 
 // BlobFault describes a blob that can't be read.
-func BlobFault(ctx context.Context, store *metadata.Store, digest, why string) (fault VerifyFault, err error) {
-	fault = VerifyFault{Kind: "blob", Digest: digest, Error: why}
+func BlobFault(ctx context.Context, store *metadata.Store, digest, why string) (fault tasks.VerifyFault, err error) {
+	fault = tasks.VerifyFault{Kind: "blob", Digest: digest, Error: why}
 	if fault.Repositories, _, err = store.BlobRepositories(ctx, digest, "", verifyNames); err != nil {
 		return fault, err
 	}
@@ -249,7 +236,7 @@ func (v *verifier) manifest(ctx context.Context, repository, digest string) erro
 	}
 	v.so.Manifests++
 	if err := CheckParts(v.store, repository, manifest); err != nil {
-		return v.found(VerifyFault{Kind: "manifest", Digest: digest, Repositories: []string{repository}, Error: err.Error()})
+		return v.found(tasks.VerifyFault{Kind: "manifest", Digest: digest, Repositories: []string{repository}, Error: err.Error()})
 	}
 	if manifest.GetStoredAsBlob() {
 		return v.progress() // checked by blobs
@@ -263,7 +250,7 @@ func (v *verifier) manifest(ctx context.Context, repository, digest string) erro
 	if err == nil {
 		return v.progress()
 	}
-	return v.found(VerifyFault{Kind: "manifest", Digest: digest, Repositories: []string{repository}, Error: err.Error()})
+	return v.found(tasks.VerifyFault{Kind: "manifest", Digest: digest, Repositories: []string{repository}, Error: err.Error()})
 }
 
 // CheckParts fails for an index that has lost a part, and says how to mend that.
@@ -279,7 +266,7 @@ func CheckParts(store *metadata.Store, repository string, index *atoll.Manifest)
 	return fmt.Errorf("its part %s was deleted: %s", lost[0], remedy)
 }
 
-func (v *verifier) found(fault VerifyFault) error {
+func (v *verifier) found(fault tasks.VerifyFault) error {
 	v.so.Bad++
 	one := v.so
 	one.Found = &fault

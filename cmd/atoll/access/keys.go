@@ -9,7 +9,6 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/keys"
-	"github.com/atollregistry/atoll/node/operator"
 )
 
 // NewKeysCommand returns the command 'atoll cluster keys'.
@@ -59,7 +58,7 @@ clients that store a token, such as docker, must log in again. Passwords and rob
 secrets stay valid. With registry.tls.acme, a new registry certificate is ordered, too.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			rotated, err := cli.Run(cmd, operator.RotateKeysOp, api.None{})
+			rotated, err := cli.Run(cmd, keys.RotateKeys, api.None{})
 			if err != nil {
 				return err
 			}

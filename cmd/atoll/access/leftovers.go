@@ -11,7 +11,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/consensus/brief"
-	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/gateway/api/access"
 )
 
 // maxUnknownNamed bounds the names of robots without a record. After an upgrade, those are all robots.

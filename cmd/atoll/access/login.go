@@ -15,7 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/tty"
-	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 

@@ -16,10 +16,10 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/rules"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 // NewPolicyCommand returns the command 'atoll policy'.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
-	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/gateway/api/access"
 )
 
 func TestPrintPolicyChange(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 // NewRobotCommand returns the command 'atoll robot'.

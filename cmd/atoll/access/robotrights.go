@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
-	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/gateway/api/access"
 )
 
 // ownRights are the flags for what a robot may do besides what the policy gives it: patterns of repositories for each right.

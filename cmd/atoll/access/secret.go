@@ -12,8 +12,8 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/argument"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 var errNotLoggedIn = errors.New("this is about your own account: run 'atoll login', and name the registry with --server")

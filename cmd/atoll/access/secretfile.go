@@ -4,9 +4,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/metadata/yamltext"
-	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 // secretFile is a flag that names a file with a robot's secret.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/metadata/yamltext"
-	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 // NewUserCommand returns the command 'atoll user'.

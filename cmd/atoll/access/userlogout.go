@@ -3,7 +3,7 @@ package access
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/gateway/api/access"
 )
 
 // newUserLogoutCommand returns the command 'atoll user logout'.

@@ -11,7 +11,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/argument"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 // backupTime is in UTC, like the schedule.
@@ -66,7 +66,7 @@ An incomplete backup is of a standby that had not copied everything from its pri
 }
 
 // backupLine describes a folder of scheduled backups for the status.
-func backupLine(b operator.BackupStatus) string {
+func backupLine(b cluster.BackupStatus) string {
 	line := "none yet"
 	if b.Last != nil {
 		line = "last good " + b.Last.Format(backupTime)

@@ -13,7 +13,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 // rotatePoll is the interval at which ca rotate --wait asks for progress.
@@ -34,7 +34,7 @@ func newAuthorityStatusCommand() *cobra.Command {
 		Short: "Show the CA, the nodes' certificates and the progress of a replacement",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			status, err := cli.DoBriefly(cmd.Context(), cli.Data(cmd), operator.GetAuthorityOp, api.None{})
+			status, err := cli.DoBriefly(cmd.Context(), cli.Data(cmd), cluster.GetAuthority, api.None{})
 			if err != nil {
 				return err
 			}
@@ -55,7 +55,7 @@ as down. A node that stays down needs a new join token to come back with its dat
 join tokens become invalid.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			status, err := cli.DoBriefly(cmd.Context(), cli.Data(cmd), operator.RotateAuthorityOp, api.None{})
+			status, err := cli.DoBriefly(cmd.Context(), cli.Data(cmd), cluster.RotateAuthority, api.None{})
 			if err != nil {
 				return err
 			}
@@ -73,7 +73,7 @@ join tokens become invalid.`,
 }
 
 // waitAuthority waits until the authority is replaced.
-func waitAuthority(ctx context.Context, w io.Writer, data string, last *operator.AuthorityStatus) error {
+func waitAuthority(ctx context.Context, w io.Writer, data string, last *cluster.AuthorityStatus) error {
 	shown := ""
 	for failed := 0; last.State != "settled"; {
 		if line := strings.Join(append([]string{last.State}, last.Waiting...), "; "); line != shown {
@@ -83,7 +83,7 @@ func waitAuthority(ctx context.Context, w io.Writer, data string, last *operator
 		if loop.Sleep(ctx, rotatePoll) != nil {
 			return fmt.Errorf("stopped waiting; the change continues: %w", ctx.Err())
 		}
-		status, err := cli.DoBriefly(ctx, data, operator.GetAuthorityOp, api.None{})
+		status, err := cli.DoBriefly(ctx, data, cluster.GetAuthority, api.None{})
 		if err != nil {
 			if failed++; failed > drainPatience {
 				return errors.Join(errors.New("the node stopped answering; the change continues"), err)
@@ -97,7 +97,7 @@ func waitAuthority(ctx context.Context, w io.Writer, data string, last *operator
 }
 
 // printAuthority prints authorities and certificates as text.
-func printAuthority(w io.Writer, s *operator.AuthorityStatus) error {
+func printAuthority(w io.Writer, s *cluster.AuthorityStatus) error {
 	fmt.Fprintf(w, "state %s, revision %d\n", s.State, s.Revision)
 	for _, reason := range s.Waiting {
 		fmt.Fprintf(w, "waiting: %s\n", reason)

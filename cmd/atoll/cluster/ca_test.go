@@ -6,18 +6,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 func TestPrintAuthority(t *testing.T) {
 	expires := time.Date(2027, 2, 19, 11, 24, 36, 0, time.Local)
-	status := &operator.AuthorityStatus{
+	status := &cluster.AuthorityStatus{
 		State: "renewing", Revision: 3, Waiting: []string{"node n2 has no certificate from the new CA yet"},
-		Authorities: []operator.AuthorityInfo{
+		Authorities: []cluster.AuthorityInfo{
 			{Fingerprint: strings.Repeat("ab", 32), Signs: true, Created: expires, Expires: expires},
 			{Fingerprint: strings.Repeat("cd", 32), Created: expires, Expires: expires},
 		},
-		Nodes: []operator.HoldingInfo{
+		Nodes: []cluster.HoldingInfo{
 			{Node: "n1", Issuer: strings.Repeat("ab", 32), Expires: &expires},
 			{Node: "n2", Issuer: strings.Repeat("cd", 32), Expires: &expires},
 			{Node: "n3", Down: true},

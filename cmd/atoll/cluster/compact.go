@@ -13,7 +13,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 // compactionProgressInterval is the least time between two lines of progress.
@@ -21,13 +21,13 @@ const compactionProgressInterval = 5 * time.Second
 
 // compacted is the JSON of 'atoll cluster gc --compact'.
 type compacted struct {
-	Collection any                   `json:"collection"`
-	Nodes      []operator.Compaction `json:"nodes"`
+	Collection any                  `json:"collection"`
+	Nodes      []cluster.Compaction `json:"nodes"`
 }
 
 // compactAfter compacts the state of all nodes, and prints the result after that of a collection.
 func compactAfter(cmd *cobra.Command, collection collected) error {
-	started, err := cli.Run(cmd, operator.CompactOp, api.None{})
+	started, err := cli.Run(cmd, cluster.Compact, api.None{})
 	if err != nil {
 		return fmt.Errorf("garbage was collected, but the compaction did not start: %w", err)
 	}
@@ -38,7 +38,7 @@ func compactAfter(cmd *cobra.Command, collection collected) error {
 	var lines strings.Builder
 	var failed []string
 	for _, n := range nodes {
-		if n.State == operator.CompactionDone {
+		if n.State == cluster.CompactionDone {
 			fmt.Fprintf(&lines, "%s: compacted the state from %s to %s\n", n.Node, input.FormatBytes(n.BeforeBytes), input.FormatBytes(n.AfterBytes))
 		} else {
 			fmt.Fprintf(&lines, "%s: not compacted: %s\n", n.Node, cli.OneLine(n.Error))
@@ -53,14 +53,14 @@ func compactAfter(cmd *cobra.Command, collection collected) error {
 }
 
 // awaitCompactions updates nodes until none waits or runs.
-func awaitCompactions(cmd *cobra.Command, nodes []operator.Compaction) error {
+func awaitCompactions(cmd *cobra.Command, nodes []cluster.Compaction) error {
 	printed := time.Now()
 	failures := 0
 	for slices.ContainsFunc(nodes, isUnderWay) {
 		if err := loop.Sleep(cmd.Context(), taskPoll); err != nil {
 			return err
 		}
-		latest, err := cli.Run(cmd, operator.GetCompactionOp, api.None{})
+		latest, err := cli.Run(cmd, cluster.GetCompaction, api.None{})
 		if err != nil {
 			failures++
 			if failures > taskPatience {
@@ -78,19 +78,19 @@ func awaitCompactions(cmd *cobra.Command, nodes []operator.Compaction) error {
 	return nil
 }
 
-func isUnderWay(c operator.Compaction) bool {
-	return c.State == operator.CompactionWaiting || c.State == operator.CompactionRunning
+func isUnderWay(c cluster.Compaction) bool {
+	return c.State == cluster.CompactionWaiting || c.State == cluster.CompactionRunning
 }
 
 // updateCompactions changes only those that are under way: a node that has missed the request would report an earlier result.
-func updateCompactions(nodes, latest []operator.Compaction) {
+func updateCompactions(nodes, latest []cluster.Compaction) {
 	for i, n := range nodes {
 		if !isUnderWay(n) {
 			continue
 		}
-		at := slices.IndexFunc(latest, func(c operator.Compaction) bool { return c.Node == n.Node })
-		if at < 0 || latest[at].State == operator.CompactionIdle {
-			nodes[i].State = operator.CompactionFailed
+		at := slices.IndexFunc(latest, func(c cluster.Compaction) bool { return c.Node == n.Node })
+		if at < 0 || latest[at].State == cluster.CompactionIdle {
+			nodes[i].State = cluster.CompactionFailed
 			nodes[i].Error = "the node was restarted or removed meanwhile: try again"
 		} else {
 			nodes[i] = latest[at]
@@ -98,9 +98,9 @@ func updateCompactions(nodes, latest []operator.Compaction) {
 	}
 }
 
-func printCompactionProgress(w io.Writer, nodes []operator.Compaction) {
+func printCompactionProgress(w io.Writer, nodes []cluster.Compaction) {
 	for _, n := range nodes {
-		if n.State == operator.CompactionRunning {
+		if n.State == cluster.CompactionRunning {
 			fmt.Fprintf(w, "%s: compacting %s, the copy has %s\n", n.Node, input.FormatBytes(n.BeforeBytes), input.FormatBytes(n.CopiedBytes))
 		}
 	}

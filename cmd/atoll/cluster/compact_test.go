@@ -3,7 +3,7 @@ package cluster
 import (
 	"testing"
 
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 func TestOnlyRequestedCompactionsCount(t *testing.T) {
@@ -14,8 +14,8 @@ func TestOnlyRequestedCompactionsCount(t *testing.T) {
 		{"unknown", "done", "unknown"},
 		{"done", "unknown", "done"},
 	} {
-		nodes := []operator.Compaction{{Node: "n1", State: c.was}, {Node: "removed", State: "waiting"}}
-		updateCompactions(nodes, []operator.Compaction{{Node: "n1", State: c.reported}})
+		nodes := []cluster.Compaction{{Node: "n1", State: c.was}, {Node: "removed", State: "waiting"}}
+		updateCompactions(nodes, []cluster.Compaction{{Node: "n1", State: c.reported}})
 		if nodes[0].State != c.want || nodes[1].State != "failed" {
 			t.Errorf("%+v: got %+v", c, nodes)
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 // NewContinueCommand returns the command 'atoll cluster continue'.
@@ -30,7 +30,7 @@ Run it on the machine of a voter that is running. Then remove the missing node w
 			if len(without) == 0 {
 				return errors.New("name the voters that are gone for good with --without: 'atoll status' shows which don't answer")
 			}
-			done, err := cli.Run(cmd, operator.ContinueOp, operator.ContinueInput{Without: without})
+			done, err := cli.Run(cmd, cluster.Continue, cluster.ContinueInput{Without: without})
 			if err != nil {
 				return err
 			}

@@ -11,7 +11,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 const (
@@ -44,7 +44,7 @@ if the cluster would survive less without the node.`,
 			if err := confirmDeparture(cmd, args[0]); err != nil {
 				return err
 			}
-			d, err := cli.Run(cmd, operator.DrainOp, operator.DrainInput{Node: args[0]})
+			d, err := cli.Run(cmd, cluster.DrainNode, cluster.DrainInput{Node: args[0]})
 			if err != nil {
 				return err
 			}
@@ -56,7 +56,7 @@ if the cluster would survive less without the node.`,
 	return cli.ForCluster(cli.WithConfirmation(cmd))
 }
 
-func followDrain(ctx context.Context, w io.Writer, data string, d *operator.Drain, wait bool) error {
+func followDrain(ctx context.Context, w io.Writer, data string, d *cluster.Drain, wait bool) error {
 	name := d.Node
 	fmt.Fprintf(w, "node %s is draining: %s\n", name, drainLeft(d))
 	if d.Warning != "" {
@@ -77,12 +77,12 @@ func followDrain(ctx context.Context, w io.Writer, data string, d *operator.Drai
 }
 
 // waitDrain waits until the node is empty.
-func waitDrain(ctx context.Context, w io.Writer, data string, last *operator.Drain) error {
+func waitDrain(ctx context.Context, w io.Writer, data string, last *cluster.Drain) error {
 	for failed := 0; last.Shards > 0; {
 		if loop.Sleep(ctx, drainPoll) != nil {
 			return fmt.Errorf("stopped waiting; the drain continues: %w", ctx.Err())
 		}
-		d, err := cli.Do(ctx, data, operator.GetDrainOp, operator.AboutNode{Node: last.Node})
+		d, err := cli.Do(ctx, data, cluster.GetDrain, cluster.AboutNode{Node: last.Node})
 		if err != nil {
 			if failed++; failed > drainPatience {
 				return err
@@ -104,12 +104,12 @@ func waitDrain(ctx context.Context, w io.Writer, data string, last *operator.Dra
 	return nil
 }
 
-func drainLeft(d *operator.Drain) string {
+func drainLeft(d *cluster.Drain) string {
 	return fmt.Sprintf("%s, %s left", cli.Count(d.Shards, "shard"), input.FormatBytes(d.Bytes))
 }
 
 func cancelDrain(cmd *cobra.Command, name string) error {
-	d, err := cli.Run(cmd, operator.DrainOp, operator.DrainInput{Node: name, Cancel: true})
+	d, err := cli.Run(cmd, cluster.DrainNode, cluster.DrainInput{Node: name, Cancel: true})
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/rules"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 // NewCollectCommand returns the command 'atoll cluster gc'.
@@ -42,7 +42,7 @@ when all are done. Nodes also do that by themselves.`,
 			case compact && dryRun:
 				return errors.New("--compact has no dry run: 'atoll status' shows the size of the state")
 			case skipGrace:
-				collection, err = collectNow(cmd, operator.CollectNowInput{Spare: spare.String(), DryRun: dryRun})
+				collection, err = collectNow(cmd, cluster.CollectNowInput{Spare: spare.String(), DryRun: dryRun})
 			case cmd.Flags().Changed("spare"):
 				return errors.New("--spare needs --skip-grace")
 			default:
@@ -75,8 +75,8 @@ const collectTimeout = 10 * time.Minute
 
 // collectDue collects what is past its grace.
 func collectDue(cmd *cobra.Command, dryRun bool) (collected, error) {
-	in := operator.CollectInput{DryRun: dryRun}
-	collection, err := cli.DoWithin(cmd.Context(), collectTimeout, cli.Data(cmd), operator.CollectOp, in)
+	in := cluster.CollectInput{DryRun: dryRun}
+	collection, err := cli.DoWithin(cmd.Context(), collectTimeout, cli.Data(cmd), cluster.Collect, in)
 	if err != nil {
 		return collected{}, err
 	}
@@ -87,8 +87,8 @@ func collectDue(cmd *cobra.Command, dryRun bool) (collected, error) {
 }
 
 // collectNow collects without grace, and says what that has freed.
-func collectNow(cmd *cobra.Command, query operator.CollectNowInput) (collected, error) {
-	freed, err := cli.RunLong(cmd, operator.CollectNowOp, query)
+func collectNow(cmd *cobra.Command, query cluster.CollectNowInput) (collected, error) {
+	freed, err := cli.RunLong(cmd, cluster.CollectNow, query)
 	if err != nil {
 		return collected{}, err
 	}
@@ -114,7 +114,7 @@ func historyHint(bytes uint64) string {
 }
 
 // printCollection prints a collection as text.
-func printCollection(w io.Writer, c *operator.Collection) error {
+func printCollection(w io.Writer, c *cluster.Collection) error {
 	for _, garbage := range c.Garbage {
 		for _, name := range garbage.Names {
 			fmt.Fprintf(w, "%s %s\n", garbage.Kind, name)
@@ -151,6 +151,6 @@ func printCollection(w io.Writer, c *operator.Collection) error {
 }
 
 // awaitsSweep describes shards on disks that no record mentions.
-func awaitsSweep(s operator.ShardCount) string {
+func awaitsSweep(s cluster.ShardCount) string {
 	return fmt.Sprintf("%d shards (%s) are still on disk, for up to two hours", s.Shards, input.FormatBytes(s.Bytes))
 }

@@ -5,17 +5,17 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 func TestPrintCollection(t *testing.T) {
-	collection := &operator.Collection{
-		Garbage: []operator.Garbage{
+	collection := &cluster.Collection{
+		Garbage: []cluster.Garbage{
 			{Kind: "untagged manifest", Kept: true},
 			{Kind: "unreferenced blob", Due: 3, DueBytes: 3 << 30, Later: 1, LaterBytes: 1536, Names: []string{"app@sha256:1", "app@sha256:2"}},
 			{Kind: "upload"},
 		},
-		Unrecorded: operator.ShardCount{Shards: 4, Bytes: 2048},
+		Unrecorded: cluster.ShardCount{Shards: 4, Bytes: 2048},
 		FreedBytes: 66 << 20, FreedLaterBytes: 1536,
 	}
 	names := "unreferenced blob app@sha256:1\nunreferenced blob app@sha256:2\nunreferenced blob: 1 more\n"

@@ -10,12 +10,12 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 // showLinks is 'atoll status --links'.
 func showLinks(cmd *cobra.Command, check bool) error {
-	links, err := cli.RunLong(cmd, operator.MeasureLinksOp, api.None{})
+	links, err := cli.RunLong(cmd, cluster.MeasureLinks, api.None{})
 	if err != nil && check {
 		return fmt.Errorf("%w: %w", ErrUnanswered, err)
 	}
@@ -23,14 +23,14 @@ func showLinks(cmd *cobra.Command, check bool) error {
 		return err
 	}
 	err = cli.Print(cmd, links, func(w io.Writer) error { return printLinks(w, *links) })
-	isBad := func(link operator.Link) bool { return link.Error != "" || link.Slow }
+	isBad := func(link cluster.Link) bool { return link.Error != "" || link.Slow }
 	if err == nil && check && slices.ContainsFunc(*links, isBad) {
 		return errors.New("some links are slow, don't work, or could not be measured: see docs/troubleshooting.md#pulls-or-pushes-are-slow")
 	}
 	return err
 }
 
-func printLinks(out io.Writer, links []operator.Link) error {
+func printLinks(out io.Writer, links []cluster.Link) error {
 	if len(links) == 0 {
 		_, err := fmt.Fprintln(out, "The cluster has only one node, so there is no link to measure.")
 		return err
@@ -51,7 +51,7 @@ func printLinks(out io.Writer, links []operator.Link) error {
 	return table.Flush()
 }
 
-func remarkOn(link operator.Link) string {
+func remarkOn(link cluster.Link) string {
 	switch {
 	case link.Error != "":
 		return link.Error

@@ -6,23 +6,23 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 func TestPrintRemoval(t *testing.T) {
-	lost := []operator.LostBlob{{Digest: "sha256:aa", Bytes: 2048, Repositories: []string{"app", "base"}}}
+	lost := []cluster.LostBlob{{Digest: "sha256:aa", Bytes: 2048, Repositories: []string{"app", "base"}}}
 	for _, test := range []struct {
-		removal   operator.Removal
+		removal   cluster.Removal
 		want, err string
 	}{
-		{removal: operator.Removal{Node: "n2", Removed: true}, want: "node n2 was removed from the cluster\n", err: "<nil>"},
+		{removal: cluster.Removal{Node: "n2", Removed: true}, want: "node n2 was removed from the cluster\n", err: "<nil>"},
 		{
-			removal: operator.Removal{Node: "n2", Refusal: "what only it has would be lost", Blobs: 3, Uploads: 1, Lost: lost},
+			removal: cluster.Removal{Node: "n2", Refusal: "what only it has would be lost", Blobs: 3, Uploads: 1, Lost: lost},
 			want:    "would be lost: sha256:aa, 2.0 KiB, in app, base\nwould be lost: 2 more blobs\nwould be lost: 1 uploads in progress\n",
 			err:     "node n2 was not removed: what only it has would be lost",
 		},
 		{
-			removal: operator.Removal{Node: "n2", Removed: true, Blobs: 1, Lost: lost},
+			removal: cluster.Removal{Node: "n2", Removed: true, Blobs: 1, Lost: lost},
 			want:    "lost: sha256:aa, 2.0 KiB, in app, base\nnode n2 was removed from the cluster\n", err: "<nil>",
 		},
 	} {
@@ -36,7 +36,7 @@ func TestPrintRemoval(t *testing.T) {
 
 // While a node is away, the status says that blobs lack shards. Repair must not say that nothing does.
 func TestRepairAgreesWithTheStatus(t *testing.T) {
-	for want, repair := range map[string]*operator.Repair{
+	for want, repair := range map[string]*cluster.Repair{
 		"blobs lack 34 shards":  {UnreachableShards: 34},
 		"rebuild 34 shards":     {DownShards: 34},
 		"no shard needs repair": {},
@@ -52,10 +52,10 @@ func TestRepairAgreesWithTheStatus(t *testing.T) {
 }
 
 func TestPrintRepair(t *testing.T) {
-	repair := &operator.Repair{
+	repair := &cluster.Repair{
 		Leader: "n2", DegradedExtents: 7, DownShards: 8, DrainingShards: 9, Running: map[string]uint32{"n3": 2, "n1": 4},
 		Done: 5, DoneBytes: 3 << 20, Failed: 1, Waiting: map[string]uint32{"no room": 6}, LastError: "disk on fire",
-		Settings: operator.RepairSettings{BytesPerSecond: 64 << 20, Concurrency: 4},
+		Settings: cluster.RepairSettings{BytesPerSecond: 64 << 20, Concurrency: 4},
 	}
 	var out bytes.Buffer
 	if err := printRepair(&out, repair); err != nil {
@@ -72,7 +72,7 @@ limits      each node writes 64 MiB per second and repairs 4 extents at once
 		t.Errorf("repair is\n%s\nwant\n%s", out.String(), want)
 	}
 	out.Reset()
-	if err := printRepair(&out, &operator.Repair{Settings: operator.RepairSettings{Concurrency: 1}}); err != nil {
+	if err := printRepair(&out, &cluster.Repair{Settings: cluster.RepairSettings{Concurrency: 1}}); err != nil {
 		t.Fatal(err)
 	}
 	for _, words := range []string{"there is no leader", "writes any number of bytes and repairs 1 extents"} {
@@ -81,7 +81,7 @@ limits      each node writes 64 MiB per second and repairs 4 extents at once
 		}
 	}
 	out.Reset()
-	err := printRepair(&out, &operator.Repair{Settings: operator.RepairSettings{BytesPerSecond: 64 << 20, AutoRate: true}})
+	err := printRepair(&out, &cluster.Repair{Settings: cluster.RepairSettings{BytesPerSecond: 64 << 20, AutoRate: true}})
 	if err != nil || !strings.Contains(out.String(), "(auto)") || strings.Contains(out.String(), "MiB") {
 		t.Errorf("repair without a rate is\n%s(%v)", out.String(), err)
 	}
@@ -89,8 +89,8 @@ limits      each node writes 64 MiB per second and repairs 4 extents at once
 
 func TestPrintBalance(t *testing.T) {
 	var out bytes.Buffer
-	repair := &operator.Repair{Settings: operator.RepairSettings{RebalancePaused: true, Reencode: true}}
-	status := &operator.Status{Nodes: []operator.NodeStatus{{ID: "n1", State: "active", Shards: 3, ShardBytes: 1 << 30, CapacityBytes: 4 << 30}, {ID: "n2", State: "down"}}}
+	repair := &cluster.Repair{Settings: cluster.RepairSettings{RebalancePaused: true, Reencode: true}}
+	status := &cluster.Status{Nodes: []cluster.NodeStatus{{ID: "n1", State: "active", Shards: 3, ShardBytes: 1 << 30, CapacityBytes: 4 << 30}, {ID: "n2", State: "down"}}}
 	if err := printBalance(&out, repair, status); err != nil {
 		t.Fatal(err)
 	}

@@ -13,8 +13,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/verify"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 )
 
 // NewRefillCommand returns the command 'atoll cluster refill'.
@@ -49,13 +48,13 @@ Run that on the node's machine, with --data.`,
 }
 
 func refill(cmd *cobra.Command, from string) error {
-	started, err := cli.Do(cmd.Context(), cli.Data(cmd), operator.RefillOp, operator.RefillInput{From: from})
+	started, err := cli.Do(cmd.Context(), cli.Data(cmd), tasks.Refill, tasks.RefillInput{From: from})
 	if err != nil {
 		return err
 	}
-	shown := ShownTask{Found: []verify.VerifyFault{}}
+	shown := ShownTask{Found: []tasks.VerifyFault{}}
 	progress := rate.Sometimes{Interval: 5 * time.Second}
-	err = watchTask(cmd.Context(), cli.Data(cmd), started.ID, func(task *operator.Task, found []verify.VerifyFault) error {
+	err = watchTask(cmd.Context(), cli.Data(cmd), started.ID, func(task *tasks.Task, found []tasks.VerifyFault) error {
 		shown = ShownTask{*task, append(shown.Found, found...)}
 		if task.Doing != "" {
 			progress.Do(func() { fmt.Fprintln(cmd.ErrOrStderr(), cli.OneLine(task.Doing)) })
@@ -77,9 +76,9 @@ func printRefill(w io.Writer, t ShownTask) error {
 		fmt.Fprintf(w, "stored %s again, %s\n", cli.Count(t.Blobs, "blob"), input.FormatBytes(t.Bytes))
 	}
 	switch {
-	case t.State == operator.TaskCancelled:
+	case t.State == tasks.TaskCancelled:
 		return fmt.Errorf("refill: somebody has ended task %s", t.ID)
-	case t.State == operator.TaskFailed:
+	case t.State == tasks.TaskFailed:
 		return fmt.Errorf("refill: %s", t.Error)
 	case t.Faults > 0:
 		return fmt.Errorf("still lost: %s; the list says what to do for each", cli.Count(t.Faults, "blob"))

@@ -10,7 +10,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 func newRegistryCACommand() *cobra.Command {
@@ -27,11 +27,11 @@ keep working, unless the registry or a node has a name that the old CA does not 
 A second replacement shuts out the clients that have missed the first.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			op := operator.GetRegistryCAOp
+			op := cluster.GetRegistryCA
 			if replace {
-				op = operator.ReplaceRegistryCAOp
+				op = cluster.ReplaceRegistryCA
 			}
-			return cli.Show(cmd, op, api.None{}, func(w io.Writer, ca *operator.RegistryCA) error {
+			return cli.Show(cmd, op, api.None{}, func(w io.Writer, ca *cluster.RegistryCA) error {
 				if replace {
 					fmt.Fprintln(w, "replaced the registry's CA: run 'atoll trust' on every client now")
 				}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 // NewRemoveCommand returns the command 'atoll node remove'.
@@ -29,7 +29,7 @@ no node is removed that still has the only copy of some data, or writes that wai
 			if err := confirmDeparture(cmd, args[0]); err != nil {
 				return err
 			}
-			removal, err := remove(cmd, operator.RemoveNodeInput{Node: args[0], Force: force})
+			removal, err := remove(cmd, cluster.RemoveNodeInput{Node: args[0], Force: force})
 			if err != nil {
 				return err
 			}
@@ -41,10 +41,10 @@ no node is removed that still has the only copy of some data, or writes that wai
 }
 
 // remove asks for a node's removal, and tells the progress while that waits for the repair of a dead node's shards.
-func remove(cmd *cobra.Command, in operator.RemoveNodeInput) (*operator.Removal, error) {
+func remove(cmd *cobra.Command, in cluster.RemoveNodeInput) (*cluster.Removal, error) {
 	tell := tellRebuild(cmd.ErrOrStderr())
 	for {
-		removal, err := cli.Run(cmd, operator.RemoveNodeOp, in)
+		removal, err := cli.Run(cmd, cluster.RemoveNode, in)
 		if err != nil || removal.Waits == nil {
 			return removal, err
 		}
@@ -55,7 +55,7 @@ func remove(cmd *cobra.Command, in operator.RemoveNodeInput) (*operator.Removal,
 // confirmDeparture asks a person first if the cluster survives less without a node.
 func confirmDeparture(cmd *cobra.Command, name string) error {
 	return cli.Confirm(cmd, func() ([]string, error) {
-		drain, err := cli.Run(cmd, operator.GetDrainOp, operator.AboutNode{Node: name})
+		drain, err := cli.Run(cmd, cluster.GetDrain, cluster.AboutNode{Node: name})
 		if err != nil || drain.Without == "" {
 			return nil, err
 		}
@@ -64,9 +64,9 @@ func confirmDeparture(cmd *cobra.Command, name string) error {
 }
 
 // tellRebuild returns a function that prints the progress of the repair when that has changed.
-func tellRebuild(w io.Writer) func(*operator.Drain) {
-	var last operator.Drain
-	return func(d *operator.Drain) {
+func tellRebuild(w io.Writer) func(*cluster.Drain) {
+	var last cluster.Drain
+	return func(d *cluster.Drain) {
 		if d.Shards != last.Shards {
 			fmt.Fprintf(w, "rebuilding the shards of node %s first, so keep its disks: %s\n", d.Node, drainLeft(d))
 		}
@@ -78,7 +78,7 @@ func tellRebuild(w io.Writer) func(*operator.Drain) {
 }
 
 // printRemoval prints a removal as text. A refusal is an error.
-func printRemoval(w io.Writer, r *operator.Removal) error {
+func printRemoval(w io.Writer, r *cluster.Removal) error {
 	verb := "would be lost"
 	if r.Removed {
 		verb = "lost"

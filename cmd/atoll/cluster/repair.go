@@ -14,7 +14,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 // NewRepairCommand returns the command 'atoll cluster repair'.
@@ -31,7 +31,7 @@ leave of the links.`,
 		Example: "  atoll cluster repair --rate 64MiB\n  atoll cluster repair --rate auto",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var change operator.ChangeRepairInput
+			var change cluster.ChangeRepairInput
 			if rate == "auto" {
 				change.BytesPerSecond = rate
 			} else if cmd.Flags().Changed("rate") {
@@ -72,7 +72,7 @@ nodes to emptier ones. --pause stops both for the whole cluster until --resume.
 			if err := cli.NotBoth(cmd, "pause", "resume"); err != nil {
 				return err
 			}
-			var change operator.ChangeRepairInput
+			var change cluster.ChangeRepairInput
 			if pause || resume {
 				change.RebalancePaused = fmt.Sprint(pause)
 			}
@@ -97,15 +97,15 @@ nodes to emptier ones. --pause stops both for the whole cluster until --resume.
 }
 
 // changeRepair makes the change, if any, and returns the state of repair.
-func changeRepair(ctx context.Context, data string, change operator.ChangeRepairInput) (*operator.Repair, error) {
-	if change == (operator.ChangeRepairInput{}) {
-		return cli.Do(ctx, data, operator.GetRepairOp, api.None{})
+func changeRepair(ctx context.Context, data string, change cluster.ChangeRepairInput) (*cluster.Repair, error) {
+	if change == (cluster.ChangeRepairInput{}) {
+		return cli.Do(ctx, data, cluster.GetRepair, api.None{})
 	}
-	return cli.Do(ctx, data, operator.ChangeRepairOp, change)
+	return cli.Do(ctx, data, cluster.ChangeRepair, change)
 }
 
 // printRepair prints the state of repair as text.
-func printRepair(w io.Writer, r *operator.Repair) error {
+func printRepair(w io.Writer, r *cluster.Repair) error {
 	table := cli.NewTable(w)
 	fmt.Fprintf(table, "to do\t%s\n", repairBacklog(r))
 	if r.UnreachableShards > 0 {
@@ -144,7 +144,7 @@ func printRepair(w io.Writer, r *operator.Repair) error {
 
 // repairBacklog lists the work that is left. It names no zeros, which would contradict the status: there, a blob also lacks
 // the shards of nodes that are away.
-func repairBacklog(r *operator.Repair) string {
+func repairBacklog(r *cluster.Repair) string {
 	var work []string
 	if r.DegradedExtents > 0 {
 		work = append(work, fmt.Sprintf("rebuild the missing or damaged shards of %d extents", r.DegradedExtents))
@@ -174,7 +174,7 @@ func running(extents map[string]uint32) string {
 }
 
 // printBalance prints how full the nodes are as text.
-func printBalance(w io.Writer, r *operator.Repair, s *operator.Status) error {
+func printBalance(w io.Writer, r *cluster.Repair, s *cluster.Status) error {
 	table := cli.NewTable(w)
 	rebalance := "on"
 	if r.Settings.RebalancePaused {

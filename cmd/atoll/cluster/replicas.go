@@ -17,8 +17,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata/yamltext"
-	"github.com/atollregistry/atoll/node/operator"
 )
 
 const (
@@ -124,8 +124,8 @@ func checkLeavingPods(metrics string, replicas int) error {
 		switch {
 		case ordinal >= replicas:
 			leaving = append(leaving, name)
-			drained = state == operator.StateDraining && strings.Contains(metrics, fmt.Sprintf("\natoll_node_shards{name=%q} 0\n", name))
-		case state != operator.StateActive && state != operator.StateDraining:
+			drained = state == cluster.StateDraining && strings.Contains(metrics, fmt.Sprintf("\natoll_node_shards{name=%q} 0\n", name))
+		case state != cluster.StateActive && state != cluster.StateDraining:
 			away = append(away, name)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/gateway/api"
+	backupsapi "github.com/atollregistry/atoll/gateway/api/backups"
 	backups "github.com/atollregistry/atoll/node/backup"
-	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 // NewRestoreCommand returns the command 'atoll cluster restore'.
@@ -79,7 +79,7 @@ collection then resumes and deletes the layers of images that were only partly r
 The names of missing repositories stay the cluster's.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			state, err := cli.Run(cmd, access.AbandonRestore, api.None{})
+			state, err := cli.Run(cmd, backupsapi.AbandonRestore, api.None{})
 			if err != nil {
 				return err
 			}

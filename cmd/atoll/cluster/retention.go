@@ -17,10 +17,9 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/rules"
 	"github.com/atollregistry/atoll/gateway/api/contents"
+	"github.com/atollregistry/atoll/gateway/api/retention"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/gateway/reference"
-	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/space"
-	"github.com/atollregistry/atoll/node/verify"
 )
 
 // NewRetentionCommand returns the command 'atoll retention'.
@@ -43,11 +42,11 @@ a project, or a pattern like 'ci/**'.`,
 
 // Plan is all pages of what the rules let go.
 type Plan struct {
-	Paused       bool                   `json:"paused"`
-	Tags         int                    `json:"tags"`
-	Images       int                    `json:"images"`
-	Bytes        uint64                 `json:"bytes"`
-	Repositories []space.RepositoryPlan `json:"repositories"`
+	Paused       bool                       `json:"paused"`
+	Tags         int                        `json:"tags"`
+	Images       int                        `json:"images"`
+	Bytes        uint64                     `json:"bytes"`
+	Repositories []retention.RepositoryPlan `json:"repositories"`
 }
 
 // defaultEntries is how many tags and images of each repository a plan lists.
@@ -73,17 +72,17 @@ func newPlanCommand() *cobra.Command {
 }
 
 func showPlan(cmd *cobra.Command, repository string, entries uint32) error {
-	plan, err := fetchPlan(cmd.Context(), cli.Data(cmd), space.PlanRetentionInput{Repository: repository, Entries: int(entries)})
+	plan, err := fetchPlan(cmd.Context(), cli.Data(cmd), retention.PlanRetentionInput{Repository: repository, Entries: int(entries)})
 	if err != nil {
 		return err
 	}
 	return cli.Print(cmd, plan, func(w io.Writer) error { return printPlan(w, plan) })
 }
 
-func fetchPlan(ctx context.Context, data string, query space.PlanRetentionInput) (*Plan, error) {
-	plan := &Plan{Repositories: []space.RepositoryPlan{}}
+func fetchPlan(ctx context.Context, data string, query retention.PlanRetentionInput) (*Plan, error) {
+	plan := &Plan{Repositories: []retention.RepositoryPlan{}}
 	for {
-		page, err := cli.Do(ctx, data, space.PlanRetention, query)
+		page, err := cli.Do(ctx, data, retention.PlanRetention, query)
 		if err != nil {
 			return nil, err
 		}
@@ -138,7 +137,7 @@ func printPlan(w io.Writer, plan *Plan) error {
 
 func shortDigest(digest string) string { return digest[:min(len(digest), len("sha256:")+12)] }
 
-func whyItGoes(e space.PlanEntry) string {
+func whyItGoes(e retention.PlanEntry) string {
 	var rules []string
 	name := func(kind string, numbers []int) {
 		if len(numbers) > 0 {
@@ -186,15 +185,15 @@ for retention.history, and use space until then, unless --forever is given. On a
 					return err
 				}
 			}
-			task, err := cli.Run(cmd, operator.RunRetentionOp, operator.RunRetentionInput{Repository: cmp.Or(args...), Forever: forever})
+			task, err := cli.Run(cmd, retention.RunRetention, retention.RunRetentionInput{Repository: cmp.Or(args...), Forever: forever})
 			if err != nil {
 				return err
 			}
-			err = watchTask(cmd.Context(), cli.Data(cmd), task.ID, func(now *operator.Task, _ []verify.VerifyFault) error { task = now; return nil })
+			err = watchTask(cmd.Context(), cli.Data(cmd), task.ID, func(now *tasks.Task, _ []tasks.VerifyFault) error { task = now; return nil })
 			switch {
 			case err != nil:
 				return err
-			case task.State != operator.TaskDone:
+			case task.State != tasks.TaskDone:
 				return fmt.Errorf("%s, then: %s", deletedBy(task), cmp.Or(task.Error, "somebody ended task "+task.ID))
 			case cli.WantsJSON(cmd):
 				return cli.PrintJSON(cmd.OutOrStdout(), task)
@@ -214,7 +213,7 @@ for retention.history, and use space until then, unless --forever is given. On a
 
 // showBeforeForever shows what the rules let go, and leaves time for Ctrl-C.
 func showBeforeForever(cmd *cobra.Command, data string, args []string) error {
-	plan, err := fetchPlan(cmd.Context(), data, space.PlanRetentionInput{Repository: cmp.Or(args...), Entries: 10})
+	plan, err := fetchPlan(cmd.Context(), data, retention.PlanRetentionInput{Repository: cmp.Or(args...), Entries: 10})
 	if err != nil || plan.Paused || plan.Tags+plan.Images == 0 {
 		return err
 	}
@@ -242,6 +241,6 @@ func showBeforeForever(cmd *cobra.Command, data string, args []string) error {
 }
 
 // deletedBy says what a task of retention has done.
-func deletedBy(t *operator.Task) string {
+func deletedBy(t *tasks.Task) string {
 	return fmt.Sprintf("deleted %s and %s, freed %s", cli.Count(t.Tags, "tag"), cli.Count(t.Manifests, "image"), input.FormatBytes(t.Bytes))
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 // scrubPoll is the interval at which scrub --now asks for progress.
@@ -49,12 +49,12 @@ command waits for them. It fails if they found damage, or if a node did not answ
 }
 
 // scrub returns the nodes' progress. With now it starts them and waits until they have finished.
-func scrub(ctx context.Context, data string, now bool) ([]operator.Scrub, error) {
-	op := operator.GetScrubOp
+func scrub(ctx context.Context, data string, now bool) ([]cluster.Scrub, error) {
+	op := cluster.GetScrub
 	if now {
-		op = operator.ScrubOp
+		op = cluster.StartScrub
 	}
-	isRunning := func(s operator.Scrub) bool { return s.Running }
+	isRunning := func(s cluster.Scrub) bool { return s.Running }
 	for {
 		scrubs, err := cli.DoBriefly(ctx, data, op, api.None{})
 		if err != nil {
@@ -66,12 +66,12 @@ func scrub(ctx context.Context, data string, now bool) ([]operator.Scrub, error)
 		if loop.Sleep(ctx, scrubPoll) != nil {
 			return nil, fmt.Errorf("stopped waiting; the scrub continues: %w", ctx.Err())
 		}
-		op = operator.GetScrubOp
+		op = cluster.GetScrub
 	}
 }
 
 // verdictOf returns an error if a scrub found damage or could not run.
-func verdictOf(scrubs []operator.Scrub) error {
+func verdictOf(scrubs []cluster.Scrub) error {
 	var found uint64
 	var silent []error
 	for _, s := range scrubs {
@@ -89,7 +89,7 @@ func verdictOf(scrubs []operator.Scrub) error {
 }
 
 // printScrubs prints the nodes' progress as text.
-func printScrubs(w io.Writer, scrubs []operator.Scrub) error {
+func printScrubs(w io.Writer, scrubs []cluster.Scrub) error {
 	table := cli.NewTable(w)
 	fmt.Fprintln(table, "NODE\tSCRUB\tSHARDS\tBYTES\tDAMAGED\tMISSING\tLAST ENDED")
 	for _, s := range scrubs {
@@ -105,7 +105,7 @@ func printScrubs(w io.Writer, scrubs []operator.Scrub) error {
 			ended = s.Last.Ended.Local().Format(time.DateTime)
 		}
 		if pass == nil {
-			pass = &operator.ScrubPass{}
+			pass = &cluster.ScrubPass{}
 		}
 		fmt.Fprintf(table, "%s\t%s\t%d\t%s\t%d\t%d\t%s\n", s.Node, state, pass.Shards, input.FormatBytes(pass.Bytes), pass.Damaged, pass.Missing, ended)
 	}

@@ -8,8 +8,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/space"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 // NewSettingsCommand returns the command 'atoll cluster settings'.
@@ -18,7 +17,7 @@ func NewSettingsCommand() *cobra.Command {
 		Use: "list", Short: "List the settings that are in force", SuggestFor: []string{"show", "get"}, Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			columns := []string{"SETTING", "VALUE", "FROM", "WHAT"}
-			return cli.PrintList(cmd, operator.ListSettingsOp, api.None{}, columns, func(s space.Setting) []string {
+			return cli.PrintList(cmd, cluster.ListSettings, api.None{}, columns, func(s cluster.Setting) []string {
 				from := "node"
 				switch {
 				case s.Set:
@@ -48,7 +47,7 @@ value from its own configuration.`,
 
 // changeSetting sets a setting, or unsets it by an empty value, and says what is in force.
 func changeSetting(cmd *cobra.Command, name, value string) error {
-	tell := func(w io.Writer, now *space.Setting) error {
+	tell := func(w io.Writer, now *cluster.Setting) error {
 		if now.Warning != "" {
 			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", now.Warning)
 		}
@@ -65,15 +64,15 @@ func changeSetting(cmd *cobra.Command, name, value string) error {
 		}
 	}
 	if value == "" {
-		return cli.Show(cmd, operator.UnsetSettingOp, operator.OfSetting{Name: name}, tell)
+		return cli.Show(cmd, cluster.UnsetSetting, cluster.OfSetting{Name: name}, tell)
 	}
-	return cli.Show(cmd, operator.SetSettingOp, operator.SetSettingInput{Name: name, Value: value}, tell)
+	return cli.Show(cmd, cluster.SetSetting, cluster.SetSettingInput{Name: name, Value: value}, tell)
 }
 
 // confirmNoZones asks a person first if the cluster survives the loss of a zone now.
 func confirmNoZones(cmd *cobra.Command) error {
 	return cli.Confirm(cmd, func() ([]string, error) {
-		status, err := cli.DoBriefly(cmd.Context(), cli.Data(cmd), operator.GetStatusOp, operator.Quickly{})
+		status, err := cli.DoBriefly(cmd.Context(), cli.Data(cmd), cluster.GetStatus, cluster.Quickly{})
 		if err != nil || status.Survives == nil || !status.Survives.Zone {
 			return nil, err
 		}

@@ -17,7 +17,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
@@ -80,7 +80,7 @@ var (
 )
 
 // checkStatus is CheckHealth with the word that the line health shows.
-func checkStatus(status *operator.Status) error {
+func checkStatus(status *cluster.Status) error {
 	err := CheckHealth(status.Health)
 	if err == nil || errors.Is(err, ErrUnreadable) || status.Condition == "" || status.Condition == string(status.Health) {
 		return err
@@ -89,18 +89,18 @@ func checkStatus(status *operator.Status) error {
 }
 
 // CheckHealth returns an error unless the cluster is healthy.
-func CheckHealth(health operator.Health) error {
+func CheckHealth(health cluster.Health) error {
 	switch health {
-	case operator.HealthOK:
+	case cluster.HealthOK:
 		return nil
-	case operator.HealthLosing:
+	case cluster.HealthLosing:
 		return ErrUnreadable
 	}
 	return fmt.Errorf("the cluster is %s", health)
 }
 
 // fetchStatus asks all nodes of a folder and returns the first answer.
-func fetchStatus(ctx context.Context, dir string) (*operator.Status, error) {
+func fetchStatus(ctx context.Context, dir string) (*cluster.Status, error) {
 	folders, err := cli.Places(dir)
 	if err != nil {
 		return nil, err
@@ -108,13 +108,13 @@ func fetchStatus(ctx context.Context, dir string) (*operator.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, socket.AnswerTimeout)
 	defer cancel() // ends the other requests
 	type answer struct {
-		status *operator.Status
+		status *cluster.Status
 		err    error
 	}
 	answers := make(chan answer, len(folders))
 	for _, folder := range folders {
 		go func() { // ends with ctx
-			status, err := remote.Call(ctx, folder, operator.GetStatusOp, operator.Quickly{})
+			status, err := remote.Call(ctx, folder, cluster.GetStatus, cluster.Quickly{})
 			answers <- answer{status, err}
 		}()
 	}
@@ -135,12 +135,12 @@ func fetchStatus(ctx context.Context, dir string) (*operator.Status, error) {
 }
 
 // printStatus prints a status as text.
-func printStatus(w io.Writer, s *operator.Status) error {
+func printStatus(w io.Writer, s *cluster.Status) error {
 	var text strings.Builder
 	line := func(label, value string) { fmt.Fprintf(&text, "%-8s %s\n", label, value) }
 	condition := cmp.Or(s.Condition, string(s.Health))
 	line("health", condition)
-	if s.Summary != "" && condition != string(operator.HealthOK) {
+	if s.Summary != "" && condition != string(cluster.HealthOK) {
 		line("clients", s.Summary)
 	}
 	if s.Remedy != "" {
@@ -193,7 +193,7 @@ func printStatus(w io.Writer, s *operator.Status) error {
 }
 
 // blobsLine calls only those blobs lost that are gone.
-func blobsLine(b operator.BlobCounts) string {
+func blobsLine(b cluster.BlobCounts) string {
 	text := fmt.Sprintf("%d whole, %d degraded, %d lost", b.Whole, b.Degraded, b.Lost-b.OutOfReach)
 	if b.OutOfReach > 0 {
 		text += fmt.Sprintf(", %d out of reach", b.OutOfReach)
@@ -202,15 +202,15 @@ func blobsLine(b operator.BlobCounts) string {
 }
 
 // dataNodes returns the nodes that are not witnesses.
-func dataNodes(s *operator.Status) []operator.NodeStatus {
-	return slices.DeleteFunc(slices.Clone(s.Nodes), func(n operator.NodeStatus) bool { return n.Witness })
+func dataNodes(s *cluster.Status) []cluster.NodeStatus {
+	return slices.DeleteFunc(slices.Clone(s.Nodes), func(n cluster.NodeStatus) bool { return n.Witness })
 }
 
 // printNodes prints a table of the nodes, with their zones if any has one.
-func printNodes(w io.Writer, nodes []operator.NodeStatus) error {
+func printNodes(w io.Writer, nodes []cluster.NodeStatus) error {
 	const none = "-"
 	table := cli.NewTable(w)
-	zones := slices.ContainsFunc(nodes, func(n operator.NodeStatus) bool { return n.Zone != "" })
+	zones := slices.ContainsFunc(nodes, func(n cluster.NodeStatus) bool { return n.Zone != "" })
 	row := func(name, role, state, zone string, rest ...string) {
 		cells := []string{name, role, state}
 		if zones {
@@ -225,7 +225,7 @@ func printNodes(w io.Writer, nodes []operator.NodeStatus) error {
 		switch {
 		case n.Witness:
 			shards, holds, free, registry = none, none, none, none
-		case n.State == operator.StateUnreachable || n.State == operator.StateDown:
+		case n.State == cluster.StateUnreachable || n.State == cluster.StateDown:
 			free = none
 		}
 		row(n.ID, role(n), n.State, cmp.Or(n.Zone, none), seen(n.LastContactMS), fmt.Sprint(n.AppliedIndex), shards, holds, free,
@@ -238,7 +238,7 @@ func printNodes(w io.Writer, nodes []operator.NodeStatus) error {
 }
 
 // role is a node's part in Raft, followed by what is special about it.
-func role(n operator.NodeStatus) string {
+func role(n cluster.NodeStatus) string {
 	word := "non-voter"
 	switch {
 	case n.Leader:

@@ -6,21 +6,21 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 // TestPrintStatus has the status of 0.2.0, without the newer fields.
 func TestPrintStatus(t *testing.T) {
-	status := &operator.Status{
-		Health: operator.HealthDegraded, Cluster: "f00d", Node: "n2",
-		Nodes: []operator.NodeStatus{
+	status := &cluster.Status{
+		Health: cluster.HealthDegraded, Cluster: "f00d", Node: "n2",
+		Nodes: []cluster.NodeStatus{
 			{ID: "n1", State: "unreachable", Voter: true, LastContactMS: 65_000, AppliedIndex: 7,
 				Registry: "http://127.0.0.1:5001", Cluster: "127.0.0.1:5101", Operations: "http://127.0.0.1:5201", Release: "v1.0.0"},
 			{ID: "n2", State: "active", Voter: true, Leader: true, AppliedIndex: 9, Shards: 12, ShardBytes: 5 << 20, FreeBytes: 3 << 30, CapacityBytes: 200 << 30,
 				Registry: "http://127.0.0.1:5002", Cluster: "127.0.0.1:5102", Operations: "http://127.0.0.1:5202", Release: "v1.1.0"},
 			{ID: "n3", State: "active", LastContactMS: -1},
 		},
-		Blobs:    operator.BlobCounts{Whole: 10, Degraded: 2, Lost: 1},
+		Blobs:    cluster.BlobCounts{Whole: 10, Degraded: 2, Lost: 1},
 		Problems: []string{"node n1 does not answer (docs/operations.md)"}, Notes: []string{"node n3 is empty"},
 	}
 	want := `health   degraded
@@ -39,15 +39,15 @@ n3    non-voter  active       never     0        0       0 B      0 B of 0 B
 }
 
 func TestPrintStatusOfAnOutage(t *testing.T) {
-	status := &operator.Status{
-		Health: operator.HealthLosing, Condition: "unavailable", Summary: "tags fail", Remedy: "start n1", SurvivesText: "nothing more",
-		Cluster: "f00d", Node: "n2", Space: &operator.Space{Nodes: 1, FreeBytes: 1 << 30, CapacityBytes: 2 << 30},
-		Nodes: []operator.NodeStatus{
+	status := &cluster.Status{
+		Health: cluster.HealthLosing, Condition: "unavailable", Summary: "tags fail", Remedy: "start n1", SurvivesText: "nothing more",
+		Cluster: "f00d", Node: "n2", Space: &cluster.Space{Nodes: 1, FreeBytes: 1 << 30, CapacityBytes: 2 << 30},
+		Nodes: []cluster.NodeStatus{
 			{ID: "n1", Zone: "a", State: "down", Voter: true, FreeBytes: 1 << 30, CapacityBytes: 2 << 30, LostWrites: &time.Time{}},
 			{ID: "n2", Zone: "b", State: "active", RolledBack: true, FreeBytes: 1 << 30, CapacityBytes: 2 << 30},
 			{ID: "w", State: "active", Voter: true, Witness: true},
 		},
-		Blobs: operator.BlobCounts{Whole: 1, Lost: 10, OutOfReach: 10},
+		Blobs: cluster.BlobCounts{Whole: 1, Lost: 10, OutOfReach: 10},
 	}
 	wantStatus(t, status, `health   unavailable
 clients  tags fail
@@ -64,7 +64,7 @@ w     voter (witness)          active  -     now   0        -       -      -    
 `)
 }
 
-func wantStatus(t *testing.T, status *operator.Status, want string) {
+func wantStatus(t *testing.T, status *cluster.Status, want string) {
 	t.Helper()
 	var out bytes.Buffer
 	if err := printStatus(&out, status); err != nil {

@@ -12,8 +12,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/verify"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 )
 
 // NewTaskCommand returns the command 'atoll cluster task'.
@@ -32,7 +31,7 @@ func newTaskListCommand() *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			columns := []string{"TASK", "WHAT", "STATE", "STARTED", "BY", "BYTES", "FAULTS"}
-			return cli.PrintList(cmd, operator.ListTasksOp, api.Page{}, columns, func(t operator.Task) []string {
+			return cli.PrintList(cmd, tasks.ListTasks, api.Page{}, columns, func(t tasks.Task) []string {
 				return []string{t.ID, t.Kind, t.State, t.Started.Local().Format(time.DateTime), cli.Dash(t.By), input.FormatBytes(t.Bytes), strconv.FormatUint(t.Faults, 10)}
 			})
 		},
@@ -41,8 +40,8 @@ func newTaskListCommand() *cobra.Command {
 
 // ShownTask is a task with what it has found.
 type ShownTask struct {
-	operator.Task
-	Found []verify.VerifyFault `json:"found"`
+	tasks.Task
+	Found []tasks.VerifyFault `json:"found"`
 }
 
 func newTaskShowCommand() *cobra.Command {
@@ -77,15 +76,15 @@ func printTask(w io.Writer, t ShownTask) error {
 	if t.Error != "" {
 		fmt.Fprintln(table, cli.Row("error", t.Error))
 	}
-	if t.Kind == operator.TaskRetention {
+	if t.Kind == tasks.TaskRetention {
 		fmt.Fprintf(table, "so far\t%s\n", deletedBy(&t.Task))
 		return table.Flush()
 	}
 	did, tell := "read\t", printFault
-	if t.Kind == operator.TaskImport {
+	if t.Kind == tasks.TaskImport {
 		did, tell = "copied\t"+cli.Count(t.Tags, "tag")+", ", printFinding
 	}
-	if t.Kind == operator.TaskRefill {
+	if t.Kind == tasks.TaskRefill {
 		did = "stored\t"
 	}
 	fmt.Fprintf(table, "%s%d blobs and %d manifests, %s\n", did, t.Blobs, t.Manifests, input.FormatBytes(t.Bytes))
@@ -102,7 +101,7 @@ func printTask(w io.Writer, t ShownTask) error {
 	return nil
 }
 
-func printFinding(w io.Writer, fault *verify.VerifyFault) {
+func printFinding(w io.Writer, fault *tasks.VerifyFault) {
 	fmt.Fprintln(w, cli.OneLine(fault.Kind+" "+repositoriesOf(fault)+": "+fault.Error))
 }
 
@@ -123,16 +122,16 @@ func newTaskEndCommand() *cobra.Command {
 	}
 }
 
-func fetchTask(ctx context.Context, data, id string) (*operator.Task, error) {
-	return cli.Do(ctx, data, operator.GetTaskOp, operator.OfTask{ID: id})
+func fetchTask(ctx context.Context, data, id string) (*tasks.Task, error) {
+	return cli.Do(ctx, data, tasks.GetTask, tasks.OfTask{ID: id})
 }
 
 func endTask(ctx context.Context, data, id string) error {
-	_, err := cli.Do(ctx, data, operator.EndTaskOp, operator.OfTask{ID: id})
+	_, err := cli.Do(ctx, data, tasks.EndTask, tasks.OfTask{ID: id})
 	return err
 }
 
 // fetchFaults returns what a task has found and kept, but for the first ones. Its node bounds them.
-func fetchFaults(ctx context.Context, data, id string, after int) (faults []verify.VerifyFault, err error) {
-	return cli.All(ctx, data, operator.ListTaskFaultsOp, operator.ListTaskFaultsInput{ID: id, After: strconv.Itoa(after)})
+func fetchFaults(ctx context.Context, data, id string, after int) (faults []tasks.VerifyFault, err error) {
+	return cli.All(ctx, data, tasks.ListTaskFaults, tasks.ListTaskFaultsInput{ID: id, After: strconv.Itoa(after)})
 }

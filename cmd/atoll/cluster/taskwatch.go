@@ -9,8 +9,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/verify"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 )
 
 const (
@@ -23,7 +22,7 @@ const (
 )
 
 // watchTask tells a task's progress and its new faults until it has ended. The task ends when nobody waits for it any more.
-func watchTask(ctx context.Context, data, id string, tell func(*operator.Task, []verify.VerifyFault) error) error {
+func watchTask(ctx context.Context, data, id string, tell func(*tasks.Task, []tasks.VerifyFault) error) error {
 	err := pollTask(ctx, data, id, tell)
 	if ctx.Err() == nil {
 		return err
@@ -36,14 +35,14 @@ func watchTask(ctx context.Context, data, id string, tell func(*operator.Task, [
 	return fmt.Errorf("task %s: %w", id, ctx.Err())
 }
 
-func pollTask(ctx context.Context, data, id string, tell func(*operator.Task, []verify.VerifyFault) error) error {
+func pollTask(ctx context.Context, data, id string, tell func(*tasks.Task, []tasks.VerifyFault) error) error {
 	polls := loop.Backoff{First: firstPoll, Max: taskPoll}
 	for told, failed, pause := 0, 0, firstPoll; ; pause = polls.Next(pause) {
 		task, found, err := lookAtTask(ctx, data, id, told)
 		switch {
 		case err == nil:
 			failed, told = 0, told+len(found)
-			if err := tell(task, found); err != nil || task.State != operator.TaskRunning {
+			if err := tell(task, found); err != nil || task.State != tasks.TaskRunning {
 				return err
 			}
 		case api.StatusOf(err) < http.StatusInternalServerError, failed == taskPatience:
@@ -58,7 +57,7 @@ func pollTask(ctx context.Context, data, id string, tell func(*operator.Task, []
 }
 
 // lookAtTask returns a task, and what it has found since the last look.
-func lookAtTask(ctx context.Context, data, id string, told int) (task *operator.Task, found []verify.VerifyFault, err error) {
+func lookAtTask(ctx context.Context, data, id string, told int) (task *tasks.Task, found []tasks.VerifyFault, err error) {
 	if task, err = fetchTask(ctx, data, id); err == nil && task.Faults > uint64(told) {
 		found, err = fetchFaults(ctx, data, id, told)
 	}

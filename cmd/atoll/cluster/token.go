@@ -11,6 +11,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
@@ -24,7 +25,7 @@ the number of nodes. A new node sends the token's secret only to nodes of this c
 }
 
 func newTokenCreateCommand() *cobra.Command {
-	var request operator.CreateJoinTokenInput
+	var request cluster.CreateJoinTokenInput
 	var ttl time.Duration
 	var uses int
 	cmd := &cobra.Command{
@@ -39,7 +40,7 @@ token-file or token.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			request.TTL = ttl.String()
 			request.Uses = strconv.Itoa(uses)
-			token, err := cli.DoBriefly(cmd.Context(), cli.Data(cmd), operator.CreateJoinTokenOp, request)
+			token, err := cli.DoBriefly(cmd.Context(), cli.Data(cmd), cluster.CreateJoinToken, request)
 			if err != nil {
 				return notAccessTokens(err, "add NAME")
 			}
@@ -47,7 +48,7 @@ token-file or token.`,
 			return cli.Printf(cmd, token, "%s\n", token.Token)
 		},
 	}
-	cmd.Flags().Var(input.NewDurationFlag(&ttl, operator.DefaultJoinTokenTTL), "ttl", "lifetime, at most 30d")
+	cmd.Flags().Var(input.NewDurationFlag(&ttl, cluster.DefaultJoinTokenTTL), "ttl", "lifetime, at most 30d")
 	cmd.Flags().IntVar(&uses, "uses", 1, "number of nodes that it admits, at most 100")
 	cmd.Flags().StringVar(&request.Member, "member", "", "readmit this member with its data, after its certificate expired or the CA was replaced while it was down (default: admit new nodes only)")
 	cmd.Flags().StringVar(&request.Description, "description", "", "note for 'atoll node token list'; \"\" for none")
@@ -61,7 +62,7 @@ func newTokenListCommand() *cobra.Command {
 		Long:  `List join tokens, newest first, without their secrets. Those that have ended are shown for another week.`,
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			tokens, err := cli.DoBriefly(cmd.Context(), cli.Data(cmd), operator.ListJoinTokensOp, api.None{})
+			tokens, err := cli.DoBriefly(cmd.Context(), cli.Data(cmd), cluster.ListJoinTokens, api.None{})
 			if err != nil {
 				return notAccessTokens(err, "list")
 			}
@@ -86,8 +87,8 @@ func newTokenRevokeCommand() *cobra.Command {
 		Example: "  atoll node token revoke 3f9a1c2e",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id := operator.JoinTokenID(args[0])
-			in := operator.RevokeJoinTokenInput{ID: id}
-			_, err := cli.DoBriefly(cmd.Context(), cli.Data(cmd), operator.RevokeJoinTokenOp, in)
+			in := cluster.RevokeJoinTokenInput{ID: id}
+			_, err := cli.DoBriefly(cmd.Context(), cli.Data(cmd), cluster.RevokeJoinToken, in)
 			if err == nil {
 				fmt.Fprintf(cmd.OutOrStdout(), "revoked join token %s\n", id)
 			}

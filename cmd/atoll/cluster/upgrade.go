@@ -14,7 +14,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
@@ -31,18 +31,18 @@ run for 24 hours. Until then you can go back to the previous release; afterwards
 release refuses the data.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cli.Show(cmd, operator.GetUpgradeOp, api.None{}, writeUpgrade)
+			return cli.Show(cmd, cluster.GetUpgrade, api.None{}, writeUpgrade)
 		},
 	}
 	cli.AddDataFlag(cmd.PersistentFlags(), new(string))
 	cmd.PersistentFlags().Bool("json", false, "print JSON")
 	for _, sub := range []struct {
 		use, short string
-		op         api.Op[api.None, operator.Upgrade]
+		op         api.Op[api.None, cluster.Upgrade]
 	}{
-		{"hold", "Hold the upgrade at the current level, so that you can still downgrade", operator.HoldUpgradeOp},
-		{"resume", "End a hold", operator.ResumeUpgradeOp},
-		{"finish", "Begin the next level now instead of after 24 hours", operator.FinishUpgradeOp},
+		{"hold", "Hold the upgrade at the current level, so that you can still downgrade", cluster.HoldUpgrade},
+		{"resume", "End a hold", cluster.ResumeUpgrade},
+		{"finish", "Begin the next level now instead of after 24 hours", cluster.FinishUpgrade},
 	} {
 		cmd.AddCommand(&cobra.Command{
 			Use: sub.use, Short: sub.short, Args: cobra.NoArgs,
@@ -56,7 +56,7 @@ release refuses the data.`,
 }
 
 // writeUpgrade prints the state of an upgrade as text.
-func writeUpgrade(w io.Writer, u *operator.Upgrade) error {
+func writeUpgrade(w io.Writer, u *cluster.Upgrade) error {
 	table := cli.NewTable(w)
 	fmt.Fprintf(table, "level\t%d\n", u.Level)
 	switch {
@@ -133,7 +133,7 @@ const (
 
 // awaitStop returns the first check that lets the node stop, or the last one within wait, and tells what it waits for.
 // Errors don't end the wait: Kubernetes stops a pod as soon as its hook fails.
-func awaitStop(cmd *cobra.Command, data string, args []string, wait time.Duration) (*operator.StopCheck, error) {
+func awaitStop(cmd *cobra.Command, data string, args []string, wait time.Duration) (*cluster.StopCheck, error) {
 	if wait <= 0 {
 		return checkStop(cmd.Context(), data, args)
 	}
@@ -159,9 +159,9 @@ func awaitStop(cmd *cobra.Command, data string, args []string, wait time.Duratio
 }
 
 // checkStop asks about the node that the arguments name, or else the one with the data folder.
-func checkStop(ctx context.Context, data string, args []string) (*operator.StopCheck, error) {
+func checkStop(ctx context.Context, data string, args []string) (*cluster.StopCheck, error) {
 	if len(args) > 0 {
-		return cli.Do(ctx, data, operator.CheckStopOp, operator.CheckStopInput{Node: args[0]})
+		return cli.Do(ctx, data, cluster.CheckStop, cluster.CheckStopInput{Node: args[0]})
 	}
 	places, err := cli.Places(data)
 	switch {
@@ -172,5 +172,5 @@ func checkStop(ctx context.Context, data string, args []string) (*operator.StopC
 	case len(places) > 1:
 		return nil, fmt.Errorf("%s has several nodes: name the one to stop, or set --data to its data folder", data)
 	}
-	return remote.Call(ctx, places[0], operator.CheckStopOp, operator.CheckStopInput{})
+	return remote.Call(ctx, places[0], cluster.CheckStop, cluster.CheckStopInput{})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/node/verify"
 )
 
@@ -86,7 +87,7 @@ func readBack(ctx context.Context, w io.Writer, data string, rate uint64, asJSON
 	return nil
 }
 
-func printFault(w io.Writer, fault *verify.VerifyFault) {
+func printFault(w io.Writer, fault *tasks.VerifyFault) {
 	fmt.Fprintf(w, "%s %s in %s: %s\n", fault.Kind, fault.Digest, repositoriesOf(fault), fault.Error)
 	if len(fault.Images) > 0 {
 		fmt.Fprintf(w, "  breaks %s\n", strings.Join(fault.Images, ", "))
@@ -96,6 +97,6 @@ func printFault(w io.Writer, fault *verify.VerifyFault) {
 	}
 }
 
-func repositoriesOf(fault *verify.VerifyFault) string {
+func repositoriesOf(fault *tasks.VerifyFault) string {
 	return cmp.Or(strings.Join(fault.Repositories, ", "), "no repository")
 }

@@ -7,12 +7,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/node/verify"
 )
 
-func startVerify(ctx context.Context, data string, bytesPerSecond uint64) (*operator.Task, error) {
-	return cli.Do(ctx, data, operator.VerifyOp, operator.VerifyInput{Rate: bytesPerSecond})
+func startVerify(ctx context.Context, data string, bytesPerSecond uint64) (*tasks.Task, error) {
+	return cli.Do(ctx, data, tasks.Verify, tasks.VerifyInput{Rate: bytesPerSecond})
 }
 
 // beginVerify starts a verification that nobody waits for.
@@ -30,11 +30,11 @@ func verifyByTask(ctx context.Context, data string, bytesPerSecond uint64, tell 
 	if err != nil {
 		return err
 	}
-	return watchTask(ctx, data, task.ID, func(task *operator.Task, found []verify.VerifyFault) error { return tellVerify(task, found, tell) })
+	return watchTask(ctx, data, task.ID, func(task *tasks.Task, found []tasks.VerifyFault) error { return tellVerify(task, found, tell) })
 }
 
 // tellVerify tells what is new of a verification. It fails if that has stopped early.
-func tellVerify(task *operator.Task, found []verify.VerifyFault, tell func(verify.Verified) error) error {
+func tellVerify(task *tasks.Task, found []tasks.VerifyFault, tell func(verify.Verified) error) error {
 	so := verify.Verified{Blobs: task.Blobs, Manifests: task.Manifests, Bytes: task.Bytes, Bad: task.Faults}
 	for i := range found {
 		one := so
@@ -44,10 +44,10 @@ func tellVerify(task *operator.Task, found []verify.VerifyFault, tell func(verif
 		}
 	}
 	switch task.State {
-	case operator.TaskRunning, operator.TaskDone:
-		so.Done = task.State == operator.TaskDone
+	case tasks.TaskRunning, tasks.TaskDone:
+		so.Done = task.State == tasks.TaskDone
 		return tell(so)
-	case operator.TaskCancelled:
+	case tasks.TaskCancelled:
 		return fmt.Errorf("verify: somebody has ended task %s", task.ID)
 	}
 	return fmt.Errorf("verify: %s", task.Error)

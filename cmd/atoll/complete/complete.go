@@ -29,7 +29,8 @@ type source func(ctx context.Context, q question) ([]string, error)
 // sources has the sources of arguments and flags by what a command's usage calls them.
 func sources() map[string]source {
 	return map[string]source{
-		"NODE": nodes, "REPOSITORY": repositories, "IMAGE": images, "TASK": tasks, "SUBJECT": subjects, "URL": registries, "PREFIX": repositories, "SETTING": settings,
+		"NODE": nodes, "REPOSITORY": repositories, "IMAGE": images, "TASK": taskIDs, "SUBJECT": subjects,
+		"URL": registries, "PREFIX": repositories, "SETTING": settings,
 		"token ID": joinTokens, "user NAME": accounts("user"), "robot NAME": accounts("robot"), "robot SECRET-ID": secrets,
 		"--server": registries, "--member": nodes, "mirror NAME": mirrorNames, "webhook NAME": webhookNames, "upstream NAME": upstreamNames, "signer NAME": signerNames,
 		"--repository": repositories, "--repositories": repositories, "--pull": repositories, "--push": repositories,

@@ -7,23 +7,23 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/mirrors"
 	"github.com/atollregistry/atoll/gateway/api/projects"
 	"github.com/atollregistry/atoll/gateway/api/signers"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/gateway/api/upstreams"
 	"github.com/atollregistry/atoll/gateway/api/webhooks"
-	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/remote"
-	"github.com/atollregistry/atoll/node/space"
 )
 
 // maxNames is how many names a source asks for, where there may be any number.
 const maxNames = 100
 
 func nodes(ctx context.Context, q question) (names []string, err error) {
-	status, err := cli.Do(ctx, q.data, operator.GetStatusOp, operator.Quickly{})
+	status, err := cli.Do(ctx, q.data, cluster.GetStatus, cluster.Quickly{})
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func subjects(ctx context.Context, q question) ([]string, error) {
 }
 
 func joinTokens(ctx context.Context, q question) (ids []string, err error) {
-	tokens, err := cli.Do(ctx, q.data, operator.ListJoinTokensOp, api.None{})
+	tokens, err := cli.Do(ctx, q.data, cluster.ListJoinTokens, api.None{})
 	if err != nil {
 		return nil, err
 	}
@@ -103,8 +103,8 @@ var (
 	mirrorNames   = namesIn(mirrors.ListMirrors, func(m mirrors.Mirror) string { return m.Name })
 	signerNames   = namesIn(signers.ListSigners, func(s signers.Signer) string { return s.Name })
 	upstreamNames = namesIn(upstreams.ListUpstreams, func(u upstreams.Upstream) string { return u.Name })
-	settings      = namesIn(operator.ListSettingsOp, func(s space.Setting) string { return s.Name })
-	tasks         = namesIn(operator.ListTasksOp, func(t operator.Task) string { return t.ID })
+	settings      = namesIn(cluster.ListSettings, func(s cluster.Setting) string { return s.Name })
+	taskIDs       = namesIn(tasks.ListTasks, func(t tasks.Task) string { return t.ID })
 )
 
 func repositories(ctx context.Context, q question) (names []string, err error) {

@@ -18,9 +18,10 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/consensus/linux"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/debug"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
@@ -46,9 +47,9 @@ type part struct {
 // clusterParts are what a registry or a node tells about the cluster.
 func clusterParts(name, where string) (parts []part) {
 	for _, asked := range [][2]string{
-		{"status", operator.GetStatusOp.Request(operator.Quickly{Quick: true}).Target()}, {"repair", operator.GetRepairOp.Path},
-		{"scrub", operator.GetScrubOp.Path}, {"upgrade", operator.GetUpgradeOp.Path},
-		{"tasks", operator.ListTasksOp.Path}, {"cluster-settings", operator.ListSettingsOp.Path},
+		{"status", cluster.GetStatus.Request(cluster.Quickly{Quick: true}).Target()}, {"repair", cluster.GetRepair.Path},
+		{"scrub", cluster.GetScrub.Path}, {"upgrade", cluster.GetUpgrade.Path},
+		{"tasks", tasks.ListTasks.Path}, {"cluster-settings", cluster.ListSettings.Path},
 	} {
 		parts = append(parts, part{name: name + "/" + asked[0] + ".json", get: func(ctx context.Context, w io.Writer) error {
 			var answer json.RawMessage

@@ -11,7 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/cmd/atoll/dev/balancer"
-	"github.com/atollregistry/atoll/node/operator"
+	clusterapi "github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
@@ -126,7 +126,7 @@ func (n *clusterNode) adopt(ctx context.Context) bool {
 func (n *clusterNode) ask(ctx context.Context) (pid int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	status, err := remote.Call(ctx, n.plan.data, operator.GetStatusOp, operator.Quickly{})
+	status, err := remote.Call(ctx, n.plan.data, clusterapi.GetStatus, clusterapi.Quickly{})
 	if err != nil {
 		return 0, err
 	}

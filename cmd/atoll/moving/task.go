@@ -8,8 +8,8 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/node/operator/remote"
-	"github.com/atollregistry/atoll/node/transfers"
 )
 
 // startTask has a node do the import.
@@ -26,7 +26,7 @@ func (f *importFlags) startTask(cmd *cobra.Command, from string) error {
 	if err != nil {
 		return err
 	}
-	task, err := cli.Run(cmd, transfers.StartImport, api.WithBody(transfers.Import{
+	task, err := cli.Run(cmd, tasks.StartImport, api.WithBody(tasks.Import{
 		From: from, User: login.User, Password: login.Password, CA: login.CA, Repositories: f.repositories, Prefix: f.prefix, Overwrite: f.options.Overwrite,
 		Platforms: f.options.Platforms, PublishPrivate: f.options.PublishPrivate,
 	}))

@@ -19,7 +19,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 // mountDisk mounts a new file system on a folder, which is made.
@@ -75,7 +75,7 @@ func keepFull(t *testing.T, mount string) (empty func()) {
 // waitProblems waits until the status of each node has so many problems with these words.
 func (c *releasedCluster) waitProblems(count int, words string) {
 	c.t.Helper()
-	c.settle(fmt.Sprintf("every node has %d problems with %q", count, words), func(all []*operator.Status) error {
+	c.settle(fmt.Sprintf("every node has %d problems with %q", count, words), func(all []*cluster.Status) error {
 		for _, status := range all {
 			if strings.Count(fmt.Sprint(status.Problems), words) != count {
 				return fmt.Errorf("%s says %q", status.Node, status.Problems)

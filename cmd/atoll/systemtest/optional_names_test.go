@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 // startNameServer answers that every name is 127.0.0.1, or else calls fault while fails is set. It returns a program whose resolver asks it.
@@ -100,7 +100,7 @@ func TestResolverAndLogKeepNoMemberDown(t *testing.T) {
 				t.Helper()
 				image := imageOf("", stripedBytes)
 				must(t, client.pushImage("app", tag, image))
-				c.settle("the status names both causes", func(all []*operator.Status) error {
+				c.settle("the status names both causes", func(all []*cluster.Status) error {
 					must(t, client.pullImage("app", tag, image))
 					if problems := fmt.Sprint(all[2].Problems); !strings.Contains(problems, "DNS resolver") || !strings.Contains(problems, " log") {
 						return fmt.Errorf("it has %s", problems)

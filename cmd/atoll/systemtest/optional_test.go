@@ -18,8 +18,8 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/identity"
-	"github.com/atollregistry/atoll/node/operator"
 )
 
 func mountOver(t *testing.T, folder, kind string, flags uintptr, options string) (unmount func()) {
@@ -136,8 +136,8 @@ func TestOptionalFilesKeepNoMemberDown(t *testing.T) {
 			c.makeToken()
 			c.add(atoll, flags(c.spare[0])...)
 			n3 := c.add(atoll, flags(c.spare[0])...)
-			c.settle("all nodes vote, and the status names the silent issuer", func(all []*operator.Status) error {
-				if slices.ContainsFunc(all[2].Nodes, func(n operator.NodeStatus) bool { return !n.Voter }) || !strings.Contains(fmt.Sprint(all[2].Problems), "can't log in") {
+			c.settle("all nodes vote, and the status names the silent issuer", func(all []*cluster.Status) error {
+				if slices.ContainsFunc(all[2].Nodes, func(n cluster.NodeStatus) bool { return !n.Voter }) || !strings.Contains(fmt.Sprint(all[2].Problems), "can't log in") {
 					return fmt.Errorf("it has %+v", all[2])
 				}
 				return nil
@@ -154,7 +154,7 @@ func TestOptionalFilesKeepNoMemberDown(t *testing.T) {
 			servesAndTells := func() {
 				t.Helper()
 				serves()
-				c.settle("the status names all causes", func(all []*operator.Status) error {
+				c.settle("the status names all causes", func(all []*cluster.Status) error {
 					must(t, client(n3, "ci", secret).login("app")) // This fills the last block of the audit log.
 					problems := fmt.Sprint(all[2].Problems)
 					if at := slices.IndexFunc(fault.named, func(cause string) bool { return !strings.Contains(problems, cause) }); at >= 0 {

@@ -17,8 +17,8 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/identity"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
@@ -211,7 +211,7 @@ func (c *proxiedCluster) serves(t *testing.T, host, name string, flags ...string
 		})
 	})
 	for _, n := range c.nodes {
-		if status, err := remote.Call(t.Context(), n.data, operator.GetStatusOp, operator.Quickly{}); err != nil || strings.Contains(strings.Join(status.Notes, "\n"), "trusted-proxies") {
+		if status, err := remote.Call(t.Context(), n.data, cluster.GetStatus, cluster.Quickly{}); err != nil || strings.Contains(strings.Join(status.Notes, "\n"), "trusted-proxies") {
 			t.Errorf("%s says %v, %v", n.name, status, err)
 		}
 	}

@@ -15,8 +15,8 @@ import (
 	"oras.land/oras-go/v2/content/oci"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/nodetest"
-	"github.com/atollregistry/atoll/node/operator"
 )
 
 func (c *devCluster) shardFiles(id string) []string {
@@ -52,7 +52,7 @@ func TestDeadDiskAndBadSectors(t *testing.T) {
 	c.restart("n3")
 	proctest.Eventually(t, proctest.CommandTimeout, "the cluster has refilled layers, and is ok", func() bool {
 		history, _ := tryCommand(t, program(t, "atoll"), "status", "--history", "--data="+c.dir) // It fails until the cluster is ok.
-		return strings.Contains(history, "stored again (backups)") && c.status().Health == operator.HealthOK
+		return strings.Contains(history, "stored again (backups)") && c.status().Health == cluster.HealthOK
 	})
 	command(t, program(t, "atoll"), "cluster", "verify", "--data="+c.dir)
 	for i := range images {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 )
 
 // An operator looks after a cluster from another machine: by a balancer, TLS and a login, without any data folder.
@@ -52,7 +52,7 @@ func TestOperateFromAnywhere(t *testing.T) {
 	}
 
 	// A task outlives the command that has begun it, and is ended by another node.
-	var task operator.Task
+	var task tasks.Task
 	if err := json.Unmarshal([]byte(sh("atoll verify --wait=false --json --rate 1KiB")), &task); err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/dev"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 // module is where the program is.
@@ -418,9 +418,9 @@ func (c *devCluster) leader() string {
 }
 
 // status is atoll status --json.
-func (c *devCluster) status() operator.Status {
+func (c *devCluster) status() cluster.Status {
 	c.t.Helper()
-	var status operator.Status
+	var status cluster.Status
 	out := command(c.t, program(c.t, "atoll"), "status", "--json", "--data="+c.dir)
 	if err := json.Unmarshal([]byte(out), &status); err != nil {
 		c.t.Fatalf("status prints %q: %v", out, err)
@@ -431,11 +431,11 @@ func (c *devCluster) status() operator.Status {
 // waitHealthy waits until all nodes are there and all blobs whole.
 func (c *devCluster) waitHealthy() {
 	c.t.Helper()
-	var last operator.Status
+	var last cluster.Status
 	deadline := time.Now().Add(proctest.ReadyTimeout)
 	proctest.Eventually(c.t, proctest.ReadyTimeout, "the cluster is healthy", func() bool {
 		last = c.status()
-		healthy := !slices.ContainsFunc(last.Nodes, func(n operator.NodeStatus) bool { return n.State != "active" })
+		healthy := !slices.ContainsFunc(last.Nodes, func(n cluster.NodeStatus) bool { return n.State != "active" })
 		if !healthy && time.Now().Add(time.Second).After(deadline) {
 			c.t.Logf("status is %+v", last)
 		}

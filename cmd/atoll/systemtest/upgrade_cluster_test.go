@@ -18,7 +18,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/dev/balancer"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
@@ -284,9 +284,9 @@ func (c *releasedCluster) operateOn(n *releasedNode, args ...string) string {
 }
 
 // statuses asks every node how the cluster is, as this program's atoll status does.
-func (c *releasedCluster) statuses() (all []*operator.Status, err error) {
+func (c *releasedCluster) statuses() (all []*cluster.Status, err error) {
 	for _, n := range c.nodes {
-		status, err := remote.Call(c.t.Context(), n.data, operator.GetStatusOp, operator.Quickly{})
+		status, err := remote.Call(c.t.Context(), n.data, cluster.GetStatus, cluster.Quickly{})
 		if err != nil {
 			return nil, fmt.Errorf("status of %s: %w", n.name, err)
 		}
@@ -299,7 +299,7 @@ func (c *releasedCluster) statuses() (all []*operator.Status, err error) {
 // then any of them may be stopped.
 func (c *releasedCluster) waitWell() {
 	c.t.Helper()
-	c.settle("every node says that the cluster is well", func(all []*operator.Status) error {
+	c.settle("every node says that the cluster is well", func(all []*cluster.Status) error {
 		for _, status := range all {
 			voters := 0
 			for _, n := range status.Nodes {
@@ -307,7 +307,7 @@ func (c *releasedCluster) waitWell() {
 					voters++
 				}
 			}
-			if status.Health != operator.HealthOK || voters != len(c.nodes) {
+			if status.Health != cluster.HealthOK || voters != len(c.nodes) {
 				return fmt.Errorf("%s says %s with %d voters: %v", status.Node, status.Health, voters, status.Problems)
 			}
 		}
@@ -320,7 +320,7 @@ func (c *releasedCluster) waitWell() {
 func (c *releasedCluster) sameState() {
 	c.t.Helper()
 	hashes := map[uint64]string{}
-	c.settle("all nodes are at the same log index", func(all []*operator.Status) error {
+	c.settle("all nodes are at the same log index", func(all []*cluster.Status) error {
 		behind := false
 		for _, status := range all {
 			if known, seen := hashes[status.StateIndex]; seen && known != status.StateHash {
@@ -338,7 +338,7 @@ func (c *releasedCluster) sameState() {
 
 // settle waits until what all nodes say together is right, and tells what was wrong if
 // it never is.
-func (c *releasedCluster) settle(what string, judge func([]*operator.Status) error) {
+func (c *releasedCluster) settle(what string, judge func([]*cluster.Status) error) {
 	c.t.Helper()
 	deadline := time.Now().Add(proctest.ReadyTimeout)
 	proctest.Eventually(c.t, proctest.ReadyTimeout, what, func() bool {
@@ -357,7 +357,7 @@ func (c *releasedCluster) settle(what string, judge func([]*operator.Status) err
 func (c *releasedCluster) leader() *releasedNode {
 	c.t.Helper()
 	var found *releasedNode
-	c.settle("all nodes name the same leader", func(all []*operator.Status) error {
+	c.settle("all nodes name the same leader", func(all []*cluster.Status) error {
 		names := map[string]int{}
 		for _, status := range all {
 			for _, n := range status.Nodes {

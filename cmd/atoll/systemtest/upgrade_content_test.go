@@ -14,7 +14,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
@@ -77,7 +77,7 @@ type releasedContent struct {
 	// password is the user alice's, secret that of the robot ci.
 	password, secret string
 	policy           string
-	settings         operator.RepairSettings
+	settings         cluster.RepairSettings
 	// level2 is nil for release 0.1.0.
 	level2 *level2Content
 	// level3 is nil for releases before 0.3.0.
@@ -200,9 +200,9 @@ func (content *releasedContent) push(t *testing.T, client *registryClient) {
 	}
 }
 
-func (c *releasedCluster) repairSettings() operator.RepairSettings {
+func (c *releasedCluster) repairSettings() cluster.RepairSettings {
 	c.t.Helper()
-	repair, err := remote.Call(c.t.Context(), c.nodes[0].data, operator.GetRepairOp, api.None{})
+	repair, err := remote.Call(c.t.Context(), c.nodes[0].data, cluster.GetRepair, api.None{})
 	if err != nil {
 		c.t.Fatal(err)
 	}

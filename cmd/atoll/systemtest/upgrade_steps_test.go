@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 // replace has a node run by another program, as docs/upgrade.md says.
@@ -125,7 +125,7 @@ func (c *releasedCluster) waitLevel(level uint32) {
 	c.t.Helper()
 	for _, n := range c.nodes {
 		proctest.Eventually(c.t, proctest.ReadyTimeout, fmt.Sprintf("node %s is at level %d", n.name, level), func() bool {
-			var upgrade operator.Upgrade
+			var upgrade cluster.Upgrade
 			out := c.operateOn(n, "upgrade", "--json")
 			if err := json.Unmarshal([]byte(out), &upgrade); err != nil || len(upgrade.Nodes) != len(c.nodes) {
 				c.t.Fatalf("node %s should know %d nodes, %v: %s", n.name, len(c.nodes), err, out)

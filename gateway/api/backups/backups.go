@@ -1,4 +1,5 @@
-// Package backups declares the routes by which an operator has the nodes make their scheduled backup now.
+// Package backups declares the routes by which an operator has the nodes make their scheduled backup now, and watches
+// or abandons a restore.
 package backups
 
 import (

@@ -9,10 +9,10 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/metadata/seal"
-	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/space"
 	"github.com/atollregistry/atoll/proto"
 )

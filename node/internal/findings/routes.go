@@ -11,6 +11,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/advisory"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/packages"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -35,7 +36,7 @@ func (f *Finder) Register(a *api.API, operations *operator.Operations) {
 	r := routes{f, operations}
 	g := api.Group{API: a, Trail: operations}
 	vulnerabilities.GetAdvisories.HandlePointer(g, func(ctx context.Context, _ *struct{}) (*vulnerabilities.Status, error) { return f.status(ctx) })
-	operator.LoadAdvisoriesOp.HandlePointer(g, r.startLoad)
+	vulnerabilities.LoadAdvisories.HandlePointer(g, r.startLoad)
 	vulnerabilities.UnloadAdvisories.Handle(g, r.unload)
 	vulnerabilities.GetVulnerabilities.HandlePointer(g, r.image)
 	vulnerabilities.FindVulnerability.HandlePointer(g, r.find)
@@ -101,7 +102,7 @@ func (r routes) ranking(ctx context.Context, in *vulnerabilities.GetVulnerabilit
 	return r.rank(ctx, r.inProject(ctx, in.Project))
 }
 
-func (r routes) startLoad(ctx context.Context, in *struct{ Body vulnerabilities.Load }) (*operator.Task, error) {
+func (r routes) startLoad(ctx context.Context, in *struct{ Body vulnerabilities.Load }) (*tasks.Task, error) {
 	if err := cmp.Or(r.Store.CatchUp(ctx), r.requireLevel(), r.operations.CheckAudit()); err != nil {
 		return nil, err
 	}
@@ -110,7 +111,7 @@ func (r routes) startLoad(ctx context.Context, in *struct{ Body vulnerabilities.
 		return nil, err
 	}
 	asker := context.WithoutCancel(ctx)
-	return r.operations.StartTask(ctx, operator.TaskAdvisories, "load advisories from "+l.shownSource(), func(ctx context.Context, t *task.Task) error {
+	return r.operations.StartTask(ctx, tasks.TaskAdvisories, "load advisories from "+l.shownSource(), func(ctx context.Context, t *task.Task) error {
 		var files, total uint64
 		l.progress = func(bytes int64) {
 			files, total = files+1, total+uint64(bytes)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/operator"
@@ -22,12 +23,12 @@ import (
 // Register adds the route that starts a task.
 func (r *Refiller) Register(a *api.API, operations *operator.Operations) {
 	g := api.Group{API: a, Store: r.Store}
-	operator.RefillOp.HandlePointer(g, func(ctx context.Context, in *operator.RefillInput) (*operator.Task, error) {
+	tasks.Refill.HandlePointer(g, func(ctx context.Context, in *tasks.RefillInput) (*tasks.Task, error) {
 		if err := r.checkTask(ctx, in.From); err != nil {
 			return nil, err
 		}
 		about := strings.TrimSpace("refill " + in.From)
-		return operations.StartTask(ctx, operator.TaskRefill, about, func(ctx context.Context, t *task.Task) error { return r.tryAll(ctx, in.From, t) })
+		return operations.StartTask(ctx, tasks.TaskRefill, about, func(ctx context.Context, t *task.Task) error { return r.tryAll(ctx, in.From, t) })
 	})
 }
 
@@ -110,7 +111,7 @@ func (r *Refiller) tryLost(ctx context.Context, dir string, depth depth, t *task
 				return err
 			}
 			fault.Tried = metadata.DescribeTried(result.tried)
-			t.Found(fault.OfTask())
+			t.Found(verify.TaskFault(fault))
 		}
 	}
 	return ctx.Err()

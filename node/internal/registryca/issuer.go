@@ -17,10 +17,10 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/certificate"
 	"github.com/atollregistry/atoll/gateway/follow"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -219,7 +219,7 @@ func (i *Issuer) Problems() (problems []string) {
 		return problems
 	}
 	const replace = "replace the registry's CA and install it on all clients"
-	outside := "is outside the registry's CA, which covers " + strings.Join(operator.DescribeRegistryCA(ca).Names, ", ")
+	outside := "is outside the registry's CA, which covers " + strings.Join(cluster.DescribeRegistryCA(ca).Names, ", ")
 	for _, name := range i.Names {
 		if !permits(ca, name) {
 			add("clients can't use the name %s, since it %s: remove it from registry.tls.issue, or %s", name, outside, replace)

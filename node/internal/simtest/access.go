@@ -5,10 +5,10 @@ import (
 	"net/http"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/gateway/api/projects"
-	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 var accessKinds = []kind{
@@ -97,7 +97,7 @@ func (s *step) drawLogin(project, role string) *login {
 func (s *step) settleIn() {
 	c := bySocket(s.node(s.primary))
 	s.must(s.request(c, access.SetPolicy, api.WithBody(access.NewPolicy{Text: sitePolicy}))())
-	s.must(s.request(c, operator.ChangeRepairOp, operator.ChangeRepairInput{BytesPerSecond: s.repairRate})())
+	s.must(s.request(c, cluster.ChangeRepair, cluster.ChangeRepairInput{BytesPerSecond: s.repairRate})())
 	admin, err := s.world.call(c, access.CreateAccount, api.WithBody(access.NewAccount{Name: "admin", Kind: access.KindRobot, Groups: []string{"admins"}}))
 	s.must(err)
 	s.admin = &login{name: "admin", user: "admin", secret: string(admin.Secret)}

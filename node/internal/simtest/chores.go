@@ -6,22 +6,24 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/addresses"
 	"github.com/atollregistry/atoll/gateway/api/backups"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/entries"
 	"github.com/atollregistry/atoll/gateway/api/freeze"
 	"github.com/atollregistry/atoll/gateway/api/gates"
+	"github.com/atollregistry/atoll/gateway/api/keys"
 	"github.com/atollregistry/atoll/gateway/api/packages"
 	"github.com/atollregistry/atoll/gateway/api/projects"
+	"github.com/atollregistry/atoll/gateway/api/retention"
 	"github.com/atollregistry/atoll/gateway/api/signers"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/gateway/api/uploads"
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/gateway/signtest"
-	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/operator/access"
-	"github.com/atollregistry/atoll/node/space"
 )
 
 // A chore is a call that the ledger need not follow, since it must change nothing that the ledger has. All invariants still apply.
@@ -42,38 +44,38 @@ func always[In any](in In) func(*step) In { return func(*step) In { return in } 
 var nothing = always(api.None{})
 
 var upkeepKinds = []kind{
-	chore(3, operator.ScrubOp, nothing),
-	chore(2, operator.CompactOp, nothing),
-	chore(1, operator.MeasureLinksOp, nothing),
-	chore(1, operator.RotateAuthorityOp, nothing),
-	chore(1, operator.RotateKeysOp, nothing),
-	chore(1, operator.HoldUpgradeOp, nothing),
-	chore(1, operator.ResumeUpgradeOp, nothing),
-	chore(1, operator.FinishUpgradeOp, nothing),
-	chore(2, operator.CollectOp, func(s *step) operator.CollectInput { return operator.CollectInput{DryRun: s.chance(30)} }),
-	chore(3, operator.CollectNowOp, func(s *step) operator.CollectNowInput {
-		return operator.CollectNowInput{Spare: s.dice.oneOf("0s", "1m"), DryRun: s.chance(20)}
+	chore(3, cluster.StartScrub, nothing),
+	chore(2, cluster.Compact, nothing),
+	chore(1, cluster.MeasureLinks, nothing),
+	chore(1, cluster.RotateAuthority, nothing),
+	chore(1, keys.RotateKeys, nothing),
+	chore(1, cluster.HoldUpgrade, nothing),
+	chore(1, cluster.ResumeUpgrade, nothing),
+	chore(1, cluster.FinishUpgrade, nothing),
+	chore(2, cluster.Collect, func(s *step) cluster.CollectInput { return cluster.CollectInput{DryRun: s.chance(30)} }),
+	chore(3, cluster.CollectNow, func(s *step) cluster.CollectNowInput {
+		return cluster.CollectNowInput{Spare: s.dice.oneOf("0s", "1m"), DryRun: s.chance(20)}
 	}),
-	chore(2, operator.RunRetentionOp, func(s *step) operator.RunRetentionInput { return operator.RunRetentionInput{Forever: s.chance(50)} }),
-	chore(3, operator.ChangeRepairOp, func(s *step) operator.ChangeRepairInput {
-		return operator.ChangeRepairInput{BytesPerSecond: s.dice.oneOf("auto", "1048576"), RebalancePaused: strconv.FormatBool(s.chance(30))}
+	chore(2, retention.RunRetention, func(s *step) retention.RunRetentionInput { return retention.RunRetentionInput{Forever: s.chance(50)} }),
+	chore(3, cluster.ChangeRepair, func(s *step) cluster.ChangeRepairInput {
+		return cluster.ChangeRepairInput{BytesPerSecond: s.dice.oneOf("auto", "1048576"), RebalancePaused: strconv.FormatBool(s.chance(30))}
 	}),
-	chore(2, operator.SetSettingOp, func(s *step) operator.SetSettingInput {
-		return s.dice.oneOf([]operator.SetSettingInput{
+	chore(2, cluster.SetSetting, func(s *step) cluster.SetSettingInput {
+		return s.dice.oneOf([]cluster.SetSettingInput{
 			{Name: "redundancy", Value: "node"}, {Name: "redundancy", Value: "zone"},
 			{Name: "retention.history", Value: "1m"}, {Name: "retention.history", Value: "soon"},
 		}...)
 	}),
-	chore(1, operator.UnsetSettingOp, func(s *step) operator.OfSetting {
-		return operator.OfSetting{Name: s.dice.oneOf("redundancy", "retention.history")}
+	chore(1, cluster.UnsetSetting, func(s *step) cluster.OfSetting {
+		return cluster.OfSetting{Name: s.dice.oneOf("redundancy", "retention.history")}
 	}),
 	chore(1, uploads.CancelUploads, func(s *step) uploads.CancelInput {
 		return uploads.CancelInput{Repository: s.dice.oneOf(repositories...), Idle: "1s"}
 	}),
 	chore(2, backups.BackUpNow, nothing),
 	{name: "freeze", weight: 2, take: (*step).freeze, routes: []string{freeze.FreezeCluster.ID, freeze.UnfreezeCluster.ID}},
-	{name: "verify", weight: 2, take: (*step).verify, routes: []string{operator.VerifyOp.ID, operator.EndTaskOp.ID}},
-	{name: "revoke a join token", weight: 1, take: (*step).revokeJoinToken, routes: []string{operator.RevokeJoinTokenOp.ID}},
+	{name: "verify", weight: 2, take: (*step).verify, routes: []string{tasks.Verify.ID, tasks.EndTask.ID}},
+	{name: "revoke a join token", weight: 1, take: (*step).revokeJoinToken, routes: []string{cluster.RevokeJoinToken.ID}},
 }
 
 // scratchProject has no images, and the ledger does not follow it.
@@ -94,8 +96,8 @@ var settingKinds = []kind{
 	chore(2, projects.RemoveProject, func(s *step) projects.RemoveProjectInput {
 		return projects.RemoveProjectInput{Name: scratchProject, DryRun: s.chance(30)}
 	}),
-	chore(1, space.PreviewPolicyTags, always(space.PreviewPolicyTagsInput{
-		Body: space.DraftPolicy{Text: `{rules: [], retention: [{repositories: ["**"], keep: {newest: 1}}]}`, Pattern: "**"},
+	chore(1, retention.PreviewPolicyTags, always(retention.PreviewPolicyTagsInput{
+		Body: retention.DraftPolicy{Text: `{rules: [], retention: [{repositories: ["**"], keep: {newest: 1}}]}`, Pattern: "**"},
 	})),
 	chore(1, access.Why, always(api.WithBody(access.WhyQuestion{Image: "red/app:1", Account: "anonymous", Push: true}))),
 	chore(1, projects.PreviewTags, always(projects.PreviewTagsInput{Name: "red", Body: projects.DraftRules{Rules: "retention: [{keep: {newest: 1}}]"}})),
@@ -118,10 +120,10 @@ var undrawn = map[string]string{
 	addresses.AddAddresses.ID:           "floating addresses need a kernel's interfaces, and jepsen has those",
 	addresses.RemoveAddress.ID:          "the same",
 	entries.RefuseEntry.ID:              "it needs a halted node, which is a violation here",
-	operator.ContinueOp.ID:              "it gives up the writes of a voter that is gone for good, and all voters return here",
-	access.AbandonRestore.ID:            "it gives up any part of a backup, so that nothing is left to judge",
-	operator.ReplaceRegistryCAOp.ID:     "the registry's certificate comes from files here",
-	operator.LoadAdvisoriesOp.ID:        "advisories need the lists of packages, which a child process reads on the real clock",
+	cluster.Continue.ID:                 "it gives up the writes of a voter that is gone for good, and all voters return here",
+	backups.AbandonRestore.ID:           "it gives up any part of a backup, so that nothing is left to judge",
+	cluster.ReplaceRegistryCA.ID:        "the registry's certificate comes from files here",
+	vulnerabilities.LoadAdvisories.ID:   "advisories need the lists of packages, which a child process reads on the real clock",
 	vulnerabilities.UnloadAdvisories.ID: "the same",
 	packages.RetryLayers.ID:             "the same",
 	access.EndLogins.ID:                 "it is for users of a directory or of single sign-on, whose servers run on the real clock",
@@ -130,19 +132,19 @@ var undrawn = map[string]string{
 
 func (s *step) verify() {
 	c := s.operator(s.primary)
-	task, err := s.world.call(c, operator.VerifyOp, operator.VerifyInput{Rate: s.dice.oneOf[uint64](0, 1<<20)})
+	task, err := s.world.call(c, tasks.Verify, tasks.VerifyInput{Rate: s.dice.oneOf[uint64](0, 1<<20)})
 	if err == nil {
 		s.sleep(s.between(0, 5*time.Second))
-		err = s.request(c, operator.EndTaskOp, operator.OfTask{ID: task.ID})()
+		err = s.request(c, tasks.EndTask, tasks.OfTask{ID: task.ID})()
 	}
 	s.tell("%s: %s", c, told(err))
 }
 
 func (s *step) revokeJoinToken() {
 	c := s.operator(s.primary)
-	token, err := s.world.call(c, operator.CreateJoinTokenOp, operator.CreateJoinTokenInput{TTL: "1h", Uses: "1"})
+	token, err := s.world.call(c, cluster.CreateJoinToken, cluster.CreateJoinTokenInput{TTL: "1h", Uses: "1"})
 	if err == nil {
-		err = s.request(c, operator.RevokeJoinTokenOp, operator.RevokeJoinTokenInput{ID: token.ID})()
+		err = s.request(c, cluster.RevokeJoinToken, cluster.RevokeJoinTokenInput{ID: token.ID})()
 	}
 	s.tell("%s: %s", c, told(err))
 }

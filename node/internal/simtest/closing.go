@@ -15,11 +15,11 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/standbys"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -38,7 +38,7 @@ func (s *step) close() {
 		s.violate(okMeansServed, "%d steps do not end after the last fault", s.tasks)
 	}
 	for _, at := range those(s.sites(), func(at *site) bool { return len(at.rotten) > 0 }) {
-		s.tell("%s looks for rot that nobody has met: %s", at.name, told(s.request(bySocket(s.node(at)), operator.ScrubOp, api.None{})()))
+		s.tell("%s looks for rot that nobody has met: %s", at.name, told(s.request(bySocket(s.node(at)), cluster.StartScrub, api.None{})()))
 		s.sleep(10 * time.Second)
 	}
 	unsettled := s.persist(settleTime, s.settleSites)
@@ -116,7 +116,7 @@ func (s *step) noteRemovals(at *site) {
 	}
 	for _, m := range at.machines {
 		switch {
-		case slices.ContainsFunc(status.Nodes, func(n operator.NodeStatus) bool { return n.ID == m.name }):
+		case slices.ContainsFunc(status.Nodes, func(n cluster.NodeStatus) bool { return n.ID == m.name }):
 		case m.mayBeRemoved:
 			m.retire()
 		case m.hasReplacedAuthority():

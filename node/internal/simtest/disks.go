@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node"
-	"github.com/atollregistry/atoll/node/operator"
 )
 
 var diskKinds = []kind{
@@ -99,9 +99,9 @@ func (s *step) startWithoutDisk() {
 	if m == nil || len(m.site.machines) < 3 {
 		return
 	}
-	token, err := s.world.call(bySocket(m), operator.CreateJoinTokenOp, operator.CreateJoinTokenInput{TTL: "2h", Uses: "1"})
+	token, err := s.world.call(bySocket(m), cluster.CreateJoinToken, cluster.CreateJoinTokenInput{TTL: "2h", Uses: "1"})
 	if err == nil && s.chance(50) { // Many nodes have a token that has ended.
-		err = s.request(bySocket(m), operator.RevokeJoinTokenOp, operator.RevokeJoinTokenInput{ID: token.ID})()
+		err = s.request(bySocket(m), cluster.RevokeJoinToken, cluster.RevokeJoinTokenInput{ID: token.ID})()
 	}
 	if err != nil || !m.isFree() || m.site.isDamagedBeside(m) || !m.hasJoined() {
 		return

@@ -11,8 +11,8 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/api/contents"
-	"github.com/atollregistry/atoll/node/operator"
 )
 
 // This file judges the members of an image: its platforms, attestations and signatures, and the indexes of its build's jobs. They have
@@ -107,7 +107,7 @@ func (v view) isTornAndReported(c registryClient, index, part *image) bool {
 // tag, or a site that does not answer, counts as reported.
 func (v view) isReportedBroken(c registryClient, i *image) bool {
 	status, err := v.status(c.at)
-	if err != nil || status.Health == operator.HealthLosing || strings.Contains(strings.Join(status.Problems, "\n"), c.repository) {
+	if err != nil || status.Health == cluster.HealthLosing || strings.Contains(strings.Join(status.Problems, "\n"), c.repository) {
 		return true
 	}
 	tags, _ := v.world.call(bySocket(c.at), contents.ListTags, contents.ListTagsInput{Repository: c.repository, Limit: 1000})

@@ -4,13 +4,13 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 var memberKinds = []kind{
-	{name: "add a node", weight: 2, take: (*step).addNode, routes: []string{operator.CreateJoinTokenOp.ID}},
+	{name: "add a node", weight: 2, take: (*step).addNode, routes: []string{cluster.CreateJoinToken.ID}},
 	{name: "a removed node returns", weight: 1, take: (*step).bringBackRemoved},
-	{name: "drain", weight: 3, take: (*step).drain, routes: []string{operator.DrainOp.ID}},
+	{name: "drain", weight: 3, take: (*step).drain, routes: []string{cluster.DrainNode.ID}},
 }
 
 func (s *step) addNode() {
@@ -66,11 +66,11 @@ func (s *step) bringBackRemoved() {
 // drain begins or cancels a drain. The status offers the node's removal once it is empty.
 func (s *step) drain() {
 	m := s.node(s.primary)
-	in := operator.DrainInput{Node: m.name, Cancel: s.chance(20)}
+	in := cluster.DrainInput{Node: m.name, Cancel: s.chance(20)}
 	if len(s.primary.machines) > 3 {
 		m.isDrained = true
 		c := s.operator(s.primary)
-		s.tell("%s, cancel %t, %s: %s", in.Node, in.Cancel, c, told(s.request(c, operator.DrainOp, in)()))
+		s.tell("%s, cancel %t, %s: %s", in.Node, in.Cancel, c, told(s.request(c, cluster.DrainNode, in)()))
 	}
 }
 
@@ -81,7 +81,7 @@ func (s *step) remove(m *machine) error {
 		return errAvoided
 	}
 	m.mayBeRemoved = true
-	removal, err := s.world.call(s.operator(at), operator.RemoveNodeOp, operator.RemoveNodeInput{Node: m.name})
+	removal, err := s.world.call(s.operator(at), cluster.RemoveNode, cluster.RemoveNodeInput{Node: m.name})
 	if err != nil {
 		return err
 	}

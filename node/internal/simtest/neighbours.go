@@ -11,10 +11,10 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/issuers"
 	"github.com/atollregistry/atoll/gateway/api/mirrors"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/gateway/api/upstreams"
 	"github.com/atollregistry/atoll/gateway/api/webhooks"
 	"github.com/atollregistry/atoll/gateway/connection"
-	"github.com/atollregistry/atoll/node/transfers"
 )
 
 // This file has the other servers that a site talks to. The hub is an atoll without logins, as upstream, source and target.
@@ -47,8 +47,8 @@ var upstreamKinds = []kind{
 	}),
 	chore(1, upstreams.CheckUpstream, always(upstreams.CheckUpstreamInput{Name: theUpstream.Name})),
 	chore(1, upstreams.RemoveUpstream, always(theUpstream)),
-	chore(1, transfers.StartImport, func(s *step) api.Body[transfers.Import] {
-		return api.WithBody(transfers.Import{From: s.hubURL(), CA: s.ca, Repositories: []string{hubRepository}, Prefix: "imported/", Overwrite: true})
+	chore(1, tasks.StartImport, func(s *step) api.Body[tasks.Import] {
+		return api.WithBody(tasks.Import{From: s.hubURL(), CA: s.ca, Repositories: []string{hubRepository}, Prefix: "imported/", Overwrite: true})
 	}),
 	{name: "push to the hub", weight: 2, take: (*step).pushToHub},
 	{name: "pull what the hub has", weight: 8, take: (*step).pullFromHub},

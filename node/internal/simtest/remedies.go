@@ -12,14 +12,15 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/mirrors"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/node"
-	"github.com/atollregistry/atoll/node/operator"
 )
 
 var remedyKinds = []kind{
-	{name: "follow the status", weight: 1, take: (*step).followSomeAdvice, routes: []string{operator.RemoveNodeOp.ID, operator.RefillOp.ID}},
+	{name: "follow the status", weight: 1, take: (*step).followSomeAdvice, routes: []string{cluster.RemoveNode.ID, tasks.Refill.ID}},
 }
 
 // errAvoided says that the operator does not run a remedy now.
@@ -96,7 +97,7 @@ func (s *step) giveUpNamesake(m *machine) error {
 		return errAvoided
 	}
 	other := s.dice.oneOf(those(m.site.machines, func(other *machine) bool { return other != m })...)
-	return s.request(bySocket(other), operator.RemoveNodeOp, operator.RemoveNodeInput{Node: m.name, Force: true})()
+	return s.request(bySocket(other), cluster.RemoveNode, cluster.RemoveNodeInput{Node: m.name, Force: true})()
 }
 
 // refill has a node try all sources, and shows it the disks of the removed machines.
@@ -111,10 +112,10 @@ func (s *step) refill(m *machine) error {
 		}
 	}
 	for _, folder := range folders {
-		task, err := s.world.call(bySocket(m), operator.RefillOp, operator.RefillInput{From: folder})
-		for err == nil && task.State == operator.TaskRunning {
+		task, err := s.world.call(bySocket(m), tasks.Refill, tasks.RefillInput{From: folder})
+		for err == nil && task.State == tasks.TaskRunning {
 			s.sleep(time.Second)
-			task, err = s.world.call(bySocket(m), operator.GetTaskOp, operator.OfTask{ID: task.ID})
+			task, err = s.world.call(bySocket(m), tasks.GetTask, tasks.OfTask{ID: task.ID})
 		}
 		if err != nil {
 			return err
@@ -176,15 +177,15 @@ func (s *step) restorePart(asked *machine) error {
 }
 
 func (s *step) cancelDrain(m *machine) error {
-	return s.request(s.operator(m.site), operator.DrainOp, operator.DrainInput{Node: m.name, Cancel: true})()
+	return s.request(s.operator(m.site), cluster.DrainNode, cluster.DrainInput{Node: m.name, Cancel: true})()
 }
 
 func (s *step) resumeRebalancing(m *machine) error {
-	return s.request(s.operator(m.site), operator.ChangeRepairOp, operator.ChangeRepairInput{RebalancePaused: "false"})()
+	return s.request(s.operator(m.site), cluster.ChangeRepair, cluster.ChangeRepairInput{RebalancePaused: "false"})()
 }
 
 func (s *step) resetRedundancy(m *machine) error {
-	return s.request(s.operator(m.site), operator.SetSettingOp, operator.SetSettingInput{Name: "redundancy", Value: "auto"})()
+	return s.request(s.operator(m.site), cluster.SetSetting, cluster.SetSettingInput{Name: "redundancy", Value: "auto"})()
 }
 
 // lookAfterMirrors lets the mirrors delete what they have held back, and removes one that fails because of a ban.
@@ -207,13 +208,13 @@ func (s *step) giveMemberTokens(asked *machine) error {
 	status, err := s.status(asked)
 	for _, n := range status.Nodes {
 		m := asked.site.machine(n.ID)
-		if n.State != operator.StateDown || m == nil || !m.isFree() || !status.Works.Quorum {
+		if n.State != cluster.StateDown || m == nil || !m.isFree() || !status.Works.Quorum {
 			continue
 		}
 		if _, found := m.readCertificate(); !found { // With new disks it is a new node, which needs a plain token.
 			continue
 		}
-		token, err := s.world.call(bySocket(asked), operator.CreateJoinTokenOp, operator.CreateJoinTokenInput{TTL: "2h", Uses: "1", Member: m.name})
+		token, err := s.world.call(bySocket(asked), cluster.CreateJoinToken, cluster.CreateJoinTokenInput{TTL: "2h", Uses: "1", Member: m.name})
 		if err != nil {
 			return err
 		}

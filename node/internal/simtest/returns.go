@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/api/contents"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/gateway/api/tombstones"
 	"github.com/atollregistry/atoll/gateway/api/upstreams"
-	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/settings"
-	"github.com/atollregistry/atoll/node/transfers"
 )
 
 // This file tries to bring back what was taken away, and to make names change hands. Each step rests between its parts, so that faults
@@ -97,8 +97,8 @@ func (s *step) importAgain() {
 	copied := "imported/" + source
 	leak := s.pushAsStranger(source)
 	runImport := func() {
-		in := transfers.Import{From: s.hubURL(), CA: s.ca, Repositories: []string{source}, Prefix: "imported/"}
-		s.tell("%s: %s", source, told(s.request(s.operator(s.primary), transfers.StartImport, api.WithBody(in))()))
+		in := tasks.Import{From: s.hubURL(), CA: s.ca, Repositories: []string{source}, Prefix: "imported/"}
+		s.tell("%s: %s", source, told(s.request(s.operator(s.primary), tasks.StartImport, api.WithBody(in))()))
 		s.await(importTime, func() bool { return s.servedAs(copied, "1") != nil })
 	}
 	if leak == nil {

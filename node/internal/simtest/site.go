@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -143,7 +143,7 @@ func (m *machine) prepareJoin(token string) {
 }
 
 func (w *world) joinToken(at *machine) (string, error) {
-	token, err := w.call(bySocket(at), operator.CreateJoinTokenOp, operator.CreateJoinTokenInput{TTL: "2h", Uses: "1"})
+	token, err := w.call(bySocket(at), cluster.CreateJoinToken, cluster.CreateJoinTokenInput{TTL: "2h", Uses: "1"})
 	return token.Token, err
 }
 
@@ -170,8 +170,8 @@ func (w *world) form(d dice, s *site, nodes int) *site {
 	return s
 }
 
-func (w *world) status(m *machine) (*operator.Status, error) {
-	return w.call(bySocket(m), operator.GetStatusOp, operator.Quickly{})
+func (w *world) status(m *machine) (*cluster.Status, error) {
+	return w.call(bySocket(m), cluster.GetStatus, cluster.Quickly{})
 }
 
 // checkOK says why not all machines of a site call it ok, with themselves as its members.
@@ -181,7 +181,7 @@ func (w *world) checkOK(s *site) error {
 		switch {
 		case err != nil:
 			return err
-		case status.Health != operator.HealthOK:
+		case status.Health != cluster.HealthOK:
 			return fmt.Errorf("%s says %s: %q", m.name, status.Condition, status.Problems)
 		case len(status.Nodes) != len(s.machines):
 			return fmt.Errorf("%s knows %d of %d nodes", m.name, len(status.Nodes), len(s.machines))
@@ -192,7 +192,7 @@ func (w *world) checkOK(s *site) error {
 	return nil
 }
 
-func isInMaintenance(n operator.NodeStatus) bool { return n.MaintenanceUntil != nil }
+func isInMaintenance(n cluster.NodeStatus) bool { return n.MaintenanceUntil != nil }
 
 func (s setup) String() string {
 	return fmt.Sprintf("%d nodes in %d zones, by name %t; %d %% have two disks, which are %d %% full; redirect %s, reads %s, scheduled backups %t, repair %s; "+

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -14,8 +14,8 @@ import (
 
 var stopKinds = []kind{
 	{name: "rolling restart", weight: 2, take: (*step).restartInTurn, alone: true},
-	{name: "stop a node after a check", weight: 1, take: (*step).stopAfterCheck, alone: true, routes: []string{operator.CheckStopOp.ID}},
-	{name: "maintenance", weight: 2, take: (*step).maintain, alone: true, routes: []string{operator.BeginMaintenanceOp.ID, operator.EndMaintenanceOp.ID}},
+	{name: "stop a node after a check", weight: 1, take: (*step).stopAfterCheck, alone: true, routes: []string{cluster.CheckStop.ID}},
+	{name: "maintenance", weight: 2, take: (*step).maintain, alone: true, routes: []string{cluster.BeginMaintenance.ID, cluster.EndMaintenance.ID}},
 	stopOfAnyNode,
 }
 
@@ -33,7 +33,7 @@ func (s *step) awaitNotice() {
 
 // mayStop asks as 'atoll upgrade check' does.
 func (s *step) mayStop(m *machine) bool {
-	check, err := s.world.call(bySocket(m), operator.CheckStopOp, operator.CheckStopInput{})
+	check, err := s.world.call(bySocket(m), cluster.CheckStop, cluster.CheckStopInput{})
 	return err == nil && check.Ready
 }
 
@@ -47,8 +47,8 @@ func (s *step) stopAfterCheck() {
 func (s *step) maintain() {
 	s.awaitNotice()
 	m := s.node(s.primary)
-	in := operator.BeginMaintenanceInput{Node: m.name, For: s.dice.oneOf("1m", "3m")}
-	begun, err := s.world.call(s.operator(m.site), operator.BeginMaintenanceOp, in)
+	in := cluster.BeginMaintenanceInput{Node: m.name, For: s.dice.oneOf("1m", "3m")}
+	begun, err := s.world.call(s.operator(m.site), cluster.BeginMaintenance, in)
 	s.tell("%s for %s: %s", m.name, in.For, told(err))
 	if err != nil || begun.Until == nil {
 		return
@@ -56,7 +56,7 @@ func (s *step) maintain() {
 	s.tryWithout(m, "the site says that it can do without "+m.name)
 	s.spawn(func() {
 		s.await(time.Hour, func() bool { return !m.held })
-		s.tell("%s ends: %s", m.name, told(s.request(s.operator(m.site), operator.EndMaintenanceOp, operator.AboutNode{Node: m.name})()))
+		s.tell("%s ends: %s", m.name, told(s.request(s.operator(m.site), cluster.EndMaintenance, cluster.AboutNode{Node: m.name})()))
 	})
 }
 

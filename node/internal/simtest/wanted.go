@@ -8,8 +8,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api/contents"
-	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/space"
+	"github.com/atollregistry/atoll/gateway/api/retention"
 )
 
 // This file has clients who promote platforms and pin digests, while others clear the builds away. They know what they still want from
@@ -162,8 +161,8 @@ func (s *step) pinBuild() {
 			err = c.push(s.dice, s.name("next-"), s.newImage(s.newLayer(s.dice, 8<<10)))
 		}
 		if err == nil {
-			run := operator.RunRetentionInput{Repository: ciRepository, Forever: s.chance(50)}
-			s.say("the rule runs: %s", told(s.request(s.operator(c.at.site), operator.RunRetentionOp, run)()))
+			run := retention.RunRetentionInput{Repository: ciRepository, Forever: s.chance(50)}
+			s.say("the rule runs: %s", told(s.request(s.operator(c.at.site), retention.RunRetention, run)()))
 		}
 		return pinned.digest, want{image: pinned, site: c.at.site}, err
 	})
@@ -175,7 +174,7 @@ func (s *step) pullOnRecord(c registryClient, pinned *image) error {
 	if err := c.pull(pinned.digest); err != nil {
 		return err
 	}
-	if _, err := s.world.call(by, space.PlanRetention, space.PlanRetentionInput{Repository: c.repository}); err != nil {
+	if _, err := s.world.call(by, retention.PlanRetention, retention.PlanRetentionInput{Repository: c.repository}); err != nil {
 		return err
 	}
 	tags, err := s.world.call(by, contents.ListTags, contents.ListTagsInput{Repository: c.repository, Limit: 1000})

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 const (
@@ -50,7 +50,7 @@ func (s *step) checkOKIsTrue(at *site) {
 	saysOK := func() bool {
 		status, err := s.status(m)
 		isUnchecked := len(at.machines) == 1 && m.troubles > 0 // No other node tries the way to it.
-		return err == nil && status.Health == operator.HealthOK && s.hasCanary(at) && !isUnchecked
+		return err == nil && status.Health == cluster.HealthOK && s.hasCanary(at) && !isUnchecked
 	}
 	for began := time.Now(); saysOK(); s.sleep(2 * time.Second) {
 		err := s.tryCanary(m)

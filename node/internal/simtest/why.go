@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/gateway/api/access"
 )
 
 // whyTries is how often in a row why must be wrong. Other steps can change an image between the question and the pull.

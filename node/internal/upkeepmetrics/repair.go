@@ -5,12 +5,12 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore/upkeep"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/internal/scrape"
-	"github.com/atollregistry/atoll/node/operator"
 )
 
 // Repair returns the metrics of the cluster's repair, which the leader plans, and of this node's scrub.
-func Repair(repair func() (*operator.Repair, error), scrub func() upkeep.ScrubStatus, log zerolog.Logger) scrape.Func {
+func Repair(repair func() (*cluster.Repair, error), scrub func() upkeep.ScrubStatus, log zerolog.Logger) scrape.Func {
 	return func(out scrape.Output) {
 		exportScrub(out, scrub())
 		progress, err := repair()
@@ -32,7 +32,7 @@ func exportScrub(out scrape.Output, scrub upkeep.ScrubStatus) {
 	out.Gauge("atoll_scrub_last_end_timestamp_seconds", "When the last pass ended, Unix time; 0 if none has.").SetTime(scrub.Last.Ended)
 }
 
-func exportRepair(out scrape.Output, repair *operator.Repair) {
+func exportRepair(out scrape.Output, repair *cluster.Repair) {
 	queue := out.Gauge("atoll_repair_queue",
 		"Work to do: extents that lack shards (degraded), shards on nodes that are down, and on nodes being drained (draining).", "kind")
 	queue.Set(float64(repair.DegradedExtents), "degraded")

@@ -10,7 +10,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore/upkeep"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 // gathered returns what a collector tells, by name and the value of the one label
@@ -37,11 +37,11 @@ func gathered(t *testing.T, collector prometheus.Collector) map[string]float64 {
 }
 
 func TestRepairMetrics(t *testing.T) {
-	repair, failure := &operator.Repair{DegradedExtents: 1, DownShards: 2, DrainingShards: 3}, error(nil)
+	repair, failure := &cluster.Repair{DegradedExtents: 1, DownShards: 2, DrainingShards: 3}, error(nil)
 	scrub := upkeep.ScrubStatus{
 		Running: true, Current: upkeep.ScrubPass{Shards: 10, Bytes: 20, Damaged: 30, Missing: 40}, Last: upkeep.ScrubPass{Ended: time.Unix(50, 0)},
 	}
-	m := Repair(func() (*operator.Repair, error) { return repair, failure }, func() upkeep.ScrubStatus { return scrub }, zerolog.Nop())
+	m := Repair(func() (*cluster.Repair, error) { return repair, failure }, func() upkeep.ScrubStatus { return scrub }, zerolog.Nop())
 	ofScrub := map[string]float64{
 		"atoll_scrub_running": 1, "atoll_scrub_overdue": 0, "atoll_scrub_pass_shards": 10, "atoll_scrub_pass_bytes": 20, "atoll_scrub_pass_damaged_shards": 30,
 		"atoll_scrub_pass_missing_shards": 40, "atoll_scrub_last_end_timestamp_seconds": 50,

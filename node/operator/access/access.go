@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
+	"github.com/atollregistry/atoll/gateway/api/backups"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/gateway/directory"
 	"github.com/atollregistry/atoll/gateway/login"
@@ -52,6 +54,8 @@ type Access struct {
 	team *team
 	// force lets changes lock operators out.
 	force bool
+	// quiet spares the search for what a disabled account leaves behind, and for who has not confirmed that.
+	quiet bool
 }
 
 func (o *Access) unconfirmed(ctx context.Context) []string {
@@ -64,31 +68,31 @@ func (o *Access) unconfirmed(ctx context.Context) []string {
 // Register adds the routes about all this to the JSON API, but for what everybody has (RegisterOwn).
 func (o *Access) Register(a *api.API) {
 	g := api.Group{API: a, Trail: &o.Trail}
-	ListAccounts.Handle(g, func(ctx context.Context, in *OfKind) ([]Account, error) {
+	access.ListAccounts.Handle(g, func(ctx context.Context, in *access.OfKind) ([]access.Account, error) {
 		return o.accountsFor(ctx, a).Accounts(ctx, in.Kind)
 	})
-	CreateAccount.HandlePointer(g, func(ctx context.Context, in *api.Body[NewAccount]) (*AccountAnswer, error) {
+	access.CreateAccount.HandlePointer(g, func(ctx context.Context, in *api.Body[access.NewAccount]) (*access.AccountAnswer, error) {
 		answer, err := o.accountsFor(ctx, a).CreateAccount(ctx, in.Body)
 		return o.doubtOwnRules(ctx, a, answer, &in.Body.Rules), err
 	})
-	GetAccount.Handle(g, func(ctx context.Context, in *OfAccount) (Account, error) {
+	access.GetAccount.Handle(g, func(ctx context.Context, in *access.OfAccount) (access.Account, error) {
 		return o.accountsFor(ctx, a).Account(ctx, in.Kind, in.Name)
 	})
-	ChangeAccount.HandlePointer(g, func(ctx context.Context, in *ChangeAccountInput) (*AccountAnswer, error) {
+	access.ChangeAccount.HandlePointer(g, func(ctx context.Context, in *access.ChangeAccountInput) (*access.AccountAnswer, error) {
 		answer, err := o.accountsFor(ctx, a).ChangeAccount(ctx, in.Name, in.Body)
 		return o.doubtOwnRules(ctx, a, answer, in.Body.Rules), err
 	})
-	RemoveAccount.HandlePointer(g, func(ctx context.Context, in *OfAccount) (*AccountAnswer, error) {
+	access.RemoveAccount.HandlePointer(g, func(ctx context.Context, in *access.OfAccount) (*access.AccountAnswer, error) {
 		return o.accountsFor(ctx, a).RemoveAccount(ctx, in.Kind, in.Name)
 	})
-	Depart.HandlePointer(g, func(ctx context.Context, in *api.Body[Departure]) (*Departed, error) {
+	access.Depart.HandlePointer(g, func(ctx context.Context, in *api.Body[access.Departure]) (*access.Departed, error) {
 		return o.accountsFor(ctx, a).forcing(in.Body.Force).depart(ctx, in.Body)
 	})
-	AcceptInvitation.HandlePointer(g, func(ctx context.Context, in *api.Body[Acceptance]) (*Accepted, error) {
+	access.AcceptInvitation.HandlePointer(g, func(ctx context.Context, in *api.Body[access.Acceptance]) (*access.Accepted, error) {
 		return o.accept(ctx, in.Body)
 	})
-	GetPolicy.HandlePointer(g, func(ctx context.Context, _ *api.None) (*Policy, error) { return o.Policy(ctx) })
-	SetPolicy.HandlePointer(g, func(ctx context.Context, in *api.Body[NewPolicy]) (*PolicyChange, error) {
+	access.GetPolicy.HandlePointer(g, func(ctx context.Context, _ *api.None) (*access.Policy, error) { return o.Policy(ctx) })
+	access.SetPolicy.HandlePointer(g, func(ctx context.Context, in *api.Body[access.NewPolicy]) (*access.PolicyChange, error) {
 		change, err := o.SetPolicy(ctx, in.Body)
 		if err == nil {
 			rules, _ := policy.Parse([]byte(in.Body.Text)) // SetPolicy has checked it.
@@ -96,22 +100,22 @@ func (o *Access) Register(a *api.API) {
 		}
 		return change, err
 	})
-	CheckToken.HandlePointer(g, func(ctx context.Context, in *api.Body[TokenQuestion]) (*PolicyCheck, error) {
-		return o.checkNamed(ctx, g.API, in.Body.Repository, func(image api.ResolvedName) (*PolicyCheck, error) {
+	access.CheckToken.HandlePointer(g, func(ctx context.Context, in *api.Body[access.TokenQuestion]) (*access.PolicyCheck, error) {
+		return o.checkNamed(ctx, g.API, in.Body.Repository, func(image api.ResolvedName) (*decision, error) {
 			return o.checkToken(ctx, in.Body.Token, image)
 		})
 	})
-	CheckPolicy.HandlePointer(g, func(ctx context.Context, in *CheckPolicyInput) (*PolicyCheck, error) {
-		return o.checkNamed(ctx, g.API, in.Repository, func(image api.ResolvedName) (*PolicyCheck, error) {
+	access.CheckPolicy.HandlePointer(g, func(ctx context.Context, in *access.CheckPolicyInput) (*access.PolicyCheck, error) {
+		return o.checkNamed(ctx, g.API, in.Repository, func(image api.ResolvedName) (*decision, error) {
 			return o.checkSubject(ctx, in.Subject, image, in.Groups)
 		})
 	})
-	EndLogins.HandlePointer(g, func(ctx context.Context, in *EndLoginsInput) (*LoginsEnded, error) {
+	access.EndLogins.HandlePointer(g, func(ctx context.Context, in *access.EndLoginsInput) (*access.LoginsEnded, error) {
 		return o.EndLogins(ctx, in.User)
 	})
-	CheckUser.HandlePointer(g, func(ctx context.Context, in *CheckUserInput) (*UserCheck, error) {
+	access.CheckUser.HandlePointer(g, func(ctx context.Context, in *access.CheckUserInput) (*access.UserCheck, error) {
 		return o.CheckUser(ctx, in.User)
 	})
-	GetRestore.Handle(g, func(context.Context, *api.None) (RestoreState, error) { return o.restoreState(), nil })
-	AbandonRestore.Handle(g, o.abandonRestore)
+	backups.GetRestore.Handle(g, func(context.Context, *api.None) (backups.RestoreState, error) { return o.restoreState(), nil })
+	backups.AbandonRestore.Handle(g, o.abandonRestore)
 }

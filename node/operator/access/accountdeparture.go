@@ -9,43 +9,16 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
 
-// What a Departure can do.
-const (
-	DepartDisable = "disable"
-	DepartRemove  = "remove"
-	// DepartLogout is for a user who has no account.
-	DepartLogout = "logout"
-)
-
 // disableRounds bounds how often a departure looks again for robots: until it is disabled, each can make more.
 const disableRounds = 10
 
-// Departure takes away the access of a user or robot.
-type Departure struct {
-	Kind          string `json:"kind" enum:"user,robot"`
-	Name          string `json:"name" doc:"The account's name. For a logout, the user's name in the policy, with the prefix."`
-	Action        string `json:"action" enum:"disable,remove,logout" doc:"logout is for a user who has no account here."`
-	DisableRobots bool   `json:"disable_robots,omitempty" doc:"Also disable the robots whose secrets they have seen. This can be repeated when the account is gone."`
-	DryRun        bool   `json:"dry_run,omitempty" doc:"Change nothing, and tell what would be left."`
-	Force         bool   `json:"force,omitempty" doc:"Confirms that this may lock out you or the last operator."`
-}
-
-// Departed is what came of a Departure, or would.
-type Departed struct {
-	Name      string     `json:"name"`
-	Gone      bool       `json:"gone" doc:"There was no such account any more."`
-	Sessions  int        `json:"sessions,omitempty" doc:"How many a logout has ended."`
-	Disabled  []string   `json:"disabled_robots,omitempty" doc:"The robots that this request has disabled, or would."`
-	Leftovers *Leftovers `json:"leftovers,omitempty" doc:"There are none if nothing is left."`
-	Warnings  []string   `json:"warnings,omitempty"`
-}
-
-func (o *Access) depart(ctx context.Context, d Departure) (*Departed, error) {
+func (o *Access) depart(ctx context.Context, d access.Departure) (*access.Departed, error) {
 	unrecorded := o.checkOriginLevel("the record of who has seen secrets needs")
 	if d.DisableRobots && unrecorded != nil {
 		return nil, unrecorded
@@ -54,7 +27,7 @@ func (o *Access) depart(ctx context.Context, d Departure) (*Departed, error) {
 	if err != nil {
 		return nil, err
 	}
-	done := &Departed{Name: who.Name, Gone: missing != nil}
+	done := &access.Departed{Name: who.Name, Gone: missing != nil}
 	if d.DryRun || done.Gone {
 		done.Leftovers, err = o.leftovers(ctx, who)
 	} else {
@@ -66,22 +39,22 @@ func (o *Access) depart(ctx context.Context, d Departure) (*Departed, error) {
 	case done.Gone && (!d.DisableRobots && !d.DryRun || left == nil || len(left.Robots)+len(left.Webhooks)+len(left.Roles) == 0):
 		return nil, missing // A misspelt name must not look as if all were well.
 	case d.DisableRobots && d.DryRun:
-		done.Disabled = left.enabledRobots()
+		done.Disabled = left.EnabledRobots()
 	case d.DisableRobots:
 		err = o.disableRobots(ctx, who, done)
 	case d.DryRun && unrecorded != nil:
 		done.Warnings = append(done.Warnings, unrecorded.Error())
 	}
-	if d.Action == DepartRemove && !done.Gone {
+	if d.Action == access.DepartRemove && !done.Gone {
 		o.markRemoved(done.Leftovers, who)
 	}
 	return done, err
 }
 
 // leaver returns who leaves. missing is the refusal for an account that is not there, or not for the caller to know of.
-func (o *Access) leaver(ctx context.Context, d Departure) (who policy.Subject, missing, err error) {
-	if d.Action == DepartLogout {
-		if d.Kind != KindUser {
+func (o *Access) leaver(ctx context.Context, d access.Departure) (who policy.Subject, missing, err error) {
+	if d.Action == access.DepartLogout {
+		if d.Kind != access.KindUser {
 			return who, nil, socket.Refusal("every robot has an account: disable it, and its logins end")
 		}
 		who, err = o.outsider(ctx, d.Name)
@@ -97,7 +70,7 @@ func (o *Access) leaver(ctx context.Context, d Departure) (who policy.Subject, m
 			return metadata.SubjectOf(record), nil, nil
 		}
 	}
-	if who, isKnown := o.removableOutsider(ctx, d.Kind, d.Name); isKnown && d.Action == DepartRemove {
+	if who, isKnown := o.removableOutsider(ctx, d.Kind, d.Name); isKnown && d.Action == access.DepartRemove {
 		return who, nil, nil
 	}
 	if !metadata.IsAccountName(d.Name) {
@@ -109,18 +82,18 @@ func (o *Access) leaver(ctx context.Context, d Departure) (who policy.Subject, m
 }
 
 // takeAccess does a departure's action.
-func (o *Access) takeAccess(ctx context.Context, d Departure, done *Departed) (err error) {
-	answer := &AccountAnswer{}
+func (o *Access) takeAccess(ctx context.Context, d access.Departure, done *access.Departed) (err error) {
+	answer := &access.AccountAnswer{}
 	switch d.Action {
-	case DepartLogout:
-		var ended *LoginsEnded
+	case access.DepartLogout:
+		var ended *access.LoginsEnded
 		if ended, err = o.EndLogins(ctx, d.Name); err == nil {
 			done.Sessions, answer.Leftovers, answer.Warnings = ended.Sessions, ended.Leftovers, append(ended.Warnings(), o.unconfirmed(ctx)...)
 		}
-	case DepartRemove:
+	case access.DepartRemove:
 		answer, err = o.RemoveAccount(ctx, d.Kind, d.Name)
 	default:
-		answer, err = o.ChangeAccount(ctx, d.Name, AccountChange{Kind: d.Kind, Disabled: new(true)})
+		answer, err = o.ChangeAccount(ctx, d.Name, access.AccountChange{Kind: d.Kind, Disabled: new(true)})
 	}
 	if err == nil {
 		done.Leftovers, done.Warnings = answer.Leftovers, answer.Warnings
@@ -129,24 +102,26 @@ func (o *Access) takeAccess(ctx context.Context, d Departure, done *Departed) (e
 }
 
 // disableRobots disables the robots whose secrets somebody has seen, and brings the answer up to date. One that fails does not keep the others enabled.
-func (o *Access) disableRobots(ctx context.Context, who policy.Subject, done *Departed) error {
-	var roles []LeftRole // Those of a removed account can't be looked up again.
+func (o *Access) disableRobots(ctx context.Context, who policy.Subject, done *access.Departed) error {
+	var roles []access.LeftRole // Those of a removed account can't be looked up again.
 	if done.Leftovers != nil {
 		roles = done.Leftovers.Roles
 	}
+	quietly := *o
+	quietly.quiet = true
 	var failure error
 	for range disableRounds {
 		left, err := o.leftovers(ctx, who)
 		if err != nil {
 			return o.unfinished(who, err)
 		}
-		enabled := left.enabledRobots()
+		enabled := left.EnabledRobots()
 		if len(enabled) == 0 {
-			done.Leftovers = left.withRoles(roles)
+			done.Leftovers = withRoles(left, roles)
 			return nil
 		}
 		for _, name := range enabled {
-			answer, err := o.ChangeAccount(ctx, name, AccountChange{Kind: KindRobot, Disabled: new(true), quiet: true})
+			answer, err := quietly.ChangeAccount(ctx, name, access.AccountChange{Kind: access.KindRobot, Disabled: new(true)})
 			if err == nil {
 				done.Disabled, done.Warnings = append(done.Disabled, name), append(done.Warnings, answer.Warnings...)
 			} else if failure = err; errors.Is(err, metadata.ErrUnavailable) || ctx.Err() != nil {
@@ -169,24 +144,12 @@ func (o *Access) unfinished(who policy.Subject, failure error) error {
 	return &api.Error{Status: http.StatusConflict, Code: "unfinished", Message: message}
 }
 
-func (l *Leftovers) enabledRobots() (names []string) {
-	if l == nil {
-		return nil
-	}
-	for _, robot := range l.Robots {
-		if !robot.Disabled {
-			names = append(names, robot.Name)
-		}
-	}
-	return names
-}
-
-func (l *Leftovers) withRoles(roles []LeftRole) *Leftovers {
+func withRoles(l *access.Leftovers, roles []access.LeftRole) *access.Leftovers {
 	if l == nil && len(roles) == 0 {
 		return nil
 	}
 	if l == nil {
-		l = &Leftovers{}
+		l = &access.Leftovers{}
 	}
 	l.Roles = roles
 	return l
@@ -194,7 +157,7 @@ func (l *Leftovers) withRoles(roles []LeftRole) *Leftovers {
 
 // deleteWithRights deletes an account with its roles and rules, and tells what it leaves behind. The rights go first, so that an
 // interruption leaves an account, whose removal can be repeated. A robot that removes itself may need its role for that, and goes first.
-func (o *Access) deleteWithRights(ctx context.Context, who policy.Subject, remove func() error, answer *AccountAnswer) error {
+func (o *Access) deleteWithRights(ctx context.Context, who policy.Subject, remove func() error, answer *access.AccountAnswer) error {
 	left, err := o.leftovers(ctx, who)
 	if err != nil {
 		return err

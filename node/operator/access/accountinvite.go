@@ -1,7 +1,6 @@
 package access
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/metadata"
@@ -21,8 +21,7 @@ import (
 )
 
 const (
-	defaultInvitationLife = 7 * 24 * time.Hour
-	maxInvitationLife     = 30 * 24 * time.Hour
+	maxInvitationLife = 30 * 24 * time.Hour
 	// invitationPage is followed by the code. Browsers send no fragment, so the code gets into no proxy's log and no Referer.
 	invitationPage = "/ui/invitation#"
 	guessedAddress = "the link has this node's own address, since registry.public-url is not set: correct it if people reach the registry by another"
@@ -32,22 +31,8 @@ const (
 var errNoInvitation = &api.Error{Status: http.StatusNotFound, Code: "invitation_unknown",
 	Message: "this invitation is not valid: it may have been used, replaced or revoked, so ask an operator for a new one"}
 
-// Acceptance sets a password by an invitation.
-type Acceptance struct {
-	Invitation Secret `json:"invitation" maxLength:"4096" doc:"The link, or the code after its #."`
-	Password   Secret `json:"password"`
-}
-
-// Accepted is an invitation that was used.
-type Accepted struct {
-	Name    string `json:"name" doc:"The name to log in with."`
-	Warning string `json:"warning,omitempty" doc:"Set if the password is weak."`
-}
-
-func (i Invite) life() time.Duration { return cmp.Or(i.TTL, defaultInvitationLife) }
-
 // invite gives a user an invitation if one is asked for, and puts its link into the answer.
-func (o *Access) invite(ctx context.Context, record *atoll.Account, asked *Invite, answer *AccountAnswer, setsPassword bool) error {
+func (o *Access) invite(ctx context.Context, record *atoll.Account, asked *access.Invite, answer *access.AccountAnswer, setsPassword bool) error {
 	switch {
 	case asked == nil:
 		return nil
@@ -57,7 +42,7 @@ func (o *Access) invite(ctx context.Context, record *atoll.Account, asked *Invit
 		return socket.Refusal("an invited user chooses the password: ask for either a password or an invitation")
 	case record.Disabled:
 		return socket.Refusal(record.Name + " is disabled: enable the user first")
-	case asked.life() < 0 || asked.life() > maxInvitationLife:
+	case asked.Life() < 0 || asked.Life() > maxInvitationLife:
 		return socket.Refusal(fmt.Sprintf("an invitation can't be valid for %v: give a positive duration of at most 30 days", asked.TTL))
 	}
 	if err := o.checkOriginLevel("invitations need"); err != nil {
@@ -71,8 +56,8 @@ func (o *Access) invite(ctx context.Context, record *atoll.Account, asked *Invit
 		answer.Warnings = append(answer.Warnings, guessedAddress)
 	}
 	name, _ := policy.FoldName(record.Name)
-	code, invitation := metadata.NewInvitation(name, time.Now().Add(asked.life()))
-	record.Invitation, answer.Link = invitation, Secret(address+invitationPage+code)
+	code, invitation := metadata.NewInvitation(name, time.Now().Add(asked.Life()))
+	record.Invitation, answer.Link = invitation, access.Secret(address+invitationPage+code)
 	return nil
 }
 
@@ -96,7 +81,7 @@ func (o *Access) address(ctx context.Context) (address string, guessed bool) {
 }
 
 // accept sets a password, and uses the invitation up by the same change.
-func (o *Access) accept(ctx context.Context, sent Acceptance) (*Accepted, error) {
+func (o *Access) accept(ctx context.Context, sent access.Acceptance) (*access.Accepted, error) {
 	link := strings.TrimSpace(string(sent.Invitation))
 	code := link[strings.LastIndex(link, "#")+1:]
 	name, ok := metadata.InvitedName(code)
@@ -127,11 +112,11 @@ func (o *Access) accept(ctx context.Context, sent Acceptance) (*Accepted, error)
 	if err != nil {
 		return nil, err
 	}
-	return &Accepted{Name: name, Warning: strings.Join(doubtPassword(name, sent.Password), "; ")}, nil
+	return &access.Accepted{Name: name, Warning: strings.Join(doubtPassword(name, sent.Password), "; ")}, nil
 }
 
 // redeem is the change of accept. shown says that the code was the user's.
-func (o *Access) redeem(ctx context.Context, name, code string, password Secret) (shown bool, err error) {
+func (o *Access) redeem(ctx context.Context, name, code string, password access.Secret) (shown bool, err error) {
 	_, err = o.Store.ChangeAccount(ctx, name, func(record *atoll.Account) error {
 		if !metadata.IsInvitedBy(record, code) || record.Disabled {
 			return errNoInvitation

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/metadata"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -40,9 +41,9 @@ func (o *Access) madeBy(ctx context.Context, record *atoll.Account) (made creati
 	if err != nil {
 		return made, err
 	}
-	left := &Leftovers{}
+	left := &access.Leftovers{}
 	o.addRobots(left, q)
-	made.robots = left.enabledRobots()
+	made.robots = left.EnabledRobots()
 	for _, hook := range o.leftWebhooks(q) {
 		made.webhooks = append(made.webhooks, hook.Name)
 	}
@@ -50,7 +51,7 @@ func (o *Access) madeBy(ctx context.Context, record *atoll.Account) (made creati
 		return made, nil
 	}
 	for _, other := range q.accounts {
-		if kindWord(other.Kind) == KindUser && !other.Disabled && q.isTheirs(other.CreatedBy) {
+		if kindWord(other.Kind) == access.KindUser && !other.Disabled && q.isTheirs(other.CreatedBy) {
 			made.users = append(made.users, other.Name)
 		}
 	}

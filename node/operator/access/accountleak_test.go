@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/metadata"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -31,7 +32,7 @@ func TestRotationNamesWhatWasCreated(t *testing.T) {
 		t.Fatal(err)
 	}
 	for caller, want := range map[string][]string{"root": {": child, far;", ": join token j1, standby token west;"}, "lea": {": child;"}} {
-		var answer AccountAnswer
+		var answer access.AccountAnswer
 		d.ask(person(caller, "leads"), http.MethodPatch, "/accounts/leaked", `{"kind": "robot", "rotate": {"keep": 0}}`, &answer)
 		if !slices.EqualFunc(answer.Warnings, want, strings.Contains) {
 			t.Errorf("%s is told %q, want %q", caller, answer.Warnings, want)

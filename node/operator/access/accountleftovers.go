@@ -7,47 +7,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/permissions"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	atoll "github.com/atollregistry/atoll/proto"
 )
-
-// Leftovers are what a user or robot leaves behind when it is disabled, removed or logged out. Whoever is no operator gets only the
-// robots, webhooks and projects that they manage.
-type Leftovers struct {
-	Robots     []LeftRobot   `json:"robots,omitempty" doc:"Robots with a valid secret that they or their robots have seen, by name."`
-	Unknown    []string      `json:"unknown,omitempty" doc:"Other enabled robots with a valid secret of which it is not known who has seen it."`
-	MadeOnNode int           `json:"made_on_node,omitempty" doc:"How many other enabled robots have a valid secret that goes back to a node's socket, where people have no names."`
-	Webhooks   []LeftWebhook `json:"webhooks,omitempty" doc:"Webhooks whose URL they or one of these robots have set, by name."`
-	Roles      []LeftRole    `json:"roles,omitempty" doc:"Their roles in projects, by project."`
-}
-
-// LeftRobot is a robot that somebody who leaves could still log in as.
-type LeftRobot struct {
-	Name     string     `json:"name"`
-	Disabled bool       `json:"disabled"`
-	Secrets  []string   `json:"secrets" doc:"The ids of the secrets that they may have."`
-	MadeBy   []string   `json:"made_by" doc:"Who has made these secrets. A robot among them may be gone."`
-	LastUsed *time.Time `json:"last_used,omitempty"`
-}
-
-// LeftWebhook is a webhook that may go on sending events to somebody who leaves.
-type LeftWebhook struct {
-	Name   string `json:"name"`
-	SetBy  string `json:"set_by"`
-	Paused bool   `json:"paused"`
-}
-
-// LeftRole is a role in a project.
-type LeftRole struct {
-	Project      string `json:"project"`
-	Member       string `json:"member" doc:"They themselves, or one of their groups."`
-	Role         string `json:"role"`
-	Removed      bool   `json:"removed" doc:"The member is removed along with the account."`
-	WithoutOwner bool   `json:"without_owner" doc:"No other owner can log in, apart from the listed robots."`
-}
 
 // inquiry finds what somebody leaves behind.
 type inquiry struct {
@@ -59,7 +25,7 @@ type inquiry struct {
 }
 
 // leftovers returns what somebody leaves behind; nil if there is nothing, or if the level has no record of it.
-func (o *Access) leftovers(ctx context.Context, who policy.Subject) (*Leftovers, error) {
+func (o *Access) leftovers(ctx context.Context, who policy.Subject) (*access.Leftovers, error) {
 	if o.Store.Level() < metadata.AccountOriginLevel {
 		return nil, nil
 	}
@@ -67,7 +33,7 @@ func (o *Access) leftovers(ctx context.Context, who policy.Subject) (*Leftovers,
 	if err != nil {
 		return nil, err
 	}
-	left := &Leftovers{Webhooks: o.leftWebhooks(q)}
+	left := &access.Leftovers{Webhooks: o.leftWebhooks(q)}
 	o.addRobots(left, q)
 	if left.Roles, err = o.leftRoles(q); err != nil {
 		return nil, fmt.Errorf("read projects: %w", err)
@@ -108,7 +74,7 @@ func subjectWord(record *atoll.Account) string { return kindWord(record.Kind) + 
 // secretsOf returns the valid secrets of a robot, and none of a user.
 func (q *inquiry) secretsOf(record *atoll.Account) (valid []*atoll.AccountSecret) {
 	for _, secret := range record.Secrets {
-		if kindWord(record.Kind) == KindRobot && (secret.ExpiresUnixMs == 0 || q.now.UnixMilli() < secret.ExpiresUnixMs) {
+		if kindWord(record.Kind) == access.KindRobot && (secret.ExpiresUnixMs == 0 || q.now.UnixMilli() < secret.ExpiresUnixMs) {
 			valid = append(valid, secret)
 		}
 	}
@@ -130,7 +96,7 @@ func (q *inquiry) compared(subject string) string {
 }
 
 // addRobots fills in the robots that the caller manages.
-func (o *Access) addRobots(left *Leftovers, q *inquiry) {
+func (o *Access) addRobots(left *access.Leftovers, q *inquiry) {
 	manages, self := func(*atoll.Account) bool { return true }, q.who.Compared()
 	if o.team != nil {
 		manages = o.team.manages()
@@ -143,7 +109,7 @@ func (o *Access) addRobots(left *Leftovers, q *inquiry) {
 		switch secrets, subject := q.secretsOf(record), subjectWord(record); {
 		case len(secrets) == 0 || subject == self || !manages(record):
 		case q.theirs[subject]:
-			robot := LeftRobot{Name: record.Name, Disabled: record.Disabled, LastUsed: o.lastUse(record)}
+			robot := access.LeftRobot{Name: record.Name, Disabled: record.Disabled, LastUsed: o.lastUse(record)}
 			for _, secret := range secrets {
 				if q.haveSeen(secret) {
 					robot.Secrets, robot.MadeBy = append(robot.Secrets, secret.Id), append(robot.MadeBy, secret.SeenBy[0])
@@ -161,17 +127,17 @@ func (o *Access) addRobots(left *Leftovers, q *inquiry) {
 }
 
 // leftWebhooks returns those that the caller manages.
-func (o *Access) leftWebhooks(q *inquiry) (hooks []LeftWebhook) {
+func (o *Access) leftWebhooks(q *inquiry) (hooks []access.LeftWebhook) {
 	for _, hook := range o.Store.LocalWebhooks() {
 		if q.isTheirs(hook.GetAccount()) && (o.team == nil || permissions.ManagesWebhook(o.Store.LocalPolicy(), o.team.who, hook)) {
-			hooks = append(hooks, LeftWebhook{Name: hook.GetName(), SetBy: hook.GetAccount(), Paused: hook.GetPaused()})
+			hooks = append(hooks, access.LeftWebhook{Name: hook.GetName(), SetBy: hook.GetAccount(), Paused: hook.GetPaused()})
 		}
 	}
 	return hooks
 }
 
 // leftRoles returns those in projects that the caller manages: each that names who, and otherwise the highest one of their groups.
-func (o *Access) leftRoles(q *inquiry) (roles []LeftRole, _ error) {
+func (o *Access) leftRoles(q *inquiry) (roles []access.LeftRole, _ error) {
 	rules, alone, staying := o.Store.LocalPolicy(), q.who, q.staying()
 	alone.Groups = nil
 	for _, best := range rules.Memberships(q.who) {
@@ -187,9 +153,9 @@ func (o *Access) leftRoles(q *inquiry) (roles []LeftRole, _ error) {
 		})
 		self := q.who.Compared()
 		if own := best.Project.Role(alone); own != atoll.Role_ROLE_UNSPECIFIED && best.Subject != self {
-			roles = append(roles, LeftRole{Project: best.Project.Name, Member: self, Role: policy.RoleName(own)})
+			roles = append(roles, access.LeftRole{Project: best.Project.Name, Member: self, Role: policy.RoleName(own)})
 		}
-		roles = append(roles, LeftRole{Project: best.Project.Name, Member: best.Subject, Role: policy.RoleName(best.Role), WithoutOwner: orphaned})
+		roles = append(roles, access.LeftRole{Project: best.Project.Name, Member: best.Subject, Role: policy.RoleName(best.Role), WithoutOwner: orphaned})
 	}
 	return roles, nil
 }
@@ -214,13 +180,13 @@ func (o *Access) canLogIn(staying map[string]bool, member string) bool {
 		return stays
 	}
 	kind, name, _ := strings.Cut(member, ":")
-	return kind == "group" && o.outsiders().isFromIssuer(name) || kind == KindUser && (o.outsiders().isFromIssuer(name) || o.isInPasswordFile(name))
+	return kind == "group" && o.outsiders().isFromIssuer(name) || kind == access.KindUser && (o.outsiders().isFromIssuer(name) || o.isInPasswordFile(name))
 }
 
 func (o *Access) isInPasswordFile(name string) bool { return len(o.Htpasswd.Hidden(name)) > 0 }
 
 // markRemoved marks the roles that go with an account, and the webhooks that pause.
-func (o *Access) markRemoved(l *Leftovers, who policy.Subject) {
+func (o *Access) markRemoved(l *access.Leftovers, who policy.Subject) {
 	if l == nil {
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/metadata/policy"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -24,7 +25,7 @@ func TestFollowRobots(t *testing.T) {
 	if got := slices.Sorted(maps.Keys(q.theirs)); !slices.Equal(got, []string{"robot:child", "robot:rotated", who.Compared()}) {
 		t.Errorf("theirs are %v", got)
 	}
-	left := &Leftovers{}
+	left := &access.Leftovers{}
 	q.accounts = slices.DeleteFunc(q.accounts, func(record *atoll.Account) bool { return q.theirs[subjectWord(record)] })
 	(&Access{}).addRobots(left, q)
 	if len(left.Robots) > 0 || !slices.Equal(left.Unknown, []string{"unknown"}) {

@@ -1,11 +1,10 @@
 package access
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/operator/socket"
@@ -13,54 +12,10 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// String describes the account without any secret, for the audit log.
-func (n NewAccount) String() string {
-	text := fmt.Sprintf("groups %q", n.Groups)
-	if len(n.Rules) > 0 {
-		text += "; rights of its own: " + ruleWords(n.Rules)
-	}
-	if n.Invite != nil {
-		text += fmt.Sprintf("; invited for %v", n.Invite.life())
-	}
-	return text
-}
-
-// String describes the change without any secret, for the audit log.
-func (c AccountChange) String() string {
-	text := ""
-	add := func(format string, args ...any) { text += fmt.Sprintf(format, args...) + "; " }
-	if c.Disabled != nil {
-		add("disabled %v", *c.Disabled)
-	}
-	if len(c.AddGroups)+len(c.RemoveGroups) > 0 {
-		add("groups +%q -%q", c.AddGroups, c.RemoveGroups)
-	}
-	if c.Rules != nil {
-		add("rights of its own: %s", ruleWords(*c.Rules))
-	}
-	if c.Password != nil {
-		add("new password")
-	}
-	if c.Uninvite {
-		add("invitation revoked")
-	}
-	if c.Invite != nil {
-		add("invited for %v", c.Invite.life())
-	}
-	if c.Rotate != nil {
-		add("new secret, old ones valid for %v", c.Rotate.Keep)
-	}
-	if c.Revoke != "" {
-		add("secret %q revoked", c.Revoke)
-	}
-	if text == "" {
-		return "nothing"
-	}
-	return text[:len(text)-len("; ")]
-}
-
-// apply changes the record and returns a password or secret if it generated one.
-func (c AccountChange) apply(record *atoll.Account, now time.Time, minPasswordLength int) (made Secret, err error) {
+// applyChange changes the record and returns a password or secret if it generated one.
+func applyChange(
+	c access.AccountChange, record *atoll.Account, now time.Time, minPasswordLength int,
+) (made access.Secret, err error) {
 	if c.Disabled != nil {
 		record.Disabled = *c.Disabled
 	}
@@ -99,7 +54,7 @@ func (c AccountChange) apply(record *atoll.Account, now time.Time, minPasswordLe
 }
 
 // setRules gives a robot rights of its own in the place of those that it had.
-func setRules(record *atoll.Account, rules []AccountRule) error {
+func setRules(record *atoll.Account, rules []access.AccountRule) error {
 	if len(rules) > 0 && record.Kind != atoll.AccountKind_ACCOUNT_KIND_ROBOT {
 		return socket.Refusal(record.Name + " is a user, and only robots have permissions of their own: use the policy")
 	}
@@ -117,21 +72,12 @@ func setRules(record *atoll.Account, rules []AccountRule) error {
 	return nil
 }
 
-// ruleWords lists rules in one line.
-func ruleWords(rules []AccountRule) string {
-	words := make([]string, len(rules))
-	for i, rule := range rules {
-		words[i] = rule.String()
-	}
-	return strings.Join(words, "; ")
-}
-
-func accountOf(record *atoll.Account, now time.Time) Account {
-	account := Account{
+func accountOf(record *atoll.Account, now time.Time) access.Account {
+	account := access.Account{
 		Name: record.GetName(), Kind: kindWord(record.GetKind()), Groups: slices.Clone(record.GetGroups()), Disabled: record.GetDisabled(),
 		Description: record.GetDescription(), Project: record.GetProject(), Created: time.UnixMilli(record.GetCreatedUnixMs()), Updated: time.UnixMilli(record.GetUpdatedUnixMs()),
 	}
-	account.CreatedBy, account.NoPassword = record.GetCreatedBy(), account.Kind == KindUser && len(record.GetPasswordHash()) == 0
+	account.CreatedBy, account.NoPassword = record.GetCreatedBy(), account.Kind == access.KindUser && len(record.GetPasswordHash()) == 0
 	if until := time.UnixMilli(record.GetInvitation().GetExpiresUnixMs()); now.Before(until) {
 		account.InvitedUntil = &until
 	}
@@ -139,16 +85,16 @@ func accountOf(record *atoll.Account, now time.Time) Account {
 		account.Groups = []string{}
 	}
 	for _, rule := range record.GetRules() {
-		account.Rules = append(account.Rules, AccountRule{Repositories: rule.Repositories, Rights: rule.Rights})
+		account.Rules = append(account.Rules, access.AccountRule{Repositories: rule.Repositories, Rights: rule.Rights})
 	}
 	for _, secret := range record.GetSecrets() {
-		s := AccountSecret{ID: secret.Id, Created: time.UnixMilli(secret.CreatedUnixMs), Description: secret.Description}
+		s := access.AccountSecret{ID: secret.Id, Created: time.UnixMilli(secret.CreatedUnixMs), Description: secret.Description}
 		if secret.ExpiresUnixMs != 0 {
 			expires := time.UnixMilli(secret.ExpiresUnixMs)
 			s.Expires, s.Expired = &expires, !now.Before(expires)
 		}
-		if account.Kind == KindRobot {
-			s.Seen = &SecretSeen{By: append([]string{}, secret.SeenBy...), Unknown: !metadata.IsSeenKnown(secret)}
+		if account.Kind == access.KindRobot {
+			s.Seen = &access.SecretSeen{By: append([]string{}, secret.SeenBy...), Unknown: !metadata.IsSeenKnown(secret)}
 		}
 		if len(secret.SeenBy) > 0 {
 			s.MadeBy = secret.SeenBy[0]
@@ -159,7 +105,7 @@ func accountOf(record *atoll.Account, now time.Time) Account {
 }
 
 // describe is accountOf with the last use, which has a record of its own.
-func (o *Access) describe(record *atoll.Account) Account {
+func (o *Access) describe(record *atoll.Account) access.Account {
 	account := accountOf(record, time.Now())
 	account.LastUsed = o.lastUse(record)
 	return account

@@ -9,6 +9,7 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/operator/socket"
@@ -17,7 +18,7 @@ import (
 )
 
 // Account returns the account with this kind and name.
-func (o *Access) Account(ctx context.Context, kind, name string) (Account, error) {
+func (o *Access) Account(ctx context.Context, kind, name string) (access.Account, error) {
 	record, err := o.accounts().Account(ctx, name)
 	if err == nil {
 		err = checkKind(record, kind)
@@ -26,14 +27,14 @@ func (o *Access) Account(ctx context.Context, kind, name string) (Account, error
 		err = noAccount(kind, name)
 	}
 	if err != nil {
-		return Account{}, err
+		return access.Account{}, err
 	}
 	return o.describe(record), nil
 }
 
 // Accounts returns all accounts of a kind, sorted by name.
-func (o *Access) Accounts(ctx context.Context, kind string) ([]Account, error) {
-	accounts := []Account{}
+func (o *Access) Accounts(ctx context.Context, kind string) ([]access.Account, error) {
+	accounts := []access.Account{}
 	manages := func(*atoll.Account) bool { return true }
 	if o.team != nil {
 		manages = o.team.manages()
@@ -70,25 +71,25 @@ func (o *Access) everyAccount(ctx context.Context, visit func(*atoll.Account) bo
 }
 
 // CreateAccount creates an account.
-func (o *Access) CreateAccount(ctx context.Context, made NewAccount) (*AccountAnswer, error) {
+func (o *Access) CreateAccount(ctx context.Context, made access.NewAccount) (*access.AccountAnswer, error) {
 	if err := o.CheckAudit(); err != nil {
 		return nil, err
 	}
 	answer, err := o.createAccount(ctx, made)
 	o.RecordChange(ctx, made.Kind+" add", made.Name, made.String(), err)
 	o.doubtGroups(answer, made.Groups, true)
-	if project, name, found := strings.Cut(made.Name, "/"); found && err == nil && made.Kind == KindRobot {
+	if project, name, found := strings.Cut(made.Name, "/"); found && err == nil && made.Kind == access.KindRobot {
 		answer.Warnings = append(answer.Warnings, "a slash puts it into no project: a project's robot is named like "+project+"+"+name)
 	}
 	return answer, err
 }
 
-func (o *Access) createAccount(ctx context.Context, made NewAccount) (*AccountAnswer, error) {
+func (o *Access) createAccount(ctx context.Context, made access.NewAccount) (*access.AccountAnswer, error) {
 	record := &atoll.Account{Name: made.Name, Description: made.Description, Groups: withGroups(nil, made.Groups, nil)}
-	answer := &AccountAnswer{}
+	answer := &access.AccountAnswer{}
 	var err error
 	switch made.Kind {
-	case KindUser:
+	case access.KindUser:
 		record.Kind = atoll.AccountKind_ACCOUNT_KIND_USER
 		if made.Invite == nil || made.Password != "" {
 			answer.Secret, err = setPassword(record, made.Password, o.MinPasswordLength)
@@ -97,13 +98,13 @@ func (o *Access) createAccount(ctx context.Context, made NewAccount) (*AccountAn
 		if o.NoPasswords {
 			answer.Warnings = append(answer.Warnings, "no password logs anybody in here (auth.refuse-passwords): give the user a client certificate")
 		}
-	case KindRobot:
+	case access.KindRobot:
 		record.Kind = atoll.AccountKind_ACCOUNT_KIND_ROBOT
 		if record.Project, err = o.projectOf(ctx, made); err == nil {
 			answer.Secret, err = addSecret(record, time.Now(), made.TTL)
 		}
 	default:
-		err = socket.Refusal(fmt.Sprintf("account kind must be %s or %s, not %q", KindUser, KindRobot, made.Kind))
+		err = socket.Refusal(fmt.Sprintf("account kind must be %s or %s, not %q", access.KindUser, access.KindRobot, made.Kind))
 	}
 	if err == nil {
 		err = o.supply(record, made.Secret, answer)
@@ -134,7 +135,7 @@ func (o *Access) createAccount(ctx context.Context, made NewAccount) (*AccountAn
 }
 
 // projectOf returns the project that a new robot belongs to; empty for none.
-func (o *Access) projectOf(ctx context.Context, made NewAccount) (string, error) {
+func (o *Access) projectOf(ctx context.Context, made access.NewAccount) (string, error) {
 	name, _ := policy.FoldName(made.Name)
 	project := policy.ProjectOfRobot(name)
 	if made.Project != "" || project == "" {
@@ -150,7 +151,7 @@ func (o *Access) projectOf(ctx context.Context, made NewAccount) (string, error)
 }
 
 // ChangeAccount changes an account.
-func (o *Access) ChangeAccount(ctx context.Context, name string, change AccountChange) (*AccountAnswer, error) {
+func (o *Access) ChangeAccount(ctx context.Context, name string, change access.AccountChange) (*access.AccountAnswer, error) {
 	if err := o.CheckAudit(); err != nil {
 		return nil, err
 	}
@@ -160,8 +161,8 @@ func (o *Access) ChangeAccount(ctx context.Context, name string, change AccountC
 	return answer, err
 }
 
-func (o *Access) changeAccount(ctx context.Context, name string, change AccountChange) (*AccountAnswer, error) {
-	answer, wasDisabled := &AccountAnswer{}, false
+func (o *Access) changeAccount(ctx context.Context, name string, change access.AccountChange) (*access.AccountAnswer, error) {
+	answer, wasDisabled := &access.AccountAnswer{}, false
 	var lockouts []string
 	sent, err := o.accounts().ChangeAccount(ctx, name, func(record *atoll.Account) (err error) {
 		if err := checkKind(record, change.Kind); err != nil {
@@ -169,7 +170,7 @@ func (o *Access) changeAccount(ctx context.Context, name string, change AccountC
 		}
 		old := pb.CloneOf(record)
 		wasDisabled = record.GetDisabled()
-		if answer.Secret, err = change.apply(record, time.Now(), o.MinPasswordLength); err != nil {
+		if answer.Secret, err = applyChange(change, record, time.Now(), o.MinPasswordLength); err != nil {
 			return err
 		}
 		if lockouts, err = o.guardAccount(ctx, old, record); err != nil {
@@ -197,7 +198,7 @@ func (o *Access) changeAccount(ctx context.Context, name string, change AccountC
 		answer.Warnings = append(answer.Warnings, o.leakWarnings(ctx, sent)...)
 	}
 	revokes := replacesLogin || sent.GetDisabled() && !wasDisabled || len(change.RemoveGroups) > 0
-	if revokes && !change.quiet {
+	if revokes && !o.quiet {
 		answer.Warnings = append(answer.Warnings, o.unconfirmed(ctx)...)
 	}
 	if change.Disabled != nil && *change.Disabled == wasDisabled {
@@ -205,7 +206,7 @@ func (o *Access) changeAccount(ctx context.Context, name string, change AccountC
 	} else if change.Disabled != nil && wasDisabled {
 		answer.Warnings = append(answer.Warnings, o.doubtSeenSecrets(sent)...)
 	}
-	if answer, err = o.answerAccount(ctx, answer, sent); err != nil || change.Disabled == nil || !*change.Disabled || change.quiet {
+	if answer, err = o.answerAccount(ctx, answer, sent); err != nil || change.Disabled == nil || !*change.Disabled || o.quiet {
 		return answer, err
 	}
 	if answer.Leftovers, err = o.leftovers(ctx, metadata.SubjectOf(sent)); err != nil {
@@ -215,7 +216,7 @@ func (o *Access) changeAccount(ctx context.Context, name string, change AccountC
 }
 
 // RemoveAccount removes an account with its roles and rules. Its sessions end at once.
-func (o *Access) RemoveAccount(ctx context.Context, kind, name string) (*AccountAnswer, error) {
+func (o *Access) RemoveAccount(ctx context.Context, kind, name string) (*access.AccountAnswer, error) {
 	if err := o.CheckAudit(); err != nil {
 		return nil, err
 	}
@@ -224,7 +225,7 @@ func (o *Access) RemoveAccount(ctx context.Context, kind, name string) (*Account
 	return answer, err
 }
 
-func (o *Access) removeAccount(ctx context.Context, kind, name string) (*AccountAnswer, error) {
+func (o *Access) removeAccount(ctx context.Context, kind, name string) (*access.AccountAnswer, error) {
 	if who, isKnown := o.removableOutsider(ctx, kind, name); isKnown {
 		return o.removeOutsider(ctx, who)
 	}
@@ -232,7 +233,7 @@ func (o *Access) removeAccount(ctx context.Context, kind, name string) (*Account
 	if err == nil {
 		err = checkKind(record, kind)
 	}
-	answer := &AccountAnswer{}
+	answer := &access.AccountAnswer{}
 	if err == nil {
 		answer.Warnings, err = o.guardAccount(ctx, record, nil)
 	}
@@ -252,7 +253,7 @@ func (o *Access) removeAccount(ctx context.Context, kind, name string) (*Account
 }
 
 // answerAccount completes the answer after record was written as sent.
-func (o *Access) answerAccount(ctx context.Context, answer *AccountAnswer, sent *atoll.Account) (*AccountAnswer, error) {
+func (o *Access) answerAccount(ctx context.Context, answer *access.AccountAnswer, sent *atoll.Account) (*access.AccountAnswer, error) {
 	shownOnce := answer.Secret != "" || answer.Link != ""
 	record, err := o.Store.Account(ctx, sent.Name)
 	if err != nil {
@@ -272,9 +273,9 @@ func (o *Access) answerAccount(ctx context.Context, answer *AccountAnswer, sent 
 // kindWord returns an account's kind as operators write it.
 func kindWord(kind atoll.AccountKind) string {
 	if kind == atoll.AccountKind_ACCOUNT_KIND_ROBOT {
-		return KindRobot
+		return access.KindRobot
 	}
-	return KindUser
+	return access.KindUser
 }
 
 func checkKind(record *atoll.Account, kind string) error {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/operator/socket"
@@ -14,14 +15,14 @@ import (
 
 // setPassword sets a user's password, and revokes their invitation and their secrets for programs: whoever knew the old password may
 // have made those. If chosen is empty it generates one and returns it.
-func setPassword(record *atoll.Account, chosen Secret, minLength int) (made Secret, err error) {
+func setPassword(record *atoll.Account, chosen access.Secret, minLength int) (made access.Secret, err error) {
 	if record.Kind != atoll.AccountKind_ACCOUNT_KIND_USER {
 		return "", socket.Refusal(fmt.Sprintf("%s is a robot and has no password: 'atoll robot rotate %s' gives it a new secret", record.Name, record.Name))
 	}
 	if chosen == "" {
-		made = Secret(metadata.NewPassword())
+		made = access.Secret(metadata.NewPassword())
 		for len(made) < minLength {
-			made += Secret(metadata.NewPassword()[:1])
+			made += access.Secret(metadata.NewPassword()[:1])
 		}
 		chosen = made
 	}
@@ -38,7 +39,7 @@ func setPassword(record *atoll.Account, chosen Secret, minLength int) (made Secr
 }
 
 // doubtPassword returns a warning if a user's new password is weak.
-func doubtPassword(name string, chosen Secret) []string {
+func doubtPassword(name string, chosen access.Secret) []string {
 	if login.IsWeakPassword(name, string(chosen)) {
 		return []string{login.WeakPasswordWarning}
 	}
@@ -47,7 +48,7 @@ func doubtPassword(name string, chosen Secret) []string {
 
 // addSecret adds a secret to a robot, valid for ttl, or for ever if that is 0. Expired
 // secrets are removed to make room.
-func addSecret(record *atoll.Account, now time.Time, ttl time.Duration) (made Secret, err error) {
+func addSecret(record *atoll.Account, now time.Time, ttl time.Duration) (made access.Secret, err error) {
 	switch {
 	case record.Kind != atoll.AccountKind_ACCOUNT_KIND_ROBOT:
 		return "", socket.Refusal(fmt.Sprintf("%s is a user, not a robot: 'atoll user passwd %s' changes the password", record.Name, record.Name))
@@ -58,7 +59,7 @@ func addSecret(record *atoll.Account, now time.Time, ttl time.Duration) (made Se
 }
 
 // appendSecret gives an account another secret.
-func appendSecret(record *atoll.Account, now time.Time, ttl time.Duration, description string) (made Secret, err error) {
+func appendSecret(record *atoll.Account, now time.Time, ttl time.Duration, description string) (made access.Secret, err error) {
 	record.Secrets = slices.DeleteFunc(record.Secrets, func(s *atoll.AccountSecret) bool {
 		return s.ExpiresUnixMs != 0 && s.ExpiresUnixMs <= now.UnixMilli()
 	})
@@ -71,11 +72,11 @@ func appendSecret(record *atoll.Account, now time.Time, ttl time.Duration, descr
 	secret, added := metadata.NewRobotSecret(now, ttl)
 	added.Description = description
 	record.Secrets = append(record.Secrets, added)
-	return Secret(secret), nil
+	return access.Secret(secret), nil
 }
 
 // rotateSecrets adds a secret to a robot and limits how long the old ones stay valid.
-func rotateSecrets(record *atoll.Account, now time.Time, rotation Rotation) (made Secret, err error) {
+func rotateSecrets(record *atoll.Account, now time.Time, rotation access.Rotation) (made access.Secret, err error) {
 	if rotation.Keep < 0 {
 		return "", socket.Refusal(fmt.Sprintf("old secrets can't stay valid for %v: give 0 or more", rotation.Keep))
 	}

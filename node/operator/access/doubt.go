@@ -9,6 +9,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/permissions"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
@@ -117,7 +118,7 @@ func (o *Access) doubtRules(ctx context.Context, current, next *atoll.Policy) (d
 
 // doubtGroups warns of groups that an account was put into, and that give it nothing. Unless the account is new, it does so only where a
 // group of a similar name is in use. answer is nil after a failure.
-func (o *Access) doubtGroups(answer *AccountAnswer, added []string, isNew bool) {
+func (o *Access) doubtGroups(answer *access.AccountAnswer, added []string, isNew bool) {
 	if answer == nil {
 		return
 	}

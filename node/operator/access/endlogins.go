@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -13,26 +14,8 @@ import (
 	"github.com/atollregistry/atoll/node/operator/trail"
 )
 
-// LoginsEnded is what came of ending somebody's logins.
-type LoginsEnded struct {
-	// Sessions is how many there were.
-	Sessions int `json:"sessions"`
-	// Leftovers are nil if there are none.
-	Leftovers *Leftovers `json:"leftovers,omitempty"`
-	// Unknown says that no login by this name is on record. Workloads and the password file leave none.
-	Unknown bool `json:"unknown,omitempty"`
-}
-
-// Warnings says if the name may be misspelt.
-func (e *LoginsEnded) Warnings() []string {
-	if !e.Unknown {
-		return nil
-	}
-	return []string{"no login by this name is on record: check that it is spelt as in 'atoll log' or the audit log"}
-}
-
 // EndLogins ends all logins of a user who has no account here. They may log in again for as long as their issuer, directory or password file allows it.
-func (o *Access) EndLogins(ctx context.Context, name string) (*LoginsEnded, error) {
+func (o *Access) EndLogins(ctx context.Context, name string) (*access.LoginsEnded, error) {
 	if err := o.CheckAudit(); err != nil {
 		return nil, err
 	}
@@ -41,12 +24,12 @@ func (o *Access) EndLogins(ctx context.Context, name string) (*LoginsEnded, erro
 	return ended, err
 }
 
-func (o *Access) endLogins(ctx context.Context, name string) (*LoginsEnded, error) {
+func (o *Access) endLogins(ctx context.Context, name string) (*access.LoginsEnded, error) {
 	who, err := o.outsider(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	ended := &LoginsEnded{}
+	ended := &access.LoginsEnded{}
 	if ended.Sessions, err = o.Store.EndLogins(ctx, who.String()); err != nil {
 		return nil, explainAccess(err)
 	}
@@ -71,7 +54,7 @@ func (o *Access) outsider(ctx context.Context, name string) (who policy.Subject,
 		return who, err
 	}
 	switch record, err := o.Store.Account(ctx, name); {
-	case err == nil && kindWord(record.Kind) == KindUser:
+	case err == nil && kindWord(record.Kind) == access.KindUser:
 		return who, socket.Refusal(fmt.Sprintf("%s has an account here: disable it, or give it another password or secret, and its logins end", record.Name))
 	case err != nil && !errors.Is(err, metadata.ErrAccountUnknown):
 		return who, err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/node/internal/scrape"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -29,7 +30,7 @@ func expiriesOf(account *atoll.Account, now time.Time) (due []expiry) {
 	if account.GetDisabled() || len(secrets) == 0 {
 		return nil
 	}
-	if kind == KindRobot {
+	if kind == access.KindRobot {
 		if slices.ContainsFunc(secrets, func(s *atoll.AccountSecret) bool { return s.GetExpiresUnixMs() == 0 }) {
 			return nil
 		}
@@ -46,7 +47,7 @@ func expiriesOf(account *atoll.Account, now time.Time) (due []expiry) {
 
 // expiries returns the secrets that are due by the kind of their accounts, the earliest first. It needs no quorum.
 func (o *Access) expiries(now time.Time) (map[string][]expiry, error) {
-	due := map[string][]expiry{KindRobot: nil, KindUser: nil}
+	due := map[string][]expiry{access.KindRobot: nil, access.KindUser: nil}
 	err := o.Store.VisitLocalAccounts(func(account *atoll.Account) {
 		for _, e := range expiriesOf(account, now) {
 			due[e.kind] = append(due[e.kind], e)
@@ -66,14 +67,14 @@ func (o *Access) SecretNotes() (notes []string) {
 		return []string{fmt.Sprintf("it is not known which secrets expire soon, since the accounts can't be read: %v", err)}
 	}
 	var expired, robots, users []string
-	for _, e := range due[KindRobot] {
+	for _, e := range due[access.KindRobot] {
 		if text := fmt.Sprintf("%s (%s)", e.account, e.at.Format(time.DateTime)); e.at.After(now) {
 			robots = append(robots, text)
 		} else {
 			expired = append(expired, text)
 		}
 	}
-	for _, e := range due[KindUser] {
+	for _, e := range due[access.KindUser] {
 		users = append(users, fmt.Sprintf("%s (secret %s, %s)", e.account, e.secret, e.at.Format(time.DateTime)))
 	}
 	note := func(names []string, format string) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/internal/lockout"
@@ -25,7 +26,7 @@ func (o *Access) forcing(force bool) *Access {
 func (o *Access) IsOutsider(subject string) bool {
 	kind, name, _ := strings.Cut(subject, ":")
 	folded, _ := policy.FoldName(name)
-	return o.outsiders().isFromIssuer(name) || kind == KindUser && len(o.Htpasswd.Hidden(folded)) > 0
+	return o.outsiders().isFromIssuer(name) || kind == access.KindUser && len(o.Htpasswd.Hidden(folded)) > 0
 }
 
 // guardLockout refuses what edit makes of the policy and the accounts, if that locks operators out. With force it warns instead.

@@ -3,6 +3,7 @@ package access
 import (
 	"context"
 
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/internal/lockout"
@@ -13,7 +14,7 @@ import (
 
 // removableOutsider returns the user without an account who has a name, if anything here knows of them.
 func (o *Access) removableOutsider(ctx context.Context, kind, name string) (_ policy.Subject, isKnown bool) {
-	if kind != KindUser || o.team != nil || o.Store.Level() < metadata.TombstonesLevel {
+	if kind != access.KindUser || o.team != nil || o.Store.Level() < metadata.TombstonesLevel {
 		return policy.Subject{}, false
 	}
 	who, err := o.outsider(ctx, name)
@@ -30,7 +31,7 @@ func (o *Access) removableOutsider(ctx context.Context, kind, name string) (_ po
 	return who, o.Htpasswd.Lists(who.Name) || o.hasLastLogin(who) || hasRole || without != stored
 }
 
-func (o *Access) removeOutsider(ctx context.Context, who policy.Subject) (*AccountAnswer, error) {
+func (o *Access) removeOutsider(ctx context.Context, who policy.Subject) (*access.AccountAnswer, error) {
 	stored, err := o.Store.Policy(ctx)
 	if err != nil {
 		return nil, err
@@ -39,7 +40,7 @@ func (o *Access) removeOutsider(ctx context.Context, who policy.Subject) (*Accou
 	if err != nil {
 		return nil, err
 	}
-	answer := &AccountAnswer{Account: Account{Name: who.Name, Kind: KindUser}}
+	answer := &access.AccountAnswer{Account: access.Account{Name: who.Name, Kind: access.KindUser}}
 	answer.Warnings, err = o.guardLockout(ctx, func(after *lockout.Access) { after.Policy = without })
 	if err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/metadata"
@@ -17,95 +18,50 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// Me is who asks.
-type Me struct {
-	// Name is empty for who has not logged in.
-	Name   string   `json:"name"`
-	Kind   string   `json:"kind"`
-	Groups []string `json:"groups"`
-	// Remark says why groups may be missing.
-	Remark string `json:"remark,omitempty" doc:"Why groups from an issuer or a directory, or the operate permission, may be missing."`
-	// Method is how the caller has logged in.
-	Method string `json:"method"`
-	// Operates says that the caller may operate the cluster.
-	Operates bool `json:"operates"`
-	Audits   bool `json:"audits,omitempty" doc:"You may read what operators can, but not operate the cluster."`
-	// Administers says that the caller may manage robots: of the repositories that they administer, or all.
-	Administers bool `json:"administers"`
-	// Account says that the caller has an account here, with a password or secrets that they can change.
-	Account bool `json:"account"`
-	// Open says that nobody logs in here.
-	Open bool `json:"open"`
-	// Registry is the registry's address, which also has the pages.
-	Registry string `json:"registry" doc:"The address of this registry, for browsers and programs."`
-}
-
-// NewSession is a session that has begun. Secret.
-type NewSession struct {
-	Secret  Secret    `json:"secret" doc:"What to send as Bearer."`
-	Expires time.Time `json:"expires"`
-}
-
-// Session is one of a person's own.
-type Session struct {
-	ID      string    `json:"id"`
-	Client  string    `json:"client" doc:"The client that began the session."`
-	Created time.Time `json:"created"`
-	Expires time.Time `json:"expires"`
-	// Current is the one that the request came with.
-	Current bool `json:"current"`
-}
-
-// NewSecret is a personal secret that was made. It is shown once.
-type NewSecret struct {
-	Account Account `json:"account"`
-	Secret  Secret  `json:"secret"`
-}
-
 // RegisterOwn adds to the API what everybody may do about themselves.
 func (o *Access) RegisterOwn(a *api.API) {
 	g := api.Group{API: a, Trail: &o.Trail}
-	Why.HandlePointer(g, func(ctx context.Context, in *api.Body[WhyQuestion]) (*WhyAnswer, error) {
+	access.Why.HandlePointer(g, func(ctx context.Context, in *api.Body[access.WhyQuestion]) (*access.WhyAnswer, error) {
 		return o.why(ctx, a, in.Body)
 	})
-	CheckOwnPermissions.HandlePointer(g, func(ctx context.Context, in *CheckOwnPermissionsInput) (*PolicyCheck, error) {
-		return o.checkNamed(ctx, a, in.Repository, func(image api.ResolvedName) (*PolicyCheck, error) {
+	access.CheckOwnPermissions.HandlePointer(g, func(ctx context.Context, in *access.CheckOwnPermissionsInput) (*access.PolicyCheck, error) {
+		return o.checkNamed(ctx, a, in.Repository, func(image api.ResolvedName) (*decision, error) {
 			return o.checkOwn(ctx, a, image)
 		})
 	})
-	GetMe.Handle(g, func(ctx context.Context, _ *api.None) (Me, error) {
+	access.GetMe.Handle(g, func(ctx context.Context, _ *api.None) (access.Me, error) {
 		return me(ctx, a), nil
 	})
-	BeginSession.HandlePointer(g, func(ctx context.Context, in *api.Body[BeginSessionRequest]) (*NewSession, error) {
+	access.BeginSession.HandlePointer(g, func(ctx context.Context, in *api.Body[access.BeginSessionRequest]) (*access.NewSession, error) {
 		if a.Open() {
 			return nil, &api.Error{Status: http.StatusConflict, Code: "no_login", Message: "nobody logs in here (auth.enabled is false): everybody may do everything with images"}
 		}
 		return o.beginSession(ctx, in.Body.Client)
 	})
-	ListSessions.Handle(g, func(ctx context.Context, _ *api.None) ([]Session, error) { return o.sessions(ctx) })
-	EndSession.Handle(g, func(ctx context.Context, in *EndSessionInput) (struct{}, error) {
+	access.ListSessions.Handle(g, func(ctx context.Context, _ *api.None) ([]access.Session, error) { return o.sessions(ctx) })
+	access.EndSession.Handle(g, func(ctx context.Context, in *access.EndSessionInput) (struct{}, error) {
 		return struct{}{}, o.endSession(ctx, in.ID)
 	})
-	ChangePassword.Handle(g, func(ctx context.Context, in *api.Body[ChangePasswordRequest]) (struct{}, error) {
+	access.ChangePassword.Handle(g, func(ctx context.Context, in *api.Body[access.ChangePasswordRequest]) (struct{}, error) {
 		return struct{}{}, o.changeOwnPassword(ctx, in.Body.Password)
 	})
-	ListSecrets.Handle(g, func(ctx context.Context, _ *api.None) ([]AccountSecret, error) { return o.ownSecrets(ctx) })
-	CreateSecret.HandlePointer(g, func(ctx context.Context, in *api.Body[CreateSecretRequest]) (*NewSecret, error) {
+	access.ListSecrets.Handle(g, func(ctx context.Context, _ *api.None) ([]access.AccountSecret, error) { return o.ownSecrets(ctx) })
+	access.CreateSecret.HandlePointer(g, func(ctx context.Context, in *api.Body[access.CreateSecretRequest]) (*access.NewSecret, error) {
 		days := time.Duration(in.Body.Days) * 24 * time.Hour
 		return o.createOwnSecret(ctx, in.Body.Description, min(days, cmp.Or(in.Body.TTL, days)))
 	})
-	RevokeSecret.Handle(g, func(ctx context.Context, in *RevokeSecretInput) (Revoked, error) {
+	access.RevokeSecret.Handle(g, func(ctx context.Context, in *access.RevokeSecretInput) (access.Revoked, error) {
 		err := o.changeOwn(ctx, in.ID, func(record *atoll.Account) error { return revokeSecret(record, in.ID) })
 		if err != nil {
-			return Revoked{}, err
+			return access.Revoked{}, err
 		}
-		return Revoked{Warnings: o.unconfirmed(ctx)}, nil
+		return access.Revoked{Warnings: o.unconfirmed(ctx)}, nil
 	})
 }
 
-func me(ctx context.Context, a *api.API) Me {
+func me(ctx context.Context, a *api.API) access.Me {
 	who := api.CallerOf(ctx)
-	m := Me{
+	m := access.Me{
 		Groups: append([]string{}, who.Subject.Groups...), Method: string(who.Method), Account: hasAccount(who), Open: a.Open(),
 		Operates: a.Operates(api.ForChanges(ctx)), Administers: a.Administers(api.ForChanges(ctx)), Audits: a.Audits(ctx),
 		Registry: api.ClientOf(ctx).Registry(),
@@ -113,9 +69,9 @@ func me(ctx context.Context, a *api.API) Me {
 	m.Remark = a.Remark(ctx)
 	switch who.Subject.Kind {
 	case policy.User:
-		m.Name, m.Kind = who.Subject.Name, KindUser
+		m.Name, m.Kind = who.Subject.Name, access.KindUser
 	case policy.Robot:
-		m.Name, m.Kind = who.Subject.Name, KindRobot
+		m.Name, m.Kind = who.Subject.Name, access.KindRobot
 	}
 	return m
 }
@@ -135,7 +91,7 @@ func (s idleSessions) PutSession(ctx context.Context, session *atoll.Session) er
 	return s.PutIdleSession(ctx, session, s.idle)
 }
 
-func (o *Access) beginSession(ctx context.Context, client string) (*NewSession, error) {
+func (o *Access) beginSession(ctx context.Context, client string) (*access.NewSession, error) {
 	var sessions login.Sessions = o.Store
 	if o.SessionIdle > 0 {
 		sessions = idleSessions{o.Store, o.SessionIdle}
@@ -152,19 +108,19 @@ func (o *Access) beginSession(ctx context.Context, client string) (*NewSession, 
 		return nil, err
 	}
 	api.Record(ctx, api.CallerOf(ctx).Name(), client, nil)
-	return &NewSession{Secret: Secret(secret), Expires: ends.UTC()}, nil
+	return &access.NewSession{Secret: access.Secret(secret), Expires: ends.UTC()}, nil
 }
 
-func (o *Access) sessions(ctx context.Context) ([]Session, error) {
+func (o *Access) sessions(ctx context.Context) ([]access.Session, error) {
 	who := api.CallerOf(ctx)
 	records, err := o.Store.Sessions(ctx, who.Subject.String())
 	if err != nil {
 		return nil, err
 	}
-	sessions := []Session{}
+	sessions := []access.Session{}
 	for _, record := range records {
 		id := hex.EncodeToString(record.GetSha256())
-		sessions = append(sessions, Session{
+		sessions = append(sessions, access.Session{
 			ID: id, Client: record.GetClient(), Created: time.UnixMilli(record.GetCreatedUnixMs()).UTC(), Expires: time.UnixMilli(record.GetExpiresUnixMs()).UTC(),
 			Current: id == who.Session,
 		})
@@ -189,7 +145,7 @@ func (o *Access) endSession(ctx context.Context, id string) error {
 	return &api.Error{Status: http.StatusNotFound, Code: "session_unknown", Message: "you have no session with this id: it may have ended"}
 }
 
-func (o *Access) changeOwnPassword(ctx context.Context, password Secret) error {
+func (o *Access) changeOwnPassword(ctx context.Context, password access.Secret) error {
 	if who := api.CallerOf(ctx); who.Method != login.MethodPassword || who.Session != "" {
 		return &api.Error{Status: http.StatusForbidden, Code: "password_needed", Message: "changing the password requires the current password; a session is not enough"}
 	}
@@ -202,19 +158,19 @@ func (o *Access) changeOwnPassword(ctx context.Context, password Secret) error {
 	})
 }
 
-func (o *Access) ownSecrets(ctx context.Context) ([]AccountSecret, error) {
+func (o *Access) ownSecrets(ctx context.Context) ([]access.AccountSecret, error) {
 	if !hasAccount(api.CallerOf(ctx)) {
-		return []AccountSecret{}, nil
+		return []access.AccountSecret{}, nil
 	}
 	record, err := o.Store.Account(ctx, api.CallerOf(ctx).Subject.Name)
-	return append([]AccountSecret{}, accountOf(record, time.Now()).Secrets...), err
+	return append([]access.AccountSecret{}, accountOf(record, time.Now()).Secrets...), err
 }
 
-func (o *Access) createOwnSecret(ctx context.Context, description string, ttl time.Duration) (made *NewSecret, err error) {
+func (o *Access) createOwnSecret(ctx context.Context, description string, ttl time.Duration) (made *access.NewSecret, err error) {
 	if method := api.CallerOf(ctx).Method; method == login.MethodSecret || method == login.MethodCertificate {
 		return nil, &api.Error{Status: http.StatusForbidden, Code: "password_needed", Message: "log in with your password to make a secret: it would outlast what you have logged in with"}
 	}
-	made = &NewSecret{}
+	made = &access.NewSecret{}
 	err = o.changeOwn(ctx, description, func(record *atoll.Account) (err error) {
 		made.Secret, err = appendSecret(record, time.Now(), ttl, description)
 		made.Account = accountOf(record, time.Now())

@@ -12,6 +12,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -74,7 +75,7 @@ func (d *desk) account() *atoll.Account {
 	return account
 }
 
-func (d *desk) logsIn(secret Secret) bool {
+func (d *desk) logsIn(secret access.Secret) bool {
 	d.t.Helper()
 	_, ok := metadata.CheckLogin(d.account(), string(secret), time.Now())
 	return ok
@@ -82,7 +83,7 @@ func (d *desk) logsIn(secret Secret) bool {
 
 func TestOwnSessions(t *testing.T) {
 	d := openDesk(t)
-	var begun NewSession
+	var begun access.NewSession
 	if status := d.ask(d.who, http.MethodPost, "/me/sessions", `{"client": "a browser"}`, &begun); status != http.StatusOK {
 		t.Fatalf("status %d", status)
 	}
@@ -90,7 +91,7 @@ func TestOwnSessions(t *testing.T) {
 		t.Fatal(err)
 	}
 	// A session begins another one, which does not go on for longer.
-	bySession, next := d.who, NewSession{}
+	bySession, next := d.who, access.NewSession{}
 	bySession.Session, bySession.Until = "some", time.Now().Add(time.Minute)
 	if status := d.ask(bySession, http.MethodPost, "/me/sessions", `{"client": "a terminal"}`, &next); status != http.StatusOK || next.Expires.After(bySession.Until) {
 		t.Errorf("status %d, until %s", status, next.Expires)
@@ -103,9 +104,9 @@ func TestOwnSessions(t *testing.T) {
 	if status := d.ask(byToken, http.MethodPost, "/me/sessions", `{"client": "more"}`, nil); status != http.StatusUnauthorized {
 		t.Errorf("a token begins a session: %d", status)
 	}
-	var sessions []Session
+	var sessions []access.Session
 	d.ask(d.who, http.MethodGet, "/me/sessions", "", &sessions)
-	first := slices.IndexFunc(sessions, func(s Session) bool { return s.Client == "a browser" })
+	first := slices.IndexFunc(sessions, func(s access.Session) bool { return s.Client == "a browser" })
 	if len(sessions) != 2 || first < 0 {
 		t.Fatalf("sessions are %+v", sessions)
 	}
@@ -136,14 +137,14 @@ func TestOwnPasswordAndSecrets(t *testing.T) {
 		t.Errorf("the password was not changed: %d", status)
 	}
 
-	var made NewSecret
+	var made access.NewSecret
 	if status := d.ask(bySession, http.MethodPost, "/me/secrets", `{"description": "laptop", "days": 30}`, &made); status != http.StatusOK || !d.logsIn(made.Secret) {
 		t.Fatalf("status %d, and it does not log in", status)
 	}
 	if status := d.ask(robot, http.MethodPost, "/me/secrets", `{"description": "x", "days": 1}`, nil); status != http.StatusConflict {
 		t.Errorf("a robot makes itself a secret: %d", status)
 	}
-	var secrets []AccountSecret
+	var secrets []access.AccountSecret
 	d.ask(d.who, http.MethodGet, "/me/secrets", "", &secrets)
 	if len(secrets) != 1 || secrets[0].Description != "laptop" || secrets[0].Expires == nil {
 		t.Fatalf("secrets are %+v", secrets)

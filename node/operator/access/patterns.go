@@ -8,6 +8,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -60,7 +61,7 @@ func (o *Access) patternWarningsAmong(ctx context.Context, next *atoll.Policy, a
 }
 
 // doubtOwnRules adds to an answer the patterns among a robot's new rules that match nothing. Both may be nil.
-func (o *Access) doubtOwnRules(ctx context.Context, a *api.API, answer *AccountAnswer, rules *[]AccountRule) *AccountAnswer {
+func (o *Access) doubtOwnRules(ctx context.Context, a *api.API, answer *access.AccountAnswer, rules *[]access.AccountRule) *access.AccountAnswer {
 	if answer != nil && rules != nil {
 		for _, rule := range *rules {
 			answer.Warnings = append(answer.Warnings, a.DoubtPatterns(ctx, o.Store, rule.Repositories...)...)

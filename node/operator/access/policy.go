@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
@@ -19,90 +20,13 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// Policy is the access policy as an operator wrote it.
-type Policy struct {
-	// Revision is 0 for the default policy and grows by one with each change.
-	Revision uint64 `json:"revision"`
-	// Text is YAML, comments included.
-	Text string `json:"text"`
-	// Updated is nil for the default policy.
-	Updated *time.Time `json:"updated,omitempty"`
-}
-
-// NewPolicy is a policy to replace the current one.
-type NewPolicy struct {
-	// Text is YAML.
-	Text string `json:"text"`
-	// Revision, if not nil, is the only revision that it may replace.
-	Revision *uint64 `json:"revision,omitempty"`
-	// DryRun reports what would change, without changing it.
-	DryRun bool `json:"dry_run,omitempty"`
-	// StopImages confirms that its gates may stop images that are in use.
-	StopImages bool `json:"stop_images,omitempty"`
-	// Force confirms that it may lock out its author or the last operator.
-	Force bool `json:"force,omitempty"`
-}
-
-// PolicyChange is the difference that a new policy makes.
-type PolicyChange struct {
-	// Revision is that of the policy now in force.
-	Revision uint64 `json:"revision"`
-	// Changed says that the new policy is in force; false for a dry run, or if the text is
-	// the same as before.
-	Changed bool `json:"changed"`
-	// Diff has a line for each removed rule, beginning with a minus, and for each added
-	// one, with a plus. It is empty if only comments or the order differ.
-	Diff string `json:"diff"`
-	// Warnings point out consequences that the operator may have overlooked.
-	Warnings []string `json:"warnings,omitempty"`
-	// StopsImages says that its gates stop images that are in use, which the warnings name.
-	StopsImages bool `json:"stops_images,omitempty"`
-}
-
-// PolicyCheck says what a subject may do, and why.
-type PolicyCheck struct {
-	Subject    string `json:"subject"`
-	Repository string `json:"repository"`
-	// Groups are the account's and those given in the question.
-	Groups []string `json:"groups"`
-	// Account is "enabled" or "disabled", or "" if no account has this name: the subject
-	// then logs in by other means.
-	Account string `json:"account,omitempty"`
-	// Namesake is the account of this name if it is of the other kind, such as robot:ci. Then the subject does not exist.
-	Namesake string `json:"namesake,omitempty"`
-	// Rights are listed in words, such as "pull, push".
-	Rights string        `json:"rights"`
-	Grants []PolicyGrant `json:"grants"`
-	// Tag is that of the image in the question; Kept says that the policy makes it immutable once pushed.
-	Tag  string `json:"tag,omitempty"`
-	Kept bool   `json:"kept,omitempty"`
-	// Warnings point out what the operator may have overlooked.
-	Warnings []string `json:"warnings,omitempty"`
-
-	// who is the subject that was checked.
-	who policy.Subject
-}
-
-// PolicyGrant is a rule or a project that grants rights.
-type PolicyGrant struct {
-	// Rule is its number in the policy, counted from 1; 0 for a right of the robot's own, and for one by a project.
-	Rule         int    `json:"rule"`
-	Subject      string `json:"subject"`
-	Repositories string `json:"repositories"`
-	Rights       string `json:"rights"`
-	// Project is set if a project grants the rights: to a member with Role, or by its Visibility.
-	Project    string `json:"project,omitempty"`
-	Role       string `json:"role,omitempty"`
-	Visibility string `json:"visibility,omitempty"`
-}
-
 // Policy returns the policy.
-func (o *Access) Policy(ctx context.Context) (*Policy, error) {
+func (o *Access) Policy(ctx context.Context) (*access.Policy, error) {
 	current, err := o.Store.Policy(ctx)
 	if err != nil {
 		return nil, err
 	}
-	answer := &Policy{Revision: current.Revision, Text: string(policy.StoredText(textOf(current)))}
+	answer := &access.Policy{Revision: current.Revision, Text: string(policy.StoredText(textOf(current)))}
 	if current.UpdatedUnixMs != 0 {
 		answer.Updated = new(time.UnixMilli(current.UpdatedUnixMs))
 	}
@@ -118,7 +42,7 @@ func textOf(p *atoll.Policy) []byte {
 }
 
 // SetPolicy replaces the policy. Once it returns, every node applies the new one.
-func (o *Access) SetPolicy(ctx context.Context, next NewPolicy) (*PolicyChange, error) {
+func (o *Access) SetPolicy(ctx context.Context, next access.NewPolicy) (*access.PolicyChange, error) {
 	if err := o.CheckAudit(); err != nil {
 		return nil, err
 	}
@@ -133,7 +57,7 @@ func (o *Access) SetPolicy(ctx context.Context, next NewPolicy) (*PolicyChange, 
 	return change, err
 }
 
-func (o *Access) setPolicy(ctx context.Context, next NewPolicy) (*PolicyChange, error) {
+func (o *Access) setPolicy(ctx context.Context, next access.NewPolicy) (*access.PolicyChange, error) {
 	current, err := o.Store.Policy(ctx)
 	if err != nil {
 		return nil, err
@@ -145,7 +69,7 @@ func (o *Access) setPolicy(ctx context.Context, next NewPolicy) (*PolicyChange, 
 	if next.Revision != nil && *next.Revision != current.Revision {
 		return nil, socket.Refusal(fmt.Sprintf("the policy is at revision %d, not %d: somebody changed it since you read it ('atoll policy show')", current.Revision, *next.Revision))
 	}
-	change := &PolicyChange{Revision: current.Revision, Diff: policy.Diff(current, parsed)}
+	change := &access.PolicyChange{Revision: current.Revision, Diff: policy.Diff(current, parsed)}
 	change.Warnings, err = o.forcing(next.Force || next.DryRun).guardLockout(ctx, func(after *lockout.Access) { after.Policy = parsed })
 	if err != nil {
 		return nil, err
@@ -186,7 +110,7 @@ func (o *Access) setPolicy(ctx context.Context, next NewPolicy) (*PolicyChange, 
 	return change, nil
 }
 
-func (o *Access) checkSubject(ctx context.Context, subject string, image api.ResolvedName, groups []string) (*PolicyCheck, error) {
+func (o *Access) checkSubject(ctx context.Context, subject string, image api.ResolvedName, groups []string) (*decision, error) {
 	if name, is := policy.GroupOf(subject); is {
 		return o.checkGroup(ctx, name, image, groups)
 	}
@@ -205,7 +129,7 @@ func (o *Access) checkSubject(ctx context.Context, subject string, image api.Res
 	if err := o.Store.CatchUp(ctx); err != nil {
 		return nil, err
 	}
-	check := &PolicyCheck{Subject: who.String(), Repository: repository, Tag: asked.Tag, Grants: []PolicyGrant{}}
+	check := &decision{Subject: who.String(), Repository: repository, Tag: asked.Tag, Grants: []access.PolicyGrant{}}
 	switch record, err := o.Store.LocalAccount(who.Name); {
 	case errors.Is(err, metadata.ErrAccountUnknown): // a user of the password file or of another issuer
 	case err != nil:

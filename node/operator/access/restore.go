@@ -9,6 +9,7 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -95,9 +96,6 @@ func (o *Access) restoreAccess(ctx context.Context, part RestoredAccess) (done A
 	return done, o.restoreDefinitions(ctx, part)
 }
 
-// MadeByInit is the description of the first administrator. Until somebody changes that user, it gives way to its namesake in a backup.
-const MadeByInit = "first administrator of the cluster"
-
 func (o *Access) restoreAccount(ctx context.Context, account *atoll.Account, done *AccessRestored) error {
 	secrets := len(account.GetSecrets())
 	account.Secrets = slices.DeleteFunc(account.Secrets, func(secret *atoll.AccountSecret) bool {
@@ -122,7 +120,7 @@ func (o *Access) restoreAccount(ctx context.Context, account *atoll.Account, don
 	if err != nil || hasSameLogins(present, account) {
 		return err
 	}
-	untouched := present.GetDescription() == MadeByInit && present.GetUpdatedUnixMs() == present.GetCreatedUnixMs()
+	untouched := present.GetDescription() == access.MadeByInit && present.GetUpdatedUnixMs() == present.GetCreatedUnixMs()
 	if !untouched || present.GetKind() != account.GetKind() {
 		done.Shadowed += account.GetName() + " "
 		return nil

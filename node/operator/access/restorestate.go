@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/backups"
 	"github.com/atollregistry/atoll/metadata"
 )
 
@@ -26,18 +27,10 @@ func (o *Access) NoteRestore(ctx context.Context, note RestoreNote) error {
 	return err
 }
 
-// RestoreState describes the last restore of a backup into the cluster.
-type RestoreState struct {
-	Unfinished bool       `json:"unfinished" doc:"It is running, was interrupted or has left something out, and nobody has abandoned it."`
-	Cluster    string     `json:"cluster,omitempty" doc:"The id of the cluster that was backed up. There is none if nothing was ever restored."`
-	LogIndex   uint64     `json:"log_index,omitempty" doc:"The backup's log index, which is in the name of its metadata file."`
-	Began      *time.Time `json:"began,omitempty"`
-}
-
 // restoreState needs no quorum.
-func (o *Access) restoreState() RestoreState {
+func (o *Access) restoreState() backups.RestoreState {
 	last := o.Store.LocalSettings().GetRestore()
-	state := RestoreState{Unfinished: o.Store.UnfinishedRestore() != nil, Cluster: last.GetClusterId(), LogIndex: last.GetLogIndex()}
+	state := backups.RestoreState{Unfinished: o.Store.UnfinishedRestore() != nil, Cluster: last.GetClusterId(), LogIndex: last.GetLogIndex()}
 	state.Began = api.OptionalTime(last.GetBeganUnixMs())
 	return state
 }
@@ -57,7 +50,7 @@ func (o *Access) RestoreProblem() string {
 		"or do without the rest with 'atoll cluster restore abandon'", state.Cluster, state.LogIndex, state.Began.Format(time.DateTime))
 }
 
-func (o *Access) abandonRestore(ctx context.Context, _ *struct{}) (RestoreState, error) {
+func (o *Access) abandonRestore(ctx context.Context, _ *struct{}) (backups.RestoreState, error) {
 	err := o.Store.AbandonRestore(ctx)
 	api.Record(ctx, "cluster", "", err)
 	return o.restoreState(), err

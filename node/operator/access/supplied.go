@@ -4,13 +4,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // supply puts a secret that the caller gives in the place of the one that was just made for a robot. For none it does nothing.
-func (o *Access) supply(record *atoll.Account, secret Secret, answer *AccountAnswer) error {
+func (o *Access) supply(record *atoll.Account, secret access.Secret, answer *access.AccountAnswer) error {
 	if secret == "" {
 		return nil
 	}

@@ -33,16 +33,6 @@ func (o *Access) accounts() accountRecords {
 	return o.Store
 }
 
-// managesKind requires the operate permission for all accounts but robots.
-var managesKind = api.Require("kind", func(ctx context.Context, g api.Group, kind string) error {
-	if kind == KindRobot || g.API.Operates(ctx) {
-		return nil
-	}
-	who := api.CallerOf(ctx)
-	who.Remark = g.API.Remark(ctx)
-	return api.Denied("%s", who.Explained(who.Name()+" may manage robots only: managing other accounts requires the operate permission"))
-})
-
 // accountsFor returns an Access that reaches only the accounts which the caller manages.
 func (o *Access) accountsFor(ctx context.Context, a *api.API) *Access {
 	if a.Operates(ctx) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -67,7 +68,7 @@ func (d *desk) refusal(who login.Identity, method, path, body string) string {
 // names are the robots that somebody is shown.
 func (d *desk) names(who login.Identity) (names []string) {
 	d.t.Helper()
-	var robots []Account
+	var robots []access.Account
 	if status := d.ask(who, http.MethodGet, "/accounts?kind=robot", "", &robots); status != http.StatusOK {
 		d.t.Errorf("list of robots: %d", status)
 	}
@@ -91,11 +92,11 @@ func TestTeamManagesItsRobots(t *testing.T) {
 	t.Parallel()
 	d := openTeam(t)
 	lead, other, root := person("lea", "leads"), person("leo", "leads"), person("root")
-	var made, rotated AccountAnswer
+	var made, rotated access.AccountAnswer
 	if status := d.ask(lead, http.MethodPost, "/accounts", `{"name": "CI", "kind": "robot", "rules": [{"repositories": ["team/app"], "rights": ["push"]}]}`, &made); status != http.StatusOK {
 		t.Fatalf("created: %d", status)
 	}
-	logsIn := func(secret Secret) bool {
+	logsIn := func(secret access.Secret) bool {
 		record, err := d.store.LocalAccount("ci")
 		_, ok := metadata.CheckLogin(record, string(secret), time.Now())
 		return err == nil && ok

@@ -10,17 +10,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/login"
 )
 
-// CheckToken is a POST, since a token must not be in a URL.
-var CheckToken = api.Op[api.Body[TokenQuestion], PolicyCheck]{ID: "checkToken", Method: "POST", Path: "/policy/check", Needs: api.NeedsOperate,
-	On: api.Unrestricted("repository"), Audit: api.NoAudit, Summary: "What the bearer of an issuer's token may do with an image, or why it is refused."}
-
-// TokenQuestion is the body of CheckToken.
-type TokenQuestion struct {
-	Token      string `json:"token" doc:"The token of a pod or a pipeline."`
-	Repository string `json:"repository" maxLength:"1024" doc:"A repository or an image."`
-}
-
-func (o *Access) checkToken(ctx context.Context, token string, image api.ResolvedName) (*PolicyCheck, error) {
+func (o *Access) checkToken(ctx context.Context, token string, image api.ResolvedName) (*decision, error) {
 	if err := o.Store.CatchUp(ctx); err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/permissions"
 	"github.com/atollregistry/atoll/gateway/directory"
 	"github.com/atollregistry/atoll/gateway/login"
@@ -17,33 +18,15 @@ import (
 	"github.com/atollregistry/atoll/metadata/policy"
 )
 
-// UserCheck is what is known of a person, and which rules apply.
-type UserCheck struct {
-	Subject   string     `json:"subject" doc:"The user as rules name it."`
-	Source    string     `json:"source" enum:"account,password file,directory,last login" doc:"What the name and the groups are from."`
-	Entry     string     `json:"entry,omitempty" doc:"The person's entry in the directory."`
-	LastLogin *time.Time `json:"last_login,omitempty" doc:"When a login at an issuer or the directory was last recorded. Equal logins are recorded once an hour."`
-	Groups    []string   `json:"groups"`
-	GroupDNs  []string   `json:"group_dns,omitempty" doc:"The directory's groups by their DNs."`
-	Rules     []UserRule `json:"rules" doc:"The rules of the policy that apply, in its order."`
-	Warnings  []string   `json:"warnings,omitempty"`
-
-	Projects []permissions.ProjectRole `json:"projects,omitempty" doc:"The projects in which the person is a member."`
-
+// foundUser is what is known of a person, with the subject that the rules see.
+type foundUser struct {
+	access.UserCheck
 	who policy.Subject
-}
-
-// UserRule is a rule of the policy that applies to a user.
-type UserRule struct {
-	Rule         int      `json:"rule" doc:"Its number in the policy, from 1."`
-	Subject      string   `json:"subject" doc:"The subject by which it applies."`
-	Repositories []string `json:"repositories"`
-	Rights       string   `json:"rights"`
 }
 
 // CheckUser tells what is known of a person. A name without a prefix is looked for as at a login: among the accounts, in the password
 // file and in the directory. After that come the last logins at issuers.
-func (o *Access) CheckUser(ctx context.Context, name string) (*UserCheck, error) {
+func (o *Access) CheckUser(ctx context.Context, name string) (*access.UserCheck, error) {
 	if !o.outsiders().isFromIssuer(name) {
 		name = strings.TrimPrefix(name, "user:")
 	}
@@ -60,7 +43,7 @@ func (o *Access) CheckUser(ctx context.Context, name string) (*UserCheck, error)
 	if err != nil {
 		return nil, err
 	}
-	check.Subject, check.Groups, check.Rules = check.who.String(), []string{}, []UserRule{}
+	check.Subject, check.Groups, check.Rules = check.who.String(), []string{}, []access.UserRule{}
 	for _, group := range check.who.Groups {
 		if check.who.IgnoresCase && policy.LooksLikeDN(group) {
 			check.GroupDNs = append(check.GroupDNs, group)
@@ -74,18 +57,18 @@ func (o *Access) CheckUser(ctx context.Context, name string) (*UserCheck, error)
 		if closed := rules.ClosedTo(check.who, match); len(closed) > 0 {
 			check.Warnings = append(check.Warnings, fmt.Sprintf("rule %d for %s does not count in private projects: %s", match.Rule, match.Subject, firstOf(closed)))
 		}
-		check.Rules = append(check.Rules, UserRule{Rule: match.Rule, Subject: match.Subject, Repositories: match.Repositories, Rights: match.Rights.String()})
+		check.Rules = append(check.Rules, access.UserRule{Rule: match.Rule, Subject: match.Subject, Repositories: match.Repositories, Rights: match.Rights.String()})
 	}
-	return check, nil
+	return &check.UserCheck, nil
 }
 
-func (o *Access) findUser(name string) (*UserCheck, error) {
+func (o *Access) findUser(name string) (*foundUser, error) {
 	if strings.Contains(name, ":") {
 		return o.findOutsider([]string{name}, nil)
 	}
 	switch record, err := o.Store.LocalAccount(name); {
-	case err == nil && kindWord(record.Kind) == KindUser:
-		check := &UserCheck{Source: "account", who: metadata.SubjectOf(record)}
+	case err == nil && kindWord(record.Kind) == access.KindUser:
+		check := &foundUser{Source: "account", who: metadata.SubjectOf(record)}
 		if record.Disabled {
 			check.Warnings = []string{"the account is disabled: 'atoll user enable' lets it log in again"}
 		}
@@ -93,7 +76,7 @@ func (o *Access) findUser(name string) (*UserCheck, error) {
 	case err != nil && !errors.Is(err, metadata.ErrAccountUnknown):
 		return nil, err
 	case o.Htpasswd.Lists(name):
-		check := &UserCheck{Source: "password file", who: policy.Subject{Kind: policy.User, Name: name}}
+		check := &foundUser{Source: "password file", who: policy.Subject{Kind: policy.User, Name: name}}
 		if why := o.whyLineIsIgnored(name); why != "" {
 			check.Warnings = []string{why}
 		}
@@ -111,7 +94,7 @@ func (o *Access) findUser(name string) (*UserCheck, error) {
 }
 
 // findOutsider returns the first of the names that the directory or a last login knows. misses are the places that were tried before.
-func (o *Access) findOutsider(names, misses []string) (*UserCheck, error) {
+func (o *Access) findOutsider(names, misses []string) (*foundUser, error) {
 	unknown := &api.Error{Status: http.StatusNotFound, Code: "user_unknown"}
 	for _, name := range names {
 		last, err := o.Store.LocalLastLogin(o.outsiders().subject(name).Compared())
@@ -126,7 +109,7 @@ func (o *Access) findOutsider(names, misses []string) (*UserCheck, error) {
 			unknown.Status, unknown.Code = http.StatusConflict, "directory_failed"
 		}
 		if check == nil && last != nil {
-			check = &UserCheck{Source: "last login", who: o.outsiders().subject(last.GetName())}
+			check = &foundUser{Source: "last login", who: o.outsiders().subject(last.GetName())}
 			check.who.Groups = last.GetGroups()
 			if askErr != nil {
 				check.Warnings = append(check.Warnings, askErr.Error())
@@ -153,7 +136,7 @@ func (o *Access) findOutsider(names, misses []string) (*UserCheck, error) {
 }
 
 // askDirectory returns what the directory says of a name with a prefix; nil if the prefix is another one.
-func (o *Access) askDirectory(name string) (*UserCheck, error) {
+func (o *Access) askDirectory(name string) (*foundUser, error) {
 	if o.Directory == nil || !o.External.isFromDirectory(name) {
 		return nil, nil
 	}
@@ -167,7 +150,7 @@ func (o *Access) askDirectory(name string) (*UserCheck, error) {
 	case err != nil:
 		return nil, err
 	}
-	check := &UserCheck{Source: "directory", Entry: found.DN}
+	check := &foundUser{Source: "directory", Entry: found.DN}
 	if check.who, err = login.SubjectInDirectory(o.External.directory, found); err != nil {
 		return nil, fmt.Errorf("%s can't log in: %w", found.DN, err)
 	}
@@ -182,7 +165,7 @@ func (o *Access) askDirectory(name string) (*UserCheck, error) {
 }
 
 // remark passes on what the person is told with each refusal.
-func (c *UserCheck) remark(text string) {
+func (c *foundUser) remark(text string) {
 	if text != "" {
 		c.Warnings = append(c.Warnings, "refusals tell this user: "+text)
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/errcode"
 	"github.com/atollregistry/atoll/gateway/inprocess"
 	"github.com/atollregistry/atoll/gateway/login"
@@ -21,30 +22,14 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// Why is a POST, since a cache may fetch the manifest for it.
-var Why = api.Op[api.Body[WhyQuestion], WhyAnswer]{ID: "why", Method: "POST", Path: "/why", Needs: api.NeedsRights, Audit: api.NoAudit,
-	On:      api.InHandler("image"),
-	Summary: "Whether a pull or a push would work now, and why not. It says no more than that request would be told."}
-
-// WhyQuestion is the body of Why.
-type WhyQuestion struct {
-	Image   string `json:"image" maxLength:"1024" doc:"Without a tag or digest, the tag is latest."`
-	Account string `json:"account,omitempty" maxLength:"512" doc:"By default you. Operators can name anybody, and others the robots that they manage."`
-	Push    bool   `json:"push,omitempty" doc:"Ask about a push, and not a pull."`
-}
-
-// WhyAnswer is the answer of Why.
-type WhyAnswer struct {
-	Subject string   `json:"subject"`
-	Image   string   `json:"image"`
-	Allowed bool     `json:"allowed"`
-	Reason  string   `json:"reason,omitempty" doc:"What refuses it first, and what to do."`
-	Notes   []string `json:"notes,omitempty"`
+// whyTrial is the answer to a question while its requests are tried.
+type whyTrial struct {
+	access.WhyAnswer
 	// digest is that of the manifest which a pull would get.
 	digest string
 }
 
-func (o *Access) why(ctx context.Context, a *api.API, question WhyQuestion) (*WhyAnswer, error) {
+func (o *Access) why(ctx context.Context, a *api.API, question access.WhyQuestion) (*access.WhyAnswer, error) {
 	name, err := a.ResolveName(ctx, o.Store, question.Image, reference.ToLook)
 	if err != nil {
 		return nil, err
@@ -57,13 +42,13 @@ func (o *Access) why(ctx context.Context, a *api.API, question WhyQuestion) (*Wh
 		image.Digest = ""
 	}
 	target := cmp.Or(image.Digest, image.Tag, "latest")
-	answer := &WhyAnswer{Image: image.Repository + ":" + target, Notes: name.Warnings}
+	answer := &whyTrial{Image: image.Repository + ":" + target, Notes: name.Warnings}
 	if image.Digest != "" {
 		answer.Image = image.Repository + "@" + target
 	}
 	who, err := o.identityFor(ctx, a, question.Account, name, answer)
 	if err != nil || answer.Reason != "" {
-		return answer, err
+		return &answer.WhyAnswer, err
 	}
 	method := http.MethodGet
 	if question.Push {
@@ -77,11 +62,11 @@ func (o *Access) why(ctx context.Context, a *api.API, question WhyQuestion) (*Wh
 			return nil, err
 		}
 	}
-	return answer, o.noteWhoseName(ctx, a, image.Repository, answer)
+	return &answer.WhyAnswer, o.noteWhoseName(ctx, a, image.Repository, answer)
 }
 
 // try has the registry answer a trial of a request for a manifest.
-func (o *Access) try(ctx context.Context, who login.Identity, method, repository, target string, answer *WhyAnswer) error {
+func (o *Access) try(ctx context.Context, who login.Identity, method, repository, target string, answer *whyTrial) error {
 	request, err := http.NewRequestWithContext(ctx, method, inprocess.URL+"/v2/"+repository+"/manifests/"+target, nil)
 	if err != nil {
 		return err
@@ -96,7 +81,7 @@ func (o *Access) try(ctx context.Context, who login.Identity, method, repository
 
 // tryParts goes on as clients do with an index: it tries each part by its digest, until one is refused. It fetches none from an upstream,
 // since that would use up the upstream's quota.
-func (o *Access) tryParts(ctx context.Context, who login.Identity, repository string, answer *WhyAnswer) error {
+func (o *Access) tryParts(ctx context.Context, who login.Identity, repository string, answer *whyTrial) error {
 	parts, err := o.Store.PartsOf(ctx, repository, answer.digest, metadata.MaxRulingParts)
 	if metadata.IsAbsent(err) { // A frozen cache passes images on without keeping them.
 		return nil
@@ -105,7 +90,7 @@ func (o *Access) tryParts(ctx context.Context, who login.Identity, repository st
 		if _, absent := o.Store.Manifest(ctx, repository, parts[i]); metadata.IsAbsent(absent) && !o.isBanned(parts[i]) {
 			continue
 		}
-		var part WhyAnswer
+		var part whyTrial
 		if err = o.try(ctx, who, http.MethodGet, repository, parts[i], &part); err == nil && !part.Allowed {
 			answer.Allowed = false
 			answer.Reason = fmt.Sprintf("the index is served, but not its part %s: %s", parts[i], part.Reason)
@@ -119,7 +104,7 @@ func (o *Access) isBanned(digest string) bool {
 }
 
 // noteWhoseName tells those who may pull a name whether the cluster or an upstream has it.
-func (o *Access) noteWhoseName(ctx context.Context, a *api.API, repository string, answer *WhyAnswer) error {
+func (o *Access) noteWhoseName(ctx context.Context, a *api.API, repository string, answer *whyTrial) error {
 	if !answer.Allowed && !a.Operates(ctx) && !o.Store.LocalPolicy().Rights(api.CallerOf(ctx).Subject, repository).Has(policy.Pull) {
 		return nil
 	}
@@ -131,7 +116,7 @@ func (o *Access) noteWhoseName(ctx context.Context, a *api.API, repository strin
 }
 
 // identityFor returns the login that an account would have, or the caller's without one. It sets the answer's reason if there is none.
-func (o *Access) identityFor(ctx context.Context, a *api.API, account string, image api.ResolvedName, answer *WhyAnswer) (login.Identity, error) {
+func (o *Access) identityFor(ctx context.Context, a *api.API, account string, image api.ResolvedName, answer *whyTrial) (login.Identity, error) {
 	caller := api.CallerOf(ctx)
 	if err := o.Store.CatchUpForNames(ctx); err != nil {
 		return caller, err
@@ -156,7 +141,7 @@ func (o *Access) identityFor(ctx context.Context, a *api.API, account string, im
 	if !isManaged && !a.Operates(ctx) {
 		return caller, api.Denied("you can ask only about yourself and the robots that you manage: leave the account out, or ask an operator")
 	}
-	if kind != KindUser && kind != KindRobot {
+	if kind != access.KindUser && kind != access.KindRobot {
 		return caller, api.Invalid("%.80s makes no requests: name a user or a robot; 'atoll policy check' takes groups too", subject)
 	}
 	var groups []string
@@ -167,7 +152,7 @@ func (o *Access) identityFor(ctx context.Context, a *api.API, account string, im
 	switch {
 	case err != nil:
 		return caller, err
-	case check.Account == "" && (kind == KindRobot || !o.outsiders().canBeUser(name)):
+	case check.Account == "" && (kind == access.KindRobot || !o.outsiders().canBeUser(name)):
 		return caller, noAccount(kind, name)
 	case check.Account == "":
 		answer.Reason = o.whyLineIsIgnored(name)
@@ -184,7 +169,7 @@ func (o *Access) isValid(secret *atoll.AccountSecret) bool {
 }
 
 // read takes the verdict from the registry's answer to a trial.
-func (w *WhyAnswer) read(response *http.Response) error {
+func (w *whyTrial) read(response *http.Response) error {
 	for _, warning := range response.Header.Values("Warning") {
 		text, _ := strconv.Unquote(strings.TrimPrefix(warning, "299 - ")) // The gateway has quoted it.
 		w.Notes = append(w.Notes, text)

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/gateway/api/access"
 )
 
 // CodePage returns the address where somebody who has logged in with a browser gets a code for a login from here.

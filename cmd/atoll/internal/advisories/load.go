@@ -18,9 +18,9 @@ import (
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/advisory"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/gateway/reference"
-	"github.com/atollregistry/atoll/node/operator"
 )
 
 // watchPauses are those between two questions about the task.
@@ -81,7 +81,7 @@ func load(cmd *cobra.Command, asked vulnerabilities.Load) (*vulnerabilities.Stat
 			return nil, err
 		}
 	}
-	task, err := cli.Do(ctx, data, operator.LoadAdvisoriesOp, api.WithBody(asked))
+	task, err := cli.Do(ctx, data, vulnerabilities.LoadAdvisories, api.WithBody(asked))
 	if err != nil {
 		return nil, err
 	}
@@ -120,21 +120,21 @@ func compile(ctx context.Context, data, folder string, names []string) (digest s
 }
 
 // watch waits for the end of a task.
-func watch(ctx context.Context, data string, task *operator.Task) error {
-	for id, pause := task.ID, time.Duration(0); task.State == operator.TaskRunning; {
+func watch(ctx context.Context, data string, task *tasks.Task) error {
+	for id, pause := task.ID, time.Duration(0); task.State == tasks.TaskRunning; {
 		pause = watchPauses.Next(pause)
 		err := loop.Sleep(ctx, pause)
 		if err == nil {
-			task, err = cli.Do(ctx, data, operator.GetTaskOp, operator.OfTask{ID: id})
+			task, err = cli.Do(ctx, data, tasks.GetTask, tasks.OfTask{ID: id})
 		}
 		if err != nil {
 			return fmt.Errorf("%w\nthe load may go on: see 'atoll cluster task show %s'", err, id)
 		}
 	}
 	switch task.State {
-	case operator.TaskDone:
+	case tasks.TaskDone:
 		return nil
-	case operator.TaskCancelled:
+	case tasks.TaskCancelled:
 		return errors.New("the load was cancelled: 'atoll security advisories status' shows which feed is active")
 	}
 	return errors.New(cli.OneLine(task.Error))

@@ -9,10 +9,10 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/diagnosis"
 	"github.com/atollregistry/atoll/gateway/outbound"
-	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 // tryNodes connects to every node that pulls may be redirected to. A pull meets only the home of its blob.
@@ -35,7 +35,7 @@ func (v *visit) tryNodes(ctx context.Context) []Step {
 	return steps
 }
 
-func (v *visit) listTargets(ctx context.Context) ([]operator.NodeStatus, error) {
+func (v *visit) listTargets(ctx context.Context) ([]cluster.NodeStatus, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	client, err := outbound.New(v.config())
@@ -46,12 +46,12 @@ func (v *visit) listTargets(ctx context.Context) ([]operator.NodeStatus, error) 
 	if me, err := access.GetMe.Call(ctx, apiOf(client), api.None{}); err != nil || !me.Operates {
 		return nil, diagnosis.NotChecked("listing them takes the API and an operator's login")
 	}
-	status, err := operator.GetStatusOp.Call(ctx, apiOf(client), operator.Quickly{Quick: true})
+	status, err := cluster.GetStatus.Call(ctx, apiOf(client), cluster.Quickly{Quick: true})
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(status.Nodes, func(node operator.NodeStatus) bool {
-		away := node.State == operator.StateUnreachable || node.State == operator.StateDown
+	return slices.DeleteFunc(status.Nodes, func(node cluster.NodeStatus) bool {
+		away := node.State == cluster.StateUnreachable || node.State == cluster.StateDown
 		return away || node.SetAside || !strings.HasPrefix(node.Redirect, v.registry.Scheme+"://")
 	}), nil
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/advisory"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/gateway/transfer/live"
-	"github.com/atollregistry/atoll/node/operator"
 )
 
 // The advisories are only about releases that don't exist, and about no language. So they call no real image clean.
@@ -97,16 +97,16 @@ func (f *filler) loadAdvisories(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	request := operator.LoadAdvisoriesOp.Request(api.WithBody(vulnerabilities.Load{Source: advisory.Repository + "@" + feed}))
+	request := vulnerabilities.LoadAdvisories.Request(api.WithBody(vulnerabilities.Load{Source: advisory.Repository + "@" + feed}))
 	for loop.Sleep(ctx, loadPause) == nil {
-		var task operator.Task
-		if err := request.Send(ctx, f.operate, &task); err != nil || task.State == operator.TaskDone {
+		var task tasks.Task
+		if err := request.Send(ctx, f.operate, &task); err != nil || task.State == tasks.TaskDone {
 			return err
 		}
-		if task.State != operator.TaskRunning {
+		if task.State != tasks.TaskRunning {
 			return fmt.Errorf("the task has ended as %s: %s", task.State, task.Error)
 		}
-		request = operator.GetTaskOp.Request(operator.OfTask{ID: task.ID})
+		request = tasks.GetTask.Request(tasks.OfTask{ID: task.ID})
 	}
 	return ctx.Err()
 }

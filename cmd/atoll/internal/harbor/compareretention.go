@@ -8,8 +8,8 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/consensus/brief"
+	"github.com/atollregistry/atoll/gateway/api/retention"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node/space"
 )
 
 const (
@@ -82,7 +82,7 @@ func (k *comparer) compareTimes(ctx context.Context, name string, p *pair) error
 	if len(outdated) == 0 {
 		return nil
 	}
-	plan, err := cli.Do(ctx, k.cluster.Data, space.PlanRetention, space.PlanRetentionInput{Repository: name, Entries: maxPlanEntries})
+	plan, err := cli.Do(ctx, k.cluster.Data, retention.PlanRetention, retention.PlanRetentionInput{Repository: name, Entries: maxPlanEntries})
 	if err != nil {
 		return err
 	}

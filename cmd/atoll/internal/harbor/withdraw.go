@@ -11,10 +11,10 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/direct"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/gateway/transfer/live"
-	"github.com/atollregistry/atoll/node/operator"
 )
 
 // Withdrawn is a tag or a manifest that came from Harbor, and that Harbor no longer has.
@@ -121,7 +121,7 @@ func isNotFound(err error) bool {
 
 // settings returns the values that are in force.
 func (c Cluster) settings(ctx context.Context) (map[string]string, error) {
-	list, err := cli.Do(ctx, c.Data, operator.ListSettingsOp, api.None{})
+	list, err := cli.Do(ctx, c.Data, cluster.ListSettings, api.None{})
 	if err != nil {
 		return nil, err
 	}

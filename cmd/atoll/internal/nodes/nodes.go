@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 // NewCommand returns the command 'atoll node'.
@@ -23,7 +23,7 @@ To take one out for good, drain it and then remove it.`, newMaintenanceCommand()
 }
 
 func newMaintenanceCommand() *cobra.Command {
-	var in operator.BeginMaintenanceInput
+	var in cluster.BeginMaintenanceInput
 	var end bool
 	cmd := &cobra.Command{
 		Use: "maintenance NODE", Short: "Hold off repair and alerts while a node is stopped", Args: cobra.ExactArgs(1),
@@ -36,13 +36,13 @@ Shards that another failure takes are rebuilt as usual. Run it again to set a ne
 				return err
 			}
 			if end {
-				return cli.Show(cmd, operator.EndMaintenanceOp, operator.AboutNode{Node: args[0]}, printMaintenance)
+				return cli.Show(cmd, cluster.EndMaintenance, cluster.AboutNode{Node: args[0]}, printMaintenance)
 			}
 			if in.For == "" {
 				return errors.New("say how long the maintenance lasts, as in --for 4h, or end it with --end")
 			}
 			in.Node = args[0]
-			return cli.Show(cmd, operator.BeginMaintenanceOp, in, printMaintenance)
+			return cli.Show(cmd, cluster.BeginMaintenance, in, printMaintenance)
 		},
 	}
 	cmd.Flags().StringVar(&in.For, "for", "", "`time` after which it ends by itself, like 4h; at most 7d")
@@ -52,7 +52,7 @@ Shards that another failure takes are rebuilt as usual. Run it again to set a ne
 	return cli.ForCluster(cmd)
 }
 
-func printMaintenance(w io.Writer, m *operator.Maintenance) error {
+func printMaintenance(w io.Writer, m *cluster.Maintenance) error {
 	if m.Until == nil {
 		_, err := fmt.Fprintln(w, cmp.Or(m.Warning, "the maintenance of node "+m.Node+" has ended"))
 		return err

@@ -13,11 +13,11 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/projects"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	"github.com/atollregistry/atoll/proto"
 )

@@ -16,8 +16,8 @@ import (
 	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/projects"
+	retentionapi "github.com/atollregistry/atoll/gateway/api/retention"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node/space"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -184,7 +184,7 @@ func previewTags(cmd *cobra.Command, set *ruleSet, text, pattern string) (previe
 	for next := (api.Page{Limit: 1000}); ; {
 		var page *api.List[projects.TagPreview]
 		if set.project == "" {
-			page, err = cli.Run(cmd, space.PreviewPolicyTags, space.PreviewPolicyTagsInput{Page: next, Body: space.DraftPolicy{Text: text, Pattern: pattern}})
+			page, err = cli.Run(cmd, retentionapi.PreviewPolicyTags, retentionapi.PreviewPolicyTagsInput{Page: next, Body: retentionapi.DraftPolicy{Text: text, Pattern: pattern}})
 		} else {
 			page, err = cli.Run(cmd, projects.PreviewTags, projects.PreviewTagsInput{Name: set.project, Page: next, Body: projects.DraftRules{Rules: text}})
 		}

@@ -15,10 +15,10 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/identity"
-	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
@@ -187,7 +187,7 @@ func (f *founder) finish(ctx context.Context) error {
 	registry := strings.TrimPrefix(f.cfg.Registry.PublicURL, "https://")
 	f.say("\nOn each client, run:\n")
 	if len(f.cfg.Registry.TLS.Issue) > 0 {
-		ca, err := cli.Do(ctx, f.cfg.Home(), operator.GetRegistryCAOp, api.None{})
+		ca, err := cli.Do(ctx, f.cfg.Home(), cluster.GetRegistryCA, api.None{})
 		if err != nil {
 			return err
 		}
@@ -206,7 +206,7 @@ func (f *founder) finish(ctx context.Context) error {
 
 // inviteMachines prints a token for the machines that the cluster still lacks.
 func (f *founder) inviteMachines(ctx context.Context) error {
-	status, err := remote.Call(ctx, f.cfg.Home(), operator.GetStatusOp, operator.Quickly{})
+	status, err := remote.Call(ctx, f.cfg.Home(), cluster.GetStatus, cluster.Quickly{})
 	if err != nil {
 		return err
 	}
@@ -216,8 +216,8 @@ func (f *founder) inviteMachines(ctx context.Context) error {
 		f.say("\nThe cluster has %d nodes. For another one, 'atoll node token create' prints a token.", len(status.Nodes))
 		return nil
 	}
-	request := operator.CreateJoinTokenInput{Uses: strconv.Itoa(missing), Description: "first nodes"}
-	token, err := remote.Call(ctx, f.cfg.Home(), operator.CreateJoinTokenOp, request)
+	request := cluster.CreateJoinTokenInput{Uses: strconv.Itoa(missing), Description: "first nodes"}
+	token, err := remote.Call(ctx, f.cfg.Home(), cluster.CreateJoinToken, request)
 	if err != nil {
 		return err
 	}

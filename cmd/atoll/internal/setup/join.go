@@ -15,9 +15,9 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/tty"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/node/identity"
-	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -224,7 +224,7 @@ func (j *joiner) finish(ctx context.Context) error {
 			return err
 		}
 	}
-	status, err := remote.Call(ctx, j.cfg.Home(), operator.GetStatusOp, operator.Quickly{})
+	status, err := remote.Call(ctx, j.cfg.Home(), cluster.GetStatus, cluster.Quickly{})
 	if err != nil {
 		return err
 	}

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/backup"
-	"github.com/atollregistry/atoll/node/operator"
 )
 
 // backupsTimeout bounds the look at the backups, which reads one metadata file.
@@ -49,7 +49,7 @@ func (f *founder) checkOldCA(encoded []byte) {
 		f.report(warning, "those backups have no CA for clients: give the certificate that the cluster had, or run 'atoll trust' on every client again")
 		return
 	}
-	covered := operator.DescribeRegistryCA(ca).Names
+	covered := cluster.DescribeRegistryCA(ca).Names
 	for i, name := range covered {
 		covered[i], _, _ = strings.Cut(name, "/") // An address has a prefix length.
 	}

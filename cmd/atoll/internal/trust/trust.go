@@ -19,7 +19,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/consensus/dial"
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
@@ -88,19 +88,19 @@ func parseRegistry(name string) (*url.URL, error) {
 }
 
 // fetch returns the CA from the chain that a registry shows.
-func fetch(ctx context.Context, address *url.URL, fingerprint string) (operator.RegistryCA, error) {
+func fetch(ctx context.Context, address *url.URL, fingerprint string) (cluster.RegistryCA, error) {
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodHead, address.String()+"/v2/", nil)
 	if err != nil {
-		return operator.RegistryCA{}, err
+		return cluster.RegistryCA{}, err
 	}
 	// The request has no secrets, and findCA verifies the chain.
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: dial.Within(0), DisableKeepAlives: true}
 	transport.TLSClientConfig = &tls.Config{InsecureSkipVerify: true}
 	response, err := transport.RoundTrip(request)
 	if err != nil {
-		return operator.RegistryCA{}, err
+		return cluster.RegistryCA{}, err
 	}
 	defer response.Body.Close()
 	return findCA(response.TLS.PeerCertificates, address.Hostname(), fingerprint)
@@ -108,18 +108,18 @@ func fetch(ctx context.Context, address *url.URL, fingerprint string) (operator.
 
 // findCA returns the CA with a fingerprint, if it has signed the chain for the host.
 // Its errors don't show the chain's fingerprints, so that nobody copies one unchecked.
-func findCA(chain []*x509.Certificate, host, fingerprint string) (operator.RegistryCA, error) {
+func findCA(chain []*x509.Certificate, host, fingerprint string) (cluster.RegistryCA, error) {
 	at := slices.IndexFunc(chain, func(c *x509.Certificate) bool {
-		return c.IsCA && operator.DescribeRegistryCA(c).Fingerprint == fingerprint
+		return c.IsCA && cluster.DescribeRegistryCA(c).Fingerprint == fingerprint
 	})
 	if at < 0 {
-		return operator.RegistryCA{}, errors.New("the server shows no CA with this fingerprint: " +
+		return cluster.RegistryCA{}, errors.New("the server shows no CA with this fingerprint: " +
 			"compare it with 'atoll cluster ca registry' on a node, and check that the name leads to the nodes; " + otherCA)
 	}
 	roots := x509.NewCertPool()
 	roots.AddCert(chain[at])
 	if _, err := chain[0].Verify(x509.VerifyOptions{DNSName: host, Roots: roots}); err != nil {
-		return operator.RegistryCA{}, fmt.Errorf("clients would reject the server even with this CA: use a name of registry.tls.issue: %w", err)
+		return cluster.RegistryCA{}, fmt.Errorf("clients would reject the server even with this CA: use a name of registry.tls.issue: %w", err)
 	}
-	return operator.DescribeRegistryCA(chain[at]), nil
+	return cluster.DescribeRegistryCA(chain[at]), nil
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
@@ -16,7 +16,7 @@ func TestTrust(t *testing.T) {
 	server := httptest.NewTLSServer(http.NotFoundHandler())
 	defer server.Close()
 	host := server.Listener.Addr().String()
-	ca := operator.DescribeRegistryCA(server.Certificate())
+	ca := cluster.DescribeRegistryCA(server.Certificate())
 	for name, test := range map[string]struct {
 		flag, host string
 		// file is in containerd's folder before the command, with content.

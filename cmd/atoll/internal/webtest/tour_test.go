@@ -12,12 +12,12 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/demo"
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/issuertest"
 	"github.com/atollregistry/atoll/gateway/registrytest"
 	"github.com/atollregistry/atoll/gateway/web"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/nodetest"
-	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
 

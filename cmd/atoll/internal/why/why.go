@@ -10,8 +10,8 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/reference"
-	"github.com/atollregistry/atoll/node/operator/access"
 )
 
 // NewCommand returns the command 'atoll why'.

@@ -1,9 +1,59 @@
+// Package access declares the routes about accounts, logins and the policy. Their handlers are in node/operator/access.
 package access
 
 import (
+	"cmp"
+	"context"
+	"fmt"
 	"strings"
 	"time"
+
+	"github.com/atollregistry/atoll/gateway/api"
 )
+
+// The routes about accounts. In an audit event, KIND is user or robot.
+var (
+	ListAccounts = api.Op[OfKind, []Account]{
+		ID: "listAccounts", Method: "GET", Path: "/accounts",
+		Needs: api.NeedsAdmin, On: managesKind,
+		Summary: "All accounts of a kind that you may manage.",
+	}
+	CreateAccount = api.Op[api.Body[NewAccount], AccountAnswer]{
+		ID: "createAccount", Method: "POST", Path: "/accounts",
+		Needs: api.NeedsAdmin, On: managesKind.And(api.InHandler("project")), Audit: "KIND add", OwnAudit: true,
+		Summary: "Make an account. A password or secret that atoll makes is shown once.",
+	}
+	GetAccount = api.Op[OfAccount, Account]{
+		ID: "getAccount", Method: "GET", Path: "/accounts/{name}",
+		Needs: api.NeedsAdmin, On: managesKind,
+		Summary: "One account.",
+	}
+	ChangeAccount = api.Op[ChangeAccountInput, AccountAnswer]{
+		ID: "changeAccount", Method: "PATCH", Path: "/accounts/{name}",
+		Needs: api.NeedsAdmin, On: managesKind, Audit: "KIND change", OwnAudit: true,
+		Summary: "Change an account.",
+	}
+	RemoveAccount = api.Op[OfAccount, AccountAnswer]{
+		ID: "removeAccount", Method: "DELETE", Path: "/accounts/{name}",
+		Needs: api.NeedsAdmin, On: managesKind, Audit: "KIND remove", OwnAudit: true,
+		Summary: "Remove an account, and its roles in projects. Its sessions and tokens are revoked at once.",
+	}
+	AcceptInvitation = api.Op[api.Body[Acceptance], Accepted]{
+		ID: "acceptInvitation", Method: "POST", Path: "/invitations/accept",
+		Needs: api.NeedsNothing, Audit: "user password", OwnAudit: true,
+		Summary: "Set your password by an invitation, which is then used up.",
+	}
+)
+
+// managesKind requires the operate permission for all accounts but robots.
+var managesKind = api.Require("kind", func(ctx context.Context, g api.Group, kind string) error {
+	if kind == KindRobot || g.API.Operates(ctx) {
+		return nil
+	}
+	who := api.CallerOf(ctx)
+	who.Remark = g.API.Remark(ctx)
+	return api.Denied("%s", who.Explained(who.Name()+" may manage robots only: managing other accounts requires the operate permission"))
+})
 
 // Kinds of accounts.
 const (
@@ -12,6 +62,31 @@ const (
 	// KindRobot is a program's account, with generated secrets.
 	KindRobot = "robot"
 )
+
+// MadeByInit is the description of the first administrator. Until somebody changes that user, it gives way to its namesake in a backup.
+const MadeByInit = "first administrator of the cluster"
+
+// OfKind has a request say which accounts it is about.
+type OfKind struct {
+	Kind string `query:"kind" enum:"user,robot" default:"user" doc:"Users are people, robots are programs."`
+}
+
+// Named has a request name an account.
+type Named struct {
+	Name string `path:"name" doc:"The account's name."`
+}
+
+// OfAccount is the input of GetAccount and RemoveAccount.
+type OfAccount struct {
+	Kind string `query:"kind" enum:"user,robot" default:"user" doc:"Users are people, robots are programs."`
+	Named
+}
+
+// ChangeAccountInput is the input of ChangeAccount.
+type ChangeAccountInput struct {
+	Named
+	Body AccountChange
+}
 
 // Secret is a password or a robot's secret. Formatting hides it.
 type Secret string
@@ -54,6 +129,15 @@ func (r AccountRule) String() string {
 	return strings.Join(r.Rights, ", ") + " in " + strings.Join(r.Repositories, ", ")
 }
 
+// ruleWords lists rules in one line.
+func ruleWords(rules []AccountRule) string {
+	words := make([]string, len(rules))
+	for i, rule := range rules {
+		words[i] = rule.String()
+	}
+	return strings.Join(words, "; ")
+}
+
 // AccountSecret describes a robot's secret without revealing it.
 type AccountSecret struct {
 	// ID is the beginning of the secret's SHA-256, in hexadecimal.
@@ -80,6 +164,24 @@ type Invite struct {
 	TTL time.Duration `json:"ttl,omitempty" doc:"How long the link is valid, in nanoseconds: 7 days by default, and 30 at most."`
 }
 
+// defaultInvitationLife is how long a link is valid if an Invite does not say.
+const defaultInvitationLife = 7 * 24 * time.Hour
+
+// Life returns how long the link is valid.
+func (i Invite) Life() time.Duration { return cmp.Or(i.TTL, defaultInvitationLife) }
+
+// Acceptance sets a password by an invitation.
+type Acceptance struct {
+	Invitation Secret `json:"invitation" maxLength:"4096" doc:"The link, or the code after its #."`
+	Password   Secret `json:"password"`
+}
+
+// Accepted is an invitation that was used.
+type Accepted struct {
+	Name    string `json:"name" doc:"The name to log in with."`
+	Warning string `json:"warning,omitempty" doc:"Set if the password is weak."`
+}
+
 // NewAccount says what account to create.
 type NewAccount struct {
 	Name        string   `json:"name"`
@@ -98,6 +200,18 @@ type NewAccount struct {
 	TTL time.Duration `json:"ttl,omitempty"`
 	// Rules are a robot's rights besides those by the policy.
 	Rules []AccountRule `json:"rules,omitempty"`
+}
+
+// String describes the account without any secret, for the audit log.
+func (n NewAccount) String() string {
+	text := fmt.Sprintf("groups %q", n.Groups)
+	if len(n.Rules) > 0 {
+		text += "; rights of its own: " + ruleWords(n.Rules)
+	}
+	if n.Invite != nil {
+		text += fmt.Sprintf("; invited for %v", n.Invite.Life())
+	}
+	return text
 }
 
 // AccountChange is a change of an account. Zero fields change nothing.
@@ -120,9 +234,40 @@ type AccountChange struct {
 	Revoke string `json:"revoke,omitempty"`
 	// Force confirms that the change may lock out its author or the last operator.
 	Force bool `json:"force,omitempty"`
+}
 
-	// quiet spares the search for what a disabled account leaves behind.
-	quiet bool
+// String describes the change without any secret, for the audit log.
+func (c AccountChange) String() string {
+	text := ""
+	add := func(format string, args ...any) { text += fmt.Sprintf(format, args...) + "; " }
+	if c.Disabled != nil {
+		add("disabled %v", *c.Disabled)
+	}
+	if len(c.AddGroups)+len(c.RemoveGroups) > 0 {
+		add("groups +%q -%q", c.AddGroups, c.RemoveGroups)
+	}
+	if c.Rules != nil {
+		add("rights of its own: %s", ruleWords(*c.Rules))
+	}
+	if c.Password != nil {
+		add("new password")
+	}
+	if c.Uninvite {
+		add("invitation revoked")
+	}
+	if c.Invite != nil {
+		add("invited for %v", c.Invite.Life())
+	}
+	if c.Rotate != nil {
+		add("new secret, old ones valid for %v", c.Rotate.Keep)
+	}
+	if c.Revoke != "" {
+		add("secret %q revoked", c.Revoke)
+	}
+	if text == "" {
+		return "nothing"
+	}
+	return text[:len(text)-len("; ")]
 }
 
 // Rotation replaces a robot's secrets by a new one.
