@@ -1,35 +1,23 @@
 package web
 
 import (
-	"cmp"
 	"net/http"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 )
 
-type account struct {
-	Name        string   `json:"name"`
-	Kind        string   `json:"kind"`
-	Project     string   `json:"project"`
-	Groups      []string `json:"groups"`
-	Disabled    bool     `json:"disabled"`
-	Description string   `json:"description"`
-	Secrets     []secret `json:"secrets"`
-	Rules       []rule   `json:"rules"`
-	// Created and the following are about its origin and use.
-	Created      time.Time  `json:"created"`
-	CreatedBy    string     `json:"created_by"`
-	LastUsed     *time.Time `json:"last_used"`
-	NoPassword   bool       `json:"no_password"`
-	InvitedUntil *time.Time `json:"invited_until"`
-}
+// account is an account with what its row shows.
+type account struct{ access.Account }
 
 // NewestSecrets are the account's secrets, the newest first.
-func (a account) NewestSecrets() []secret {
-	return slices.SortedStableFunc(slices.Values(a.Secrets), func(x, y secret) int { return y.Created.Compare(x.Created) })
+func (a account) NewestSecrets() []access.AccountSecret {
+	newestFirst := func(x, y access.AccountSecret) int { return y.Created.Compare(x.Created) }
+	return slices.SortedStableFunc(slices.Values(a.Secrets), newestFirst)
 }
 
 // Permissions says what a robot may do by its own rules, and in which groups it is.
@@ -46,20 +34,6 @@ func (a account) Permissions() string {
 		parts = append(parts, "member of "+strings.Join(a.Groups, ", "))
 	}
 	return strings.Join(parts, "; ")
-}
-
-// changedAccount is the answer to a change. Its secret and its link are shown once.
-type changedAccount struct {
-	Account  account  `json:"account"`
-	Secret   string   `json:"secret"`
-	Link     string   `json:"link"`
-	Warnings []string `json:"warnings"`
-}
-
-// rule gives a robot rights besides those by the policy.
-type rule struct {
-	Repositories []string `json:"repositories"`
-	Rights       []string `json:"rights"`
 }
 
 type accountsView struct {
@@ -80,53 +54,65 @@ type accountsPage struct {
 // change does what a form of the page asks for.
 func (a accountsPage) change(w http.ResponseWriter, r *http.Request) error {
 	name := r.PostFormValue("name")
-	change := map[string]any{"kind": a.kind}
+	change := access.AccountChange{Kind: a.kind}
 	switch r.PostFormValue("do") {
 	case "create":
-		made := map[string]any{"name": name, "kind": a.kind, "groups": words(r.PostFormValue("groups")), "description": r.PostFormValue("description")}
-		if a.kind == "robot" {
-			if err := checkRobotName(name); err != nil {
-				return err
-			}
-			made["ttl"], made["rules"] = hours(r.PostFormValue("ttl")), rulesOf(r)
-		} else if r.PostFormValue("invite") != "" {
-			made["invite"] = struct{}{}
-		}
-		a.changeAccount(w, r, http.MethodPost, "/accounts", made)
-		return nil
+		return a.create(w, r, name)
 	case "remove", "disable":
-		d := departure{Kind: a.kind, Name: name, Action: r.PostFormValue("do")}
+		d := access.Departure{Kind: a.kind, Name: name, Action: r.PostFormValue("do")}
 		d.DryRun = r.PostFormValue("ask") != "" && !a.leavesNothing(r, d)
 		a.depart(w, r, d)
 		return nil
 	case "invite":
-		change["invite"] = struct{}{}
+		change.Invite = &access.Invite{}
 	case "uninvite":
-		change["uninvite"] = true
+		change.Uninvite = true
 	case "enable":
-		change["disabled"] = false
+		change.Disabled = new(false)
 	case "groups":
-		change["add_groups"], change["remove_groups"] = words(r.PostFormValue("add")), words(r.PostFormValue("drop"))
+		change.AddGroups = words(r.PostFormValue("add"))
+		change.RemoveGroups = words(r.PostFormValue("drop"))
 	case "rights":
-		change["rules"] = rulesOf(r)
+		change.Rules = new(rulesOf(r))
 	case "password":
-		change["password"] = "" // atoll makes one
+		change.Password = new(access.Secret) // atoll makes one
 	case "secret":
-		change["rotate"] = map[string]any{"keep": hours(r.PostFormValue("keep"))}
+		change.Rotate = &access.Rotation{Keep: hours(r.PostFormValue("keep"))}
 	default:
-		if change["revoke"] = r.PostFormValue("revoke"); change["revoke"] == "" {
+		if change.Revoke = r.PostFormValue("revoke"); change.Revoke == "" {
 			return errForm
 		}
 	}
-	a.changeAccount(w, r, http.MethodPatch, "/accounts/"+pathPart(name), change)
+	var changed access.AccountAnswer
+	err := a.call(r, access.ChangeAccount, access.ChangeAccountInput{Name: name, Body: change}, &changed)
+	a.showChanged(w, r, changed, err)
 	return nil
 }
 
-// changeAccount changes an account, and shows what was made to log in with.
-func (a accountsPage) changeAccount(w http.ResponseWriter, r *http.Request, method, path string, change map[string]any) {
-	var changed changedAccount
-	err := a.ask(r, method, path, change, &changed)
-	shown := accountsView{Made: changed.Secret, Link: changed.Link, Name: changed.Account.Name, Warnings: changed.Warnings}
+func (a accountsPage) create(w http.ResponseWriter, r *http.Request, name string) error {
+	made := access.NewAccount{
+		Name: name, Kind: a.kind, Groups: words(r.PostFormValue("groups")), Description: r.PostFormValue("description"),
+	}
+	if a.kind == access.KindRobot {
+		if err := checkRobotName(name); err != nil {
+			return err
+		}
+		made.TTL = hours(r.PostFormValue("ttl"))
+		made.Rules = rulesOf(r)
+	} else if r.PostFormValue("invite") != "" {
+		made.Invite = &access.Invite{}
+	}
+	var created access.AccountAnswer
+	err := a.call(r, access.CreateAccount, api.WithBody(made), &created)
+	a.showChanged(w, r, created, err)
+	return nil
+}
+
+// showChanged shows the list after a change, with what was made to log in with.
+func (a accountsPage) showChanged(w http.ResponseWriter, r *http.Request, changed access.AccountAnswer, err error) {
+	shown := accountsView{
+		Made: string(changed.Secret), Link: string(changed.Link), Name: changed.Account.Name, Warnings: changed.Warnings,
+	}
 	if a.kind == "robot" {
 		shown.Login = robotLoginOf(r, changed)
 	}
@@ -138,18 +124,29 @@ func (a accountsPage) showAccounts(w http.ResponseWriter, r *http.Request, fault
 }
 
 func (a accountsPage) showAccountsWith(w http.ResponseWriter, r *http.Request, shown accountsView, fault error) {
-	err := a.ask(r, http.MethodGet, query("/accounts", "kind", a.kind), nil, &shown.Accounts)
+	var err error
+	shown.Accounts, err = a.accountsOf(r, a.kind)
 	title := map[string]string{"user": "Users", "robot": "Robots"}[a.kind]
 	a.showUnless(w, r, err, a.page, view{Title: title, Section: "access", Page: shown}, fault)
 }
 
+// accountsOf returns the accounts of a kind that the reader may manage.
+func (p *Pages) accountsOf(r *http.Request, kind string) (accounts []account, err error) {
+	var all []access.Account
+	err = p.call(r, access.ListAccounts, access.OfKind{Kind: kind}, &all)
+	for _, one := range all {
+		accounts = append(accounts, account{one})
+	}
+	return accounts, err
+}
+
 // rulesOf are the rights that a form gives a robot: in each row a right, and repositories. Rows without repositories give none.
-func rulesOf(r *http.Request) []rule {
-	rules := []rule{}
+func rulesOf(r *http.Request) []access.AccountRule {
+	rules := []access.AccountRule{}
 	rights := r.PostForm["right"]
 	for i, text := range r.PostForm["repositories"] {
 		if repositories := words(text); len(repositories) > 0 && i < len(rights) {
-			rules = append(rules, rule{repositories, []string{rights[i]}})
+			rules = append(rules, access.AccountRule{Repositories: repositories, Rights: []string{rights[i]}})
 		}
 	}
 	return rules
@@ -166,12 +163,7 @@ func words(text string) []string {
 	return append([]string{}, strings.FieldsFunc(text, func(c rune) bool { return c == ',' || c == ' ' })...)
 }
 
-// pathPart is a name as one part of a path. A form without a name must not ask for the whole list.
-func pathPart(name string) string {
-	return url.PathEscape(cmp.Or(name, "-"))
-}
-
 // endLogins takes the form of the page of users that is about those without an account.
 func (p *Pages) endLogins(w http.ResponseWriter, r *http.Request) {
-	p.depart(w, r, departure{Kind: "user", Name: r.PostFormValue("user"), Action: "logout"})
+	p.depart(w, r, access.Departure{Kind: access.KindUser, Name: r.PostFormValue("user"), Action: access.DepartLogout})
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 )
 
@@ -94,20 +95,21 @@ func (p *Pages) projectTotals(r *http.Request, name string) *vulnerabilities.Tot
 type advisoriesPage struct {
 	vulnerabilities.Status
 	// Load is the last one that an operator has started, unless it has succeeded.
-	Load *task
+	Load *tasks.Task
 }
 
 func (p *Pages) showAdvisories(w http.ResponseWriter, r *http.Request, fault error) {
 	var page advisoriesPage
-	var tasks api.List[task]
-	err := p.ask(r, http.MethodGet, "/tasks", nil, &tasks)
+	var all api.List[tasks.Task]
+	err := p.call(r, tasks.ListTasks, api.Page{}, &all)
 	if err == nil {
 		err = p.call(r, vulnerabilities.GetAdvisories, api.None{}, &page.Status)
 	}
-	if i := slices.IndexFunc(tasks.Items, func(t task) bool { return t.Kind == "advisories" }); i >= 0 && tasks.Items[i].State != "done" {
-		page.Load = &tasks.Items[i]
+	last := slices.IndexFunc(all.Items, func(t tasks.Task) bool { return t.Kind == tasks.TaskAdvisories })
+	if last >= 0 && all.Items[last].State != tasks.TaskDone {
+		page.Load = &all.Items[last]
 	}
-	live := fault == nil && page.Load != nil && page.Load.State == "running"
+	live := fault == nil && page.Load != nil && page.Load.State == tasks.TaskRunning
 	p.showUnless(w, r, err, "advisories", view{Title: "Advisories", Section: "security", Live: live, Page: page}, fault)
 }
 
@@ -117,7 +119,7 @@ func (p *Pages) controlAdvisories(w http.ResponseWriter, r *http.Request) error 
 	switch do {
 	case "load":
 		in := vulnerabilities.Load{Source: formText(r, "source"), Force: formText(r, "force") != ""}
-		err = p.ask(r, http.MethodPost, "/advisories", in, nil)
+		err = p.call(r, vulnerabilities.LoadAdvisories, api.WithBody(in), nil)
 	case "schedule":
 		if err = p.setSetting(r, "advisories.every", formText(r, "every")); err == nil {
 			err = p.setSetting(r, "advisories.source", formText(r, "source"))

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/web/wording"
 )
@@ -23,13 +24,13 @@ type applyView struct {
 }
 
 func (p *Pages) showApply(w http.ResponseWriter, r *http.Request) {
-	unread := p.ask(r, http.MethodGet, "/policy", nil, nil) // The form is for those who may read this.
+	unread := p.call(r, access.GetPolicy, api.None{}, nil) // The form is for those who may read this.
 	p.showUnless(w, r, unread, "apply", view{Title: "Dump and apply", Section: "cluster", Page: applyView{}}, nil)
 }
 
 func (p *Pages) sendDump(w http.ResponseWriter, r *http.Request) {
 	var dump configfile.ConfigDump
-	if err := ask(p.api, r, http.MethodGet, configfile.DumpConfiguration.Path, nil, nil, &dump); err != nil { // A large one takes longer than a page waits.
+	if err := p.callLong(r, configfile.DumpConfiguration, api.None{}, &dump); err != nil {
 		p.fail(w, r, err)
 		return
 	}

@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"context"
+	"encoding/base64"
 	"maps"
 	"net/http"
 	"net/url"
@@ -17,7 +18,25 @@ const patience = 3 * time.Second
 
 // call calls a route for whoever asks for the page, and decodes the answer into into, which may be nil. Error: *api.Error.
 func (p *Pages) call[In, Out any](r *http.Request, op api.Op[In, Out], in In, into *Out) error {
-	return p.request(r, op.Request(in), cmp.Or(into, new(Out)))
+	if op.Method == http.MethodGet {
+		ctx, cancel := context.WithTimeout(r.Context(), patience)
+		defer cancel()
+		r = r.WithContext(ctx)
+	}
+	return p.callLong(r, op, in, into)
+}
+
+// callLong is call for an answer that may take longer than a page's patience.
+func (p *Pages) callLong[In, Out any](r *http.Request, op api.Op[In, Out], in In, into *Out) error {
+	return ask(p.api, r, op.Request(in), cmp.Or(into, new(Out)))
+}
+
+// callAs is call for somebody who presents a name and a password, whoever has asked for the page.
+func (p *Pages) callAs[In, Out any](r *http.Request, name, password string, op api.Op[In, Out], in In) (*Out, error) {
+	request := op.Request(in)
+	request.Header.Set("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(name+":"+password)))
+	answer := new(Out)
+	return answer, ask(p.registry, r, request, answer)
 }
 
 // fetch is call for an answer that is nil after an error.
@@ -29,22 +48,8 @@ func (p *Pages) fetch[In, Out any](r *http.Request, op api.Op[In, Out], in In) (
 	return answer, nil
 }
 
-// ask is call by a path, for the routes that packages of the node declare. The gateway can't import those.
-func (p *Pages) ask(r *http.Request, method, path string, body, into any) error {
-	return p.request(r, api.Request{Method: method, Path: path, Body: body}, into)
-}
-
-func (p *Pages) request(r *http.Request, request api.Request, into any) error {
-	if request.Method == http.MethodGet {
-		ctx, cancel := context.WithTimeout(r.Context(), patience)
-		defer cancel()
-		r = r.WithContext(ctx)
-	}
-	return ask(p.api, r, request.Method, request.Target(), request.Header, request.Body, into)
-}
-
 // ask puts a request to a handler in place of another one, whose client and context it keeps.
-func ask(handler http.Handler, r *http.Request, method, path string, header http.Header, body, into any) error {
+func ask(handler http.Handler, r *http.Request, request api.Request, into any) error {
 	transport := func(asked *http.Request) (*http.Response, error) {
 		// Who asks, from where and by which way, are those of the page's request.
 		asked.Host, asked.RemoteAddr, asked.TLS = r.Host, r.RemoteAddr, r.TLS
@@ -53,13 +58,15 @@ func ask(handler http.Handler, r *http.Request, method, path string, header http
 				asked.Header[name] = values
 			}
 		}
-		maps.Copy(asked.Header, header)
+		maps.Copy(asked.Header, request.Header)
 		return client.InProcess(handler)(asked)
 	}
 	explain := func(f client.Failure) error {
 		return cmp.Or(f.Said, &api.Error{Status: f.StatusCode, Message: http.StatusText(f.StatusCode)})
 	}
-	return client.Client{Name: "for " + path, Base: api.Prefix, Transport: transport, Explain: explain}.Call(r.Context(), method, path, body, into)
+	path := request.Target()
+	server := client.Client{Name: "for " + path, Base: api.Prefix, Transport: transport, Explain: explain}
+	return server.Call(r.Context(), request.Method, path, request.Body, into)
 }
 
 // query is a path with parameters, given as name and value in turn.

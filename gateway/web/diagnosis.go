@@ -13,7 +13,7 @@ func (p *Pages) showDiagnosis(w http.ResponseWriter, r *http.Request, of string,
 		diagnosis.Diagnosis
 		Back string
 	}{Back: back}
-	err := p.request(r, check, &page.Diagnosis)
+	err := ask(p.api, r, check, &page.Diagnosis)
 	if err == nil {
 		p.show(w, r, http.StatusOK, "diagnosis", view{Title: "Check of " + of, Section: "registries", Page: page})
 	}

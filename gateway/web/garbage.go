@@ -2,41 +2,25 @@ package web
 
 import (
 	"net/http"
-	"time"
+
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
-type garbage struct {
-	Kind       string   `json:"kind"`
-	Kept       bool     `json:"kept"`
-	Due        int      `json:"due"`
-	Later      int      `json:"later"`
-	DueBytes   uint64   `json:"dueBytes"`
-	LaterBytes uint64   `json:"laterBytes"`
-	Names      []string `json:"names"`
-}
+// collection is what a collection would delete.
+type collection struct{ cluster.Collection }
 
-// Examples are the first few names.
-func (g garbage) Examples() []string { return g.Names[:min(len(g.Names), 5)] }
-
-type collection struct {
-	Garbage         []garbage `json:"garbage"`
-	FreedBytes      uint64    `json:"freedBytes"`
-	FreedLaterBytes uint64    `json:"freedLaterBytes"`
-	// Counted is nil before the first count.
-	Counted *time.Time `json:"counted"`
-}
+// Examples are the first few names of a kind of garbage.
+func (collection) Examples(g cluster.Garbage) []string { return g.Names[:min(len(g.Names), 5)] }
 
 func (p *Pages) collectGarbage(w http.ResponseWriter, r *http.Request) error {
-	path := "/collect"
 	if r.PostFormValue("do") == "now" {
-		path += "/now"
+		return backUnless(w, p.call(r, cluster.CollectNow, cluster.CollectNowInput{}, nil), "garbage", "collect")
 	}
-	err := p.ask(r, http.MethodPost, path, nil, nil)
-	return backUnless(w, err, "garbage", "collect")
+	return backUnless(w, p.call(r, cluster.Collect, cluster.CollectInput{}, nil), "garbage", "collect")
 }
 
 func (p *Pages) showGarbage(w http.ResponseWriter, r *http.Request, fault error) {
 	var found collection
-	err := p.ask(r, http.MethodPost, "/collect?dry-run=true&quick=true", nil, &found)
+	err := p.call(r, cluster.Collect, cluster.CollectInput{DryRun: true, Quick: true}, &found.Collection)
 	p.showUnless(w, r, err, "garbage", view{Title: "Garbage", Section: "cluster", Page: found}, fault)
 }

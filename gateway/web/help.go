@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/help"
 	"github.com/atollregistry/atoll/gateway/login"
 )
@@ -19,17 +21,17 @@ type helpView struct {
 
 // showHelp shows the manual to everybody, also when the cluster can't tell who they are.
 func (p *Pages) showHelp(w http.ResponseWriter, r *http.Request) {
-	var reader me
-	if err := p.ask(r, http.MethodGet, "/me", nil, &reader); err != nil {
+	var reader access.Me
+	if err := p.call(r, access.GetMe, api.None{}, &reader); err != nil {
 		reader = nobody
 	}
 	p.showHelpTo(w, r, reader)
 }
 
 // nobody is a reader of whom nothing is known.
-var nobody = me{Method: string(login.MethodNone)}
+var nobody = access.Me{Method: string(login.MethodNone)}
 
-func (p *Pages) showHelpTo(w http.ResponseWriter, r *http.Request, reader me) {
+func (p *Pages) showHelpTo(w http.ResponseWriter, r *http.Request, reader access.Me) {
 	topic := r.URL.Query().Get("page")
 	words := strings.TrimSpace(r.URL.Query().Get("words"))
 	if section, found := help.Find(topic); found && words == "" {

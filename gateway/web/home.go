@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/projects"
 )
@@ -53,7 +55,7 @@ func (p *Pages) showHome(w http.ResponseWriter, r *http.Request) {
 		redirect(w, query("repositories", "text", v.Search, "order", byName, "after", after))
 		return
 	}
-	if err := p.ask(r, http.MethodGet, "/me", nil, &v.Me); err != nil {
+	if err := p.call(r, access.GetMe, api.None{}, &v.Me); err != nil {
 		p.fail(w, r, err)
 		return
 	}
@@ -61,7 +63,7 @@ func (p *Pages) showHome(w http.ResponseWriter, r *http.Request) {
 	var err error
 	if toOperators(v.Me) { // also when nothing else answers
 		shown.Status = &status{}
-		err = p.ask(r, http.MethodGet, "/status?quick=true", nil, shown.Status)
+		err = p.readStatus(r, shown.Status)
 	}
 	if err == nil && shown.Status != nil && shown.Status.NoQuorum() {
 		ctx, cancel := context.WithTimeout(r.Context(), patienceFrozen)
@@ -96,7 +98,7 @@ func (p *Pages) readSearch(r *http.Request, text string, into *homeView) error {
 	return err
 }
 
-func (p *Pages) readOverview(r *http.Request, who me, into *homeView) error {
+func (p *Pages) readOverview(r *http.Request, who access.Me, into *homeView) error {
 	into.Table = repositoryTable{Order: byTime, Plain: true}
 	if err := p.readRepositories(r, &into.Table, "", latestShown); err != nil {
 		return err
@@ -122,7 +124,7 @@ func (p *Pages) readOverview(r *http.Request, who me, into *homeView) error {
 }
 
 // readCards reads the first of the reader's projects, and puts those in front that were pushed to last.
-func (p *Pages) readCards(r *http.Request, who me, into *homeView) (err error) {
+func (p *Pages) readCards(r *http.Request, who access.Me, into *homeView) (err error) {
 	var list projects.ProjectList
 	if who.Name != "" {
 		err = p.call(r, projects.ListProjects, projects.ListProjectsInput{Mine: true, Limit: cardsShown}, &list)

@@ -3,22 +3,25 @@ package web
 import (
 	"net/http"
 	"slices"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/tasks"
 )
 
 func (p *Pages) startImport(w http.ResponseWriter, r *http.Request) error {
-	asked := map[string]any{
-		"from": formText(r, "url"), "user": formText(r, "user"), "password": r.PostFormValue("password"), "ca": formText(r, "ca"),
-		"platforms":    formWords(r, "platforms"),
-		"repositories": formWords(r, "repositories"), "prefix": formText(r, "prefix"), "overwrite": formText(r, "overwrite") != "",
-		"publish_private": formText(r, "publish-private") != "",
+	asked := tasks.Import{
+		From: formText(r, "url"), User: formText(r, "user"), Password: r.PostFormValue("password"),
+		CA: formText(r, "ca"), Platforms: formWords(r, "platforms"), Repositories: formWords(r, "repositories"),
+		Prefix: formText(r, "prefix"), Overwrite: formText(r, "overwrite") != "",
+		PublishPrivate: formText(r, "publish-private") != "",
 	}
-	err := p.ask(r, http.MethodPost, "/tasks/import", asked, nil)
+	err := p.call(r, tasks.StartImport, api.WithBody(asked), nil)
 	return backUnless(w, err, "tasks", "import")
 }
 
 func (p *Pages) showImport(w http.ResponseWriter, r *http.Request, fault error) {
-	var tasks struct{ Items []task }
-	err := p.ask(r, http.MethodGet, "/tasks", nil, &tasks)
-	imports := slices.DeleteFunc(tasks.Items, func(t task) bool { return t.Kind != "import" })
+	var all api.List[tasks.Task]
+	err := p.call(r, tasks.ListTasks, api.Page{}, &all)
+	imports := slices.DeleteFunc(all.Items, func(t tasks.Task) bool { return t.Kind != tasks.TaskImport })
 	p.showUnless(w, r, err, "import", view{Title: "Import", Section: "registries", Page: imports}, fault)
 }

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 )
 
 // The code of an invitation is in its link's fragment, which no server gets. The script copies it into the form, and without scripts
@@ -18,12 +19,11 @@ func (p *Pages) acceptInvitation(w http.ResponseWriter, r *http.Request) error {
 	if password != r.PostFormValue("again") {
 		return &api.Error{Status: http.StatusBadRequest, Message: "The two passwords differ. Type them again."}
 	}
-	var accepted struct {
-		Name    string `json:"name"`
-		Warning string `json:"warning"`
+	var accepted access.Accepted
+	sent := access.Acceptance{
+		Invitation: access.Secret(r.PostFormValue("invitation")), Password: access.Secret(password),
 	}
-	sent := map[string]string{"invitation": r.PostFormValue("invitation"), "password": password}
-	if err := p.ask(r, http.MethodPost, "/invitations/accept", sent, &accepted); err != nil {
+	if err := p.call(r, access.AcceptInvitation, api.WithBody(sent), &accepted); err != nil {
 		return err
 	}
 	form := loginForm{Name: accepted.Name, Warning: accepted.Warning}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/login"
 )
 
@@ -54,16 +55,17 @@ func (p *Pages) comeBack(w http.ResponseWriter, r *http.Request) {
 		ended.Secure = isSecure(r)
 		http.SetCookie(w, ended)
 	}
-	var begun credential
+	var begun access.NewSession
 	if err == nil {
 		as := r.WithContext(api.WithCaller(r.Context(), who, api.ClientOf(r.Context())))
-		err = p.ask(as, http.MethodPost, "/me/sessions", map[string]string{"client": browser(r.UserAgent())}, &begun)
+		in := api.WithBody(access.BeginSessionRequest{Client: browser(r.UserAgent())})
+		err = p.call(as, access.BeginSession, in, &begun)
 	}
 	if err != nil {
 		p.refuseLogin(w, r, loginForm{Back: back}, err)
 		return
 	}
-	http.SetCookie(w, sessionCookie(r, begun.Secret, begun.Expires))
+	http.SetCookie(w, sessionCookie(r, string(begun.Secret), begun.Expires))
 	if note := p.browsers.LogoutNote(who); note != "" {
 		http.SetCookie(w, logoutCookie(r, note, begun.Expires))
 	}

@@ -2,33 +2,27 @@ package web
 
 import (
 	"net/http"
-	"time"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
-type joinToken struct {
-	ID          string    `json:"id"`
-	Description string    `json:"description"`
-	Expires     time.Time `json:"expires"`
-	Uses        uint32    `json:"uses"`
-	Nodes       []string  `json:"nodes"`
-	State       string    `json:"state"`
-}
-
 type tokensView struct {
-	Tokens []joinToken
+	Tokens []cluster.JoinTokenInfo
 	// Made is a token that was just made; empty for none.
 	Made string
 }
 
 func (p *Pages) changeTokens(w http.ResponseWriter, r *http.Request) error {
 	if id := r.PostFormValue("revoke"); id != "" {
-		err := p.ask(r, http.MethodDelete, "/tokens/"+pathPart(id), nil, nil)
+		err := p.call(r, cluster.RevokeJoinToken, cluster.RevokeJoinTokenInput{ID: id}, nil)
 		return backUnless(w, err, "tokens", "token")
 	}
-	var made struct {
-		Token string `json:"token"`
+	in := cluster.CreateJoinTokenInput{
+		TTL: r.PostFormValue("ttl"), Uses: r.PostFormValue("uses"), Description: r.PostFormValue("description"),
 	}
-	err := p.ask(r, http.MethodPost, query("/tokens", "ttl", r.PostFormValue("ttl"), "uses", r.PostFormValue("uses"), "description", r.PostFormValue("description")), nil, &made)
+	var made cluster.JoinToken
+	err := p.call(r, cluster.CreateJoinToken, in, &made)
 	p.showTokensWith(w, r, made.Token, err)
 	return nil
 }
@@ -39,6 +33,6 @@ func (p *Pages) showTokens(w http.ResponseWriter, r *http.Request, fault error) 
 
 func (p *Pages) showTokensWith(w http.ResponseWriter, r *http.Request, made string, fault error) {
 	shown := tokensView{Made: made}
-	err := p.ask(r, http.MethodGet, "/tokens", nil, &shown.Tokens)
+	err := p.call(r, cluster.ListJoinTokens, api.None{}, &shown.Tokens)
 	p.showUnless(w, r, err, "tokens", view{Title: "Join tokens", Section: "cluster", Page: shown}, fault)
 }

@@ -1,6 +1,10 @@
 package web
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/atollregistry/atoll/gateway/api/access"
+)
 
 // menuLink is an entry of the menu, or a tab.
 type menuLink struct {
@@ -17,13 +21,13 @@ type menuSection struct {
 // tab is a page of a section. Hiding it protects nothing: the API decides who may see what.
 type tab struct {
 	page, title string
-	shownTo     func(me) bool
+	shownTo     func(access.Me) bool
 }
 
-func toEverybody(me) bool     { return true }
-func toUsers(who me) bool     { return who.Name != "" || who.Open || who.Operates }
-func toAdmins(who me) bool    { return toOperators(who) || who.Administers }
-func toOperators(who me) bool { return who.Operates || who.Audits }
+func toEverybody(access.Me) bool     { return true }
+func toUsers(who access.Me) bool     { return who.Name != "" || who.Open || who.Operates }
+func toAdmins(who access.Me) bool    { return toOperators(who) || who.Administers }
+func toOperators(who access.Me) bool { return who.Operates || who.Audits }
 
 // ReadOnly reports whether the reader sees this page of the menu only as an auditor, so that its forms would be refused.
 func (v view) ReadOnly() bool {

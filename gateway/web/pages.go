@@ -1,6 +1,10 @@
 package web
 
-import "net/http"
+import (
+	"net/http"
+
+	"github.com/atollregistry/atoll/gateway/api/access"
+)
 
 // addPages lists all pages. A new page is added here, to helpTopics, to menuSections if it has a tab, and to done if it has forms.
 func (p *Pages) addPages() {
@@ -74,7 +78,7 @@ var menuSections = []menuSection{
 	}},
 	{"cluster", "Cluster", []tab{
 		{"cluster", "Nodes", toOperators}, {"edges", "Edges", toOperators}, {"standbys", "Standbys", toOperators},
-		{"upgrade", "Upgrade", toOperators}, {"garbage", "Garbage", func(who me) bool { return who.Operates }}, {"tokens", "Join tokens", toOperators},
+		{"upgrade", "Upgrade", toOperators}, {"garbage", "Garbage", func(who access.Me) bool { return who.Operates }}, {"tokens", "Join tokens", toOperators},
 		{"tasks", "Tasks", toOperators}, {"settings", "Settings", toOperators}, {"apply", "Dump and apply", toOperators},
 	}},
 	{"access", "Access", []tab{

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/permissions"
 )
 
@@ -18,16 +19,7 @@ type ownPermissions struct {
 	permissions.OwnPermissions
 	// Asked is a repository that was asked about, and Check the answer.
 	Asked string
-	Check *policyCheck
-}
-
-// policyCheck says what somebody may do in a repository.
-type policyCheck struct {
-	Subject    string                    `json:"subject"`
-	Repository string                    `json:"repository"`
-	Rights     string                    `json:"rights"`
-	Warnings   []string                  `json:"warnings"`
-	Grants     []permissions.AccessGrant `json:"grants"`
+	Check *access.PolicyCheck
 }
 
 func (p *Pages) showGroups(w http.ResponseWriter, r *http.Request) {
@@ -52,9 +44,10 @@ func (p *Pages) showAccess(w http.ResponseWriter, r *http.Request) {
 }
 
 // checkOwn answers the question in the page's address, if it has one.
-func (p *Pages) checkOwn(r *http.Request, own *ownPermissions) error {
+func (p *Pages) checkOwn(r *http.Request, own *ownPermissions) (err error) {
 	if own.Asked = r.URL.Query().Get("repository"); own.Asked == "" {
 		return nil
 	}
-	return p.ask(r, http.MethodGet, query("/me/check", "repository", own.Asked), nil, &own.Check)
+	own.Check, err = p.fetch(r, access.CheckOwnPermissions, access.CheckOwnPermissionsInput{Repository: own.Asked})
+	return err
 }

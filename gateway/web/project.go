@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/projects"
 	"github.com/atollregistry/atoll/gateway/api/signers"
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
@@ -88,7 +89,7 @@ func (v projectView) PlanOf(rule projects.RetentionEntry) string {
 }
 
 // Self returns the member that names the reader; empty if there is none, as when a group gives them their role.
-func (v projectView) Self(reader me) (subject string) {
+func (v projectView) Self(reader access.Me) (subject string) {
 	for _, member := range v.Members {
 		if member.Subject == reader.Kind+":"+reader.Name {
 			return member.Subject
@@ -122,7 +123,7 @@ func (p *Pages) showProjectWith(w http.ResponseWriter, r *http.Request, name str
 	}
 	v := view{Title: name, Section: "projects", Done: done[result.done]}
 	shown := projectView{outcome: result, Refusal: codeOf(fault)}
-	err := p.ask(r, http.MethodGet, "/me", nil, &v.Me)
+	err := p.call(r, access.GetMe, api.None{}, &v.Me)
 	if err == nil {
 		err = p.call(r, projects.GetProject, projects.Named{Name: name}, &shown.Project)
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/projects"
 	"github.com/atollregistry/atoll/gateway/api/webhooks"
 )
@@ -172,29 +173,40 @@ func (f projectForm) ownName() string {
 var rightsOfRoles = map[string][]string{"reader": {"pull"}, "developer": {"push"}, "maintainer": {"push", "delete"}, "owner": {"admin"}}
 
 func (f projectForm) changeRobot() (outcome, error) {
-	method, path, body := http.MethodPatch, "/accounts/"+pathPart(formText(f.r, "robot")), map[string]any{"kind": "robot"}
+	name := formText(f.r, "robot")
+	change := access.AccountChange{Kind: access.KindRobot}
 	switch f.do {
 	case "robot-add":
-		if err := checkRobotName(formText(f.r, "name")); err != nil {
-			return outcome{}, err
-		}
-		rules := []rule{{[]string{f.project + "/**"}, rightsOfRoles[formText(f.r, "role")]}}
-		if formText(f.r, "shared") != "" { // Outside its project, this gives a robot only what every user may pull.
-			rules = append(rules, rule{[]string{"**"}, []string{"pull"}})
-		}
-		method, path = http.MethodPost, "/accounts"
-		body["name"], body["project"], body["rules"] = f.ownName(), f.project, rules
-		body["description"], body["ttl"] = formText(f.r, "description"), hours(formText(f.r, "ttl"))
+		return f.addRobot()
 	case "robot-secret":
-		body["rotate"] = map[string]any{"keep": hours(formText(f.r, "keep"))}
+		change.Rotate = &access.Rotation{Keep: hours(formText(f.r, "keep"))}
 	case "robot-disable", "robot-enable":
-		body["disabled"] = f.do == "robot-disable"
+		change.Disabled = new(f.do == "robot-disable")
 	case "robot-remove":
-		return outcome{done: f.do}, f.ask(f.r, http.MethodDelete, path+"?kind=robot", nil, nil)
+		robot := access.OfAccount{Name: name, Kind: access.KindRobot}
+		return outcome{done: f.do}, f.Pages.call(f.r, access.RemoveAccount, robot, nil)
 	}
-	var changed changedAccount
-	err := f.ask(f.r, method, path, body, &changed)
+	var changed access.AccountAnswer
+	err := f.Pages.call(f.r, access.ChangeAccount, access.ChangeAccountInput{Name: name, Body: change}, &changed)
 	return outcome{done: f.do, Login: robotLoginOf(f.r, changed), Warnings: changed.Warnings}, err
+}
+
+func (f projectForm) addRobot() (outcome, error) {
+	if err := checkRobotName(formText(f.r, "name")); err != nil {
+		return outcome{}, err
+	}
+	rights := rightsOfRoles[formText(f.r, "role")]
+	rules := []access.AccountRule{{Repositories: []string{f.project + "/**"}, Rights: rights}}
+	if formText(f.r, "shared") != "" { // Outside its project, this gives a robot only what every user may pull.
+		rules = append(rules, access.AccountRule{Repositories: []string{"**"}, Rights: []string{"pull"}})
+	}
+	robot := access.NewAccount{
+		Name: f.ownName(), Kind: access.KindRobot, Project: f.project, Rules: rules,
+		Description: formText(f.r, "description"), TTL: hours(formText(f.r, "ttl")),
+	}
+	var created access.AccountAnswer
+	err := f.Pages.call(f.r, access.CreateAccount, api.WithBody(robot), &created)
+	return outcome{done: f.do, Login: robotLoginOf(f.r, created), Warnings: created.Warnings}, err
 }
 
 func (f projectForm) addWebhook() error {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/signers"
 	"github.com/atollregistry/atoll/gateway/api/webhooks"
 	"github.com/atollregistry/atoll/gateway/web/wording"
@@ -55,7 +56,7 @@ func (v projectView) chooseTab(wanted string) (chosen string, links []menuLink) 
 }
 
 // readProjectTab adds what the tab shows. The page works without a list that can't be read.
-func (p *Pages) readProjectTab(r *http.Request, who me, shown *projectView) {
+func (p *Pages) readProjectTab(r *http.Request, who access.Me, shown *projectView) {
 	var err error
 	switch scope := shown.Name + "/**"; shown.Tab {
 	case "":
@@ -65,7 +66,7 @@ func (p *Pages) readProjectTab(r *http.Request, who me, shown *projectView) {
 			shown.FirstPush = firstPushOf(r, who, shown.Name)
 		}
 	case "robots":
-		err = p.ask(r, http.MethodGet, "/accounts?kind=robot", nil, &shown.Robots)
+		shown.Robots, err = p.accountsOf(r, access.KindRobot)
 		shown.Robots = slices.DeleteFunc(shown.Robots, func(robot account) bool { return robot.Project != shown.Name })
 	case "rules":
 		if shown.Manage {

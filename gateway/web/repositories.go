@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/web/wording"
 )
@@ -142,7 +143,7 @@ type repositoriesView struct {
 
 func (p *Pages) showRepositories(w http.ResponseWriter, r *http.Request) {
 	v := view{Title: "Repositories", Section: "home"}
-	if err := p.ask(r, http.MethodGet, "/me", nil, &v.Me); err != nil {
+	if err := p.call(r, access.GetMe, api.None{}, &v.Me); err != nil {
 		p.fail(w, r, err)
 		return
 	}
@@ -153,7 +154,7 @@ func (p *Pages) showRepositories(w http.ResponseWriter, r *http.Request) {
 }
 
 // firstPushOf returns the commands for the template firstPush, for a project or, without one, for the registry.
-func firstPushOf(r *http.Request, who me, project string) (lines []string) {
+func firstPushOf(r *http.Request, who access.Me, project string) (lines []string) {
 	host := plainHost(r)
 	if host == "" {
 		return nil

@@ -2,60 +2,30 @@ package web
 
 import (
 	"net/http"
-	"strconv"
-	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/api/projects"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
+	"github.com/atollregistry/atoll/gateway/api/retention"
 )
 
-type repositoryPlan struct {
-	Repository string             `json:"repository"`
-	Tags       int                `json:"tags"`
-	Images     int                `json:"images"`
-	Bytes      uint64             `json:"bytes"`
-	Doubtful   int                `json:"doubtful"`
-	InUse      int                `json:"in_use"`
-	Immutable  projects.TagSample `json:"immutable"`
-	Kept       *struct {
-		Digest string `json:"digest"`
-	} `json:"kept"`
-	Entries []struct {
-		Tag          string    `json:"tag"`
-		Digest       string    `json:"digest"`
-		Reason       string    `json:"reason"`
-		Rules        []int     `json:"rules"`
-		ProjectRules []int     `json:"project_rules"`
-		With         string    `json:"with"`
-		Doubt        string    `json:"doubt"`
-		Pulled       time.Time `json:"pulled"`
-		ImageStays   bool      `json:"image_stays"`
-		Due          time.Time `json:"due"`
-	} `json:"entries"`
-}
-
-// More is how many entries are not shown.
-func (p repositoryPlan) More() int { return p.Tags + p.Images - len(p.Entries) }
-
 type retentionView struct {
-	Repository string `json:"-"`
-	Paused     bool   `json:"paused"`
-	api.List[repositoryPlan]
+	Repository string
+	retention.RetentionPlan
 }
 
-type setting struct {
-	Name    string `json:"name"`
-	Value   string `json:"value"`
-	Set     bool   `json:"set"`
-	About   string `json:"about"`
-	Warning string `json:"warning"`
+// More is how many entries of a repository's plan are not shown.
+func (retentionView) More(plan retention.RepositoryPlan) int {
+	return plan.Tags + plan.Images - len(plan.Entries)
 }
 
 // plansShown is how many repositories a page of the plan has.
-const plansShown = "10"
+const plansShown = 10
 
 func (p *Pages) runRetention(w http.ResponseWriter, r *http.Request) error {
-	err := p.ask(r, http.MethodPost, query("/retention/run", "repository", r.URL.Query().Get("repository"), "forever", r.PostFormValue("forever")), nil, nil)
+	in := retention.RunRetentionInput{
+		Repository: r.URL.Query().Get("repository"), Forever: r.PostFormValue("forever") == "true",
+	}
+	err := p.call(r, retention.RunRetention, in, nil)
 	return backUnless(w, err, "tasks", "retention")
 }
 
@@ -66,20 +36,23 @@ func (p *Pages) changeSetting(w http.ResponseWriter, r *http.Request) error {
 // setSetting changes a setting of the cluster, or unsets it if the value is empty.
 func (p *Pages) setSetting(r *http.Request, name, value string) error {
 	if value == "" {
-		return p.ask(r, http.MethodDelete, "/settings/"+pathPart(name), nil, nil)
+		return p.call(r, cluster.UnsetSetting, cluster.OfSetting{Name: name}, nil)
 	}
-	return p.ask(r, http.MethodPut, query("/settings/"+pathPart(name), "value", value), nil, nil)
+	return p.call(r, cluster.SetSetting, cluster.SetSettingInput{Name: name, Value: value}, nil)
 }
 
 func (p *Pages) showRetention(w http.ResponseWriter, r *http.Request, fault error) {
 	shown := retentionView{Repository: r.URL.Query().Get("repository")}
+	in := retention.PlanRetentionInput{
+		Repository: shown.Repository, Limit: plansShown, Entries: pageLength, After: r.URL.Query().Get("after"),
+	}
 	// A plan reads whole repositories, which may take longer than a page's patience.
-	err := ask(p.api, r, http.MethodGet, query("/retention/plan", "repository", shown.Repository, "limit", plansShown, "entries", strconv.Itoa(pageLength), "after", r.URL.Query().Get("after")), nil, nil, &shown)
+	err := p.callLong(r, retention.PlanRetention, in, &shown.RetentionPlan)
 	p.showUnless(w, r, err, "retention", view{Title: "Retention", Section: "storage", Page: shown}, fault)
 }
 
 func (p *Pages) showSettings(w http.ResponseWriter, r *http.Request, fault error) {
-	var settings api.List[setting]
-	err := p.ask(r, http.MethodGet, "/settings", nil, &settings)
+	var settings api.List[cluster.Setting]
+	err := p.call(r, cluster.ListSettings, api.None{}, &settings)
 	p.showUnless(w, r, err, "settings", view{Title: "Settings", Section: "cluster", Page: settings.Items}, fault)
 }

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/atollregistry/atoll/gateway/api/access"
 )
 
 // plainRobotName matches the names that need no quotes in a shell.
@@ -31,11 +33,11 @@ type robotLogin struct {
 }
 
 // robotLoginOf returns nil unless the change has made a secret.
-func robotLoginOf(r *http.Request, changed changedAccount) *robotLogin {
+func robotLoginOf(r *http.Request, changed access.AccountAnswer) *robotLogin {
 	if changed.Secret == "" {
 		return nil
 	}
-	made := &robotLogin{Robot: changed.Account.Name, Secret: changed.Secret, Host: plainHost(r)}
+	made := &robotLogin{Robot: changed.Account.Name, Secret: string(changed.Secret), Host: plainHost(r)}
 	if secrets := changed.Account.Secrets; len(secrets) > 0 {
 		made.Expires = secrets[len(secrets)-1].Expires
 	}

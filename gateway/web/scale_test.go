@@ -15,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/events"
 	"github.com/atollregistry/atoll/gateway/api/projects"
@@ -75,9 +76,8 @@ func openLargeRegistry(t testing.TB, many int) *largeRegistry {
 	events.Register(a, store)
 	projects.Register(a, projects.Config{Store: store, Troubles: func(string) []string { return nil }})
 	trendsapi.Register(a, store, func() trendsapi.Room { return trendsapi.Room{} })
-	getMe := api.Op[api.None, me]{ID: "getMe", Method: http.MethodGet, Path: "/me", Needs: api.NeedsNothing}
-	getMe.Handle(api.Group{API: a}, func(ctx context.Context, _ *struct{}) (me, error) {
-		return me{Name: api.CallerOf(ctx).Subject.Name, Kind: "user", Method: "password"}, nil
+	access.GetMe.Handle(api.Group{API: a}, func(ctx context.Context, _ *struct{}) (access.Me, error) {
+		return access.Me{Name: api.CallerOf(ctx).Subject.Name, Kind: "user", Method: "password"}, nil
 	})
 	r.pages = New(a)
 	return r

@@ -2,29 +2,15 @@ package web
 
 import (
 	"cmp"
-	"encoding/base64"
 	"net/http"
 	"net/url"
 	"strings"
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/login"
 )
-
-// me is who looks at the page.
-type me struct {
-	Name        string   `json:"name"`
-	Kind        string   `json:"kind"`
-	Groups      []string `json:"groups"`
-	Remark      string   `json:"remark"`
-	Method      string   `json:"method"`
-	Operates    bool     `json:"operates"`
-	Audits      bool     `json:"audits"`
-	Administers bool     `json:"administers"`
-	Account     bool     `json:"account"`
-	Open        bool     `json:"open"`
-}
 
 // LoginPage is what an operator sets for the login page.
 type LoginPage struct {
@@ -66,13 +52,13 @@ func (p *Pages) offerLogin(w http.ResponseWriter, r *http.Request) {
 // logIn begins a session for who knows the password.
 func (p *Pages) logIn(w http.ResponseWriter, r *http.Request) {
 	form := loginForm{Back: r.PostFormValue("back"), Name: r.PostFormValue("name")}
-	var begun credential
-	err := ask(p.registry, r, http.MethodPost, "/me/sessions", basic(form.Name, r.PostFormValue("password")), map[string]string{"client": browser(r.UserAgent())}, &begun)
+	in := api.WithBody(access.BeginSessionRequest{Client: browser(r.UserAgent())})
+	begun, err := p.callAs(r, form.Name, r.PostFormValue("password"), access.BeginSession, in)
 	if err != nil {
 		p.showLogin(w, r, api.StatusOf(err), form, err.Error())
 		return
 	}
-	http.SetCookie(w, sessionCookie(r, begun.Secret, begun.Expires))
+	http.SetCookie(w, sessionCookie(r, string(begun.Secret), begun.Expires))
 	redirect(w, ownPage(form.Back))
 }
 
@@ -93,7 +79,7 @@ func (p *Pages) ServeNoQuorum(w http.ResponseWriter, r *http.Request) {
 }
 
 func (p *Pages) logOut(w http.ResponseWriter, r *http.Request) {
-	err := p.ask(r, http.MethodDelete, "/me/sessions/current", nil, nil)
+	err := p.call(r, access.EndSession, access.EndSessionInput{ID: "current"}, nil)
 	if status := api.StatusOf(err); err != nil && status != http.StatusUnauthorized && status != http.StatusNotFound { // it may have ended
 		p.fail(w, r, err)
 		return
@@ -103,11 +89,6 @@ func (p *Pages) logOut(w http.ResponseWriter, r *http.Request) {
 		markLoggedOut(w, r, true)
 	}
 	p.leave(w, r)
-}
-
-// basic is the header by which somebody logs in with a password.
-func basic(name, password string) http.Header {
-	return http.Header{"Authorization": {"Basic " + base64.StdEncoding.EncodeToString([]byte(name+":"+password))}}
 }
 
 func sessionCookie(r *http.Request, secret string, ends time.Time) *http.Cookie {
@@ -150,10 +131,4 @@ func browser(agent string) string {
 		}
 	}
 	return name + system
-}
-
-// credential is a session or a secret that was just made.
-type credential struct {
-	Secret  string    `json:"secret"`
-	Expires time.Time `json:"expires"`
 }

@@ -3,27 +3,21 @@ package web
 import (
 	"cmp"
 	"fmt"
-	"slices"
+	"net/http"
 	"strings"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/api/addresses"
-	trendsapi "github.com/atollregistry/atoll/gateway/api/trends"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/web/wording"
 )
 
-type disk struct {
-	Folder        string `json:"folder"`
-	FreeBytes     uint64 `json:"free_bytes"`
-	CapacityBytes uint64 `json:"capacity_bytes"`
-	Fault         string `json:"fault"`
-	State         string `json:"state"`
-}
+// disk is a node's disk, with what the pages say of it.
+type disk struct{ cluster.DiskStatus }
 
 // Trouble says why the disk takes no shards, unless that is a lack of bytes.
 func (d disk) Trouble() string {
-	if d.Fault == "" && !slices.Contains([]string{"", "sound", "out of bytes"}, d.State) {
-		return "it is " + d.State
+	if d.Fault == "" && d.State.IsObstacle() {
+		return "it is " + string(d.State)
 	}
 	return d.Fault
 }
@@ -31,44 +25,19 @@ func (d disk) Trouble() string {
 // UsedBytes is how much of the disk is in use, by whomever.
 func (d disk) UsedBytes() uint64 { return d.CapacityBytes - min(d.FreeBytes, d.CapacityBytes) }
 
-type stateFile struct {
-	Bytes       uint64 `json:"bytes"`
-	LiveBytes   uint64 `json:"live_bytes"`
-	NeededBytes uint64 `json:"needed_bytes"`
-	FreeBytes   uint64 `json:"free_bytes"`
-	Verified    bool   `json:"verified"`
-	Compacting  bool   `json:"compacting"`
-}
-
-type node struct {
-	ID            string     `json:"id"`
-	Zone          string     `json:"zone"`
-	Leader        bool       `json:"leader"`
-	Witness       bool       `json:"witness"`
-	SetAside      bool       `json:"set_aside"`
-	Unserved      string     `json:"unserved"`
-	RolledBack    bool       `json:"rolled_back"`
-	LostWrites    *time.Time `json:"lost_writes"`
-	State         string     `json:"state"`
-	LastContactMS int64      `json:"last_contact_ms"`
-	FreeBytes     uint64     `json:"free_bytes"`
-	CapacityBytes uint64     `json:"capacity_bytes"`
-	Shards        uint64     `json:"shards"`
-	ShardBytes    uint64     `json:"shard_bytes"`
-	Disks         []disk     `json:"disks"`
-	Release       string     `json:"release"`
-	Draining      bool       `json:"draining"`
-	Maintenance   *time.Time `json:"maintenance_until"`
-	StateFile     *stateFile `json:"state_file"`
-}
+// node is a member of the cluster, with what the pages say of it.
+type node struct{ cluster.NodeStatus }
 
 // Away reports whether the node does not answer, so that its space can't be used.
-func (n node) Away() bool { return n.State == "down" || n.State == "unreachable" }
+func (n node) Away() bool { return n.State == cluster.StateDown || n.State == cluster.StateUnreachable }
 
 // Parts are the node's disks. One that is all right needs no name.
-func (n node) Parts() []disk {
-	if len(n.Disks) > 1 || len(n.Disks) == 1 && n.Disks[0].Trouble() != "" {
-		return n.Disks
+func (n node) Parts() (parts []disk) {
+	for _, one := range n.Disks {
+		parts = append(parts, disk{one})
+	}
+	if len(parts) > 1 || len(parts) == 1 && parts[0].Trouble() != "" {
+		return parts
 	}
 	return []disk{{FreeBytes: n.FreeBytes, CapacityBytes: n.CapacityBytes}}
 }
@@ -87,54 +56,31 @@ func (n node) Contact() string {
 	}
 }
 
+// status is the cluster's, with what the pages say of it.
 type status struct {
-	Condition string `json:"condition"`
-	Summary   string `json:"summary"`
-	Remedy    string `json:"remedy"`
-	Survives  string `json:"survives_text"`
-	Works     struct {
-		Quorum bool `json:"quorum"`
-	} `json:"works"`
-	Space struct {
-		FreeBytes           uint64             `json:"free_bytes"`
-		CapacityBytes       uint64             `json:"capacity_bytes"`
-		PushableBytes       uint64             `json:"pushable_bytes"`
-		BeforeEvictionBytes uint64             `json:"before_eviction_bytes"`
-		Healing             *trendsapi.Healing `json:"healing"`
-	} `json:"space"`
-	// Survival is nil while it is not known what may fail.
-	Survival *struct {
-		Nodes int `json:"nodes"`
-	} `json:"survives"`
-	SpareZones []string `json:"spare_zones"`
+	cluster.Status
+	// Nodes stand in for those of Status.
+	Nodes []node
+}
 
-	Level uint32 `json:"level"`
-	Node  string `json:"node"`
-	Nodes []node `json:"nodes"`
-	Blobs struct {
-		Whole      uint64 `json:"whole"`
-		Degraded   uint64 `json:"degraded"`
-		Lost       uint64 `json:"lost"`
-		OutOfReach uint64 `json:"out_of_reach"`
-		AgeMS      int64  `json:"age_ms"`
-	} `json:"blobs"`
-	// Frozen is the reason of a freeze.
-	Frozen  string `json:"frozen"`
-	Standby bool   `json:"standby"`
-	Backups []struct {
-		Folder  string     `json:"folder"`
-		Nodes   []string   `json:"nodes"`
-		Last    *time.Time `json:"last"`
-		Bytes   uint64     `json:"bytes"`
-		Kept    uint32     `json:"kept"`
-		Running bool       `json:"running"`
-		Overdue bool       `json:"overdue"`
-		Fault   string     `json:"fault"`
-	} `json:"backups"`
-	Problems []string `json:"problems"`
-	Notes    []string `json:"notes"`
+// readStatus reads the status, without waiting for counts that take long.
+func (p *Pages) readStatus(r *http.Request, into *status) error {
+	var answer cluster.Status
+	err := p.call(r, cluster.GetStatus, cluster.Quickly{Quick: true}, &answer)
+	*into = statusOf(answer)
+	return err
+}
 
-	Addresses []addresses.FloatingAddress `json:"addresses"`
+// statusOf fills in the parts that an answer may lack, since a template can't look into nil.
+func statusOf(answer cluster.Status) status {
+	s := status{Status: answer}
+	s.Works = cmp.Or(s.Works, &cluster.Works{})
+	s.Space = cmp.Or(s.Space, &cluster.Space{})
+	s.Space.PushableBytes = cmp.Or(s.Space.PushableBytes, new(uint64))
+	for _, member := range answer.Nodes {
+		s.Nodes = append(s.Nodes, node{member})
+	}
+	return s
 }
 
 // headings begin the sentences of the conditions whose word would not do.
@@ -190,7 +136,7 @@ func (s status) AtRisk() string {
 	for _, part := range []struct {
 		blobs uint64
 		words string
-	}{{b.Lost - b.OutOfReach, "lost"}, {b.OutOfReach, "out of reach"}, {b.Degraded, "degraded"}} {
+	}{{b.Gone(), "lost"}, {b.OutOfReach, "out of reach"}, {b.Degraded, "degraded"}} {
 		if part.blobs > 0 {
 			parts = append(parts, fmt.Sprintf("%d %s", part.blobs, part.words))
 		}

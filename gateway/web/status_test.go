@@ -3,6 +3,8 @@ package web
 import (
 	"encoding/json"
 	"testing"
+
+	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
 func TestStatusInWords(t *testing.T) {
@@ -29,10 +31,11 @@ func TestStatusInWords(t *testing.T) {
 			"Acknowledged writes are missing, and have to be rescued from a node. Otherwise, so it is.", "none of 0",
 		},
 	} {
-		var s status
-		if err := json.Unmarshal([]byte(test.status), &s); err != nil {
+		var answer cluster.Status
+		if err := json.Unmarshal([]byte(test.status), &answer); err != nil {
 			t.Fatal(err)
 		}
+		s := statusOf(answer)
 		if s.Sentence() != test.sentence || s.AtRisk() != test.atRisk {
 			t.Errorf("%s:\n%s %s\nwant\n%s %s", test.status, s.Sentence(), s.AtRisk(), test.sentence, test.atRisk)
 		}

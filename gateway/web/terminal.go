@@ -3,6 +3,9 @@ package web
 import (
 	"net/http"
 	"time"
+
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 )
 
 // codeView is the page that gives who has logged in a code for a terminal.
@@ -13,14 +16,15 @@ type codeView struct {
 }
 
 func (p *Pages) offerCode(w http.ResponseWriter, r *http.Request) {
-	err := p.ask(r, http.MethodGet, "/me/sessions", nil, nil) // for who has logged in
+	err := p.call(r, access.ListSessions, api.None{}, nil) // for who has logged in
 	p.showCode(w, r, err, codeView{})
 }
 
 func (p *Pages) makeCode(w http.ResponseWriter, r *http.Request) {
-	var begun credential
-	err := p.ask(r, http.MethodPost, "/me/sessions", map[string]string{"client": "a terminal, from " + browser(r.UserAgent())}, &begun)
-	p.showCode(w, r, err, codeView{begun.Secret, begun.Expires})
+	var begun access.NewSession
+	in := api.WithBody(access.BeginSessionRequest{Client: "a terminal, from " + browser(r.UserAgent())})
+	err := p.call(r, access.BeginSession, in, &begun)
+	p.showCode(w, r, err, codeView{string(begun.Secret), begun.Expires})
 }
 
 func (p *Pages) showCode(w http.ResponseWriter, r *http.Request, unread error, shown codeView) {

@@ -1,32 +1,26 @@
 package web
 
-import "net/http"
+import (
+	"net/http"
 
-type upgrade struct {
-	Level   uint32   `json:"level"`
-	Next    uint32   `json:"next"`
-	Held    bool     `json:"held"`
-	Waiting []string `json:"waiting"`
-	Nodes   []struct {
-		ID      string   `json:"id"`
-		Release string   `json:"release"`
-		Levels  []uint32 `json:"levels"`
-		Away    bool     `json:"away"`
-	} `json:"nodes"`
-}
+	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/cluster"
+)
 
 func (p *Pages) controlUpgrade(w http.ResponseWriter, r *http.Request) error {
 	what := r.PostFormValue("do")
-	path := map[string]string{"hold": "/upgrade/hold", "resume": "/upgrade/resume", "finish": "/upgrade/finish"}[what]
-	if path == "" {
+	op, known := map[string]api.Op[api.None, cluster.Upgrade]{
+		"hold": cluster.HoldUpgrade, "resume": cluster.ResumeUpgrade, "finish": cluster.FinishUpgrade,
+	}[what]
+	if !known {
 		return errForm
 	}
-	err := p.ask(r, http.MethodPost, path, nil, nil)
+	err := p.call(r, op, api.None{}, nil)
 	return backUnless(w, err, "upgrade", what)
 }
 
 func (p *Pages) showUpgrade(w http.ResponseWriter, r *http.Request, fault error) {
-	var shown upgrade
-	err := p.ask(r, http.MethodGet, "/upgrade", nil, &shown)
+	var shown cluster.Upgrade
+	err := p.call(r, cluster.GetUpgrade, api.None{}, &shown)
 	p.showUnless(w, r, err, "upgrade", view{Title: "Upgrade", Section: "cluster", Live: true, Page: shown}, fault)
 }

@@ -14,6 +14,7 @@ import (
 	"sync"
 
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/internal/bodies"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/web/internal/markdown"
@@ -118,7 +119,7 @@ func protect(header http.Header) {
 type view struct {
 	// Name is that of the page's template, Title its heading, Section the part of the menu that it is in.
 	Name, Title, Section string
-	Me                   me
+	Me                   access.Me
 	// Done says what was done, Fault what went wrong; empty for nothing.
 	Done, Fault string
 	// Search is what was looked for, if the page is an answer to that.
@@ -155,7 +156,7 @@ func (v view) Unsaved(do string) bool { return v.form.Get("do") == do }
 func (p *Pages) show(w http.ResponseWriter, r *http.Request, status int, name string, v view) {
 	v.Name = name
 	if v.Me.Method == "" {
-		if err := p.ask(r, http.MethodGet, "/me", nil, &v.Me); err != nil && v.Fault == "" {
+		if err := p.call(r, access.GetMe, api.None{}, &v.Me); err != nil && v.Fault == "" {
 			v.Fault = wording.Sentence(err.Error())
 		}
 	}

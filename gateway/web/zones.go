@@ -34,9 +34,9 @@ func zonesOf(s status) *zones {
 	if len(s.Nodes) == 0 {
 		return nil
 	}
-	shown, byZone := &zones{Known: s.Survival != nil}, map[string][]node{}
+	shown, byZone := &zones{Known: s.Survives != nil}, map[string][]node{}
 	if shown.Known {
-		shown.Spare = s.Survival.Nodes
+		shown.Spare = s.Survives.Nodes
 	}
 	for _, n := range s.Nodes {
 		byZone[n.Zone] = append(byZone[n.Zone], n)

@@ -15,13 +15,13 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	accessapi "github.com/atollregistry/atoll/gateway/api/access"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/membertest"
-	"github.com/atollregistry/atoll/node/operator/access"
+	nodeaccess "github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	"github.com/atollregistry/atoll/node/operator/trail"
@@ -39,11 +39,11 @@ type office struct {
 
 func openOffice(t *testing.T) *office {
 	t.Helper()
-	return openOfficeWith(t, access.ExternalIdentities{})
+	return openOfficeWith(t, nodeaccess.ExternalIdentities{})
 }
 
 // openOfficeWith is openOffice where others can log in than those with accounts.
-func openOfficeWith(t *testing.T, others access.ExternalIdentities) *office {
+func openOfficeWith(t *testing.T, others nodeaccess.ExternalIdentities) *office {
 	t.Helper()
 	dir := t.TempDir()
 	store, log := membertest.OpenStore(t)
@@ -82,18 +82,18 @@ func (o *office) call[In, Out any](t *testing.T, op api.Op[In, Out], in In) (*Ou
 	return remote.Call(t.Context(), o.dir, op, in)
 }
 
-func (o *office) create(t *testing.T, made accessapi.NewAccount) *accessapi.AccountAnswer {
+func (o *office) create(t *testing.T, made access.NewAccount) *access.AccountAnswer {
 	t.Helper()
-	answer, err := o.call(t, accessapi.CreateAccount, api.WithBody(made))
+	answer, err := o.call(t, access.CreateAccount, api.WithBody(made))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return answer
 }
 
-func (o *office) change(t *testing.T, name string, change accessapi.AccountChange) *accessapi.AccountAnswer {
+func (o *office) change(t *testing.T, name string, change access.AccountChange) *access.AccountAnswer {
 	t.Helper()
-	answer, err := o.call(t, accessapi.ChangeAccount, accessapi.ChangeAccountInput{Name: name, Body: change})
+	answer, err := o.call(t, access.ChangeAccount, access.ChangeAccountInput{Name: name, Body: change})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +101,7 @@ func (o *office) change(t *testing.T, name string, change accessapi.AccountChang
 }
 
 // logsIn reports whether a password or a secret is good now, and at a later time.
-func (o *office) logsIn(t *testing.T, name string, secret accessapi.Secret, after time.Duration) bool {
+func (o *office) logsIn(t *testing.T, name string, secret access.Secret, after time.Duration) bool {
 	t.Helper()
 	account, err := o.store.LocalAccount(name)
 	if err != nil {
@@ -123,38 +123,38 @@ func (o *office) generation(t *testing.T, name string) uint64 {
 func TestUserFromFirstToLast(t *testing.T) {
 	t.Parallel()
 	o := openOffice(t)
-	answer := o.create(t, accessapi.NewAccount{Name: "alice", Kind: accessapi.KindUser, Groups: []string{"b", "a", "b"}, Description: "Alice"})
+	answer := o.create(t, access.NewAccount{Name: "alice", Kind: access.KindUser, Groups: []string{"b", "a", "b"}, Description: "Alice"})
 	if answer.Secret == "" {
 		t.Error("no password is made")
 	}
-	if a := answer.Account; !slices.Equal(a.Groups, []string{"a", "b"}) || a.Kind != accessapi.KindUser || a.Description != "Alice" || a.Created.IsZero() {
+	if a := answer.Account; !slices.Equal(a.Groups, []string{"a", "b"}) || a.Kind != access.KindUser || a.Description != "Alice" || a.Created.IsZero() {
 		t.Errorf("account is %+v", a)
 	}
-	chosen := accessapi.Secret("correct horse battery")
+	chosen := access.Secret("correct horse battery")
 	generation := o.generation(t, "alice")
-	if answer := o.change(t, "alice", accessapi.AccountChange{Kind: accessapi.KindUser, Password: &chosen}); answer.Secret != "" {
+	if answer := o.change(t, "alice", access.AccountChange{Kind: access.KindUser, Password: &chosen}); answer.Secret != "" {
 		t.Error("a password that was chosen is told")
 	}
 	if !o.logsIn(t, "alice", chosen, 0) || o.logsIn(t, "alice", answer.Secret, 0) || o.generation(t, "alice") == generation {
 		t.Error("the password was not changed, or what was logged in goes on")
 	}
-	o.change(t, "alice", accessapi.AccountChange{Kind: accessapi.KindUser, AddGroups: []string{"c"}, RemoveGroups: []string{"a"}})
-	account, err := o.call(t, accessapi.GetAccount, accessapi.OfAccount{Kind: accessapi.KindUser, Name: "alice"})
+	o.change(t, "alice", access.AccountChange{Kind: access.KindUser, AddGroups: []string{"c"}, RemoveGroups: []string{"a"}})
+	account, err := o.call(t, access.GetAccount, access.OfAccount{Kind: access.KindUser, Name: "alice"})
 	if err != nil || !slices.Equal(account.Groups, []string{"b", "c"}) {
 		t.Errorf("groups are %q (%v)", account.Groups, err)
 	}
 	yes, no := true, false
 	generation = o.generation(t, "alice")
-	if answer := o.change(t, "alice", accessapi.AccountChange{Kind: accessapi.KindUser, Disabled: &yes}); !answer.Account.Disabled || o.generation(t, "alice") == generation {
+	if answer := o.change(t, "alice", access.AccountChange{Kind: access.KindUser, Disabled: &yes}); !answer.Account.Disabled || o.generation(t, "alice") == generation {
 		t.Error("the user is not disabled, or what was logged in goes on")
 	}
-	if answer := o.change(t, "alice", accessapi.AccountChange{Kind: accessapi.KindUser, Disabled: &no}); answer.Account.Disabled {
+	if answer := o.change(t, "alice", access.AccountChange{Kind: access.KindUser, Disabled: &no}); answer.Account.Disabled {
 		t.Error("the user is not enabled")
 	}
-	if _, err := o.call(t, accessapi.RemoveAccount, accessapi.OfAccount{Kind: accessapi.KindUser, Name: "alice"}); err != nil {
+	if _, err := o.call(t, access.RemoveAccount, access.OfAccount{Kind: access.KindUser, Name: "alice"}); err != nil {
 		t.Fatal(err)
 	}
-	if accounts, err := o.call(t, accessapi.ListAccounts, accessapi.OfKind{Kind: accessapi.KindUser}); err != nil || len(*accounts) != 0 {
+	if accounts, err := o.call(t, access.ListAccounts, access.OfKind{Kind: access.KindUser}); err != nil || len(*accounts) != 0 {
 		t.Errorf("accounts are %v (%v)", accounts, err)
 	}
 }
@@ -162,12 +162,12 @@ func TestUserFromFirstToLast(t *testing.T) {
 func TestRobotsRotateWithoutAGap(t *testing.T) {
 	t.Parallel()
 	o := openOffice(t)
-	first := o.create(t, accessapi.NewAccount{Name: "ci", Kind: accessapi.KindRobot, TTL: 90 * 24 * time.Hour})
+	first := o.create(t, access.NewAccount{Name: "ci", Kind: access.KindRobot, TTL: 90 * 24 * time.Hour})
 	if !o.logsIn(t, "ci", first.Secret, 89*24*time.Hour) || o.logsIn(t, "ci", first.Secret, 91*24*time.Hour) {
 		t.Error("the first secret does not count for 90 days")
 	}
 	generation := o.generation(t, "ci")
-	second := o.change(t, "ci", accessapi.AccountChange{Kind: accessapi.KindRobot, Rotate: &accessapi.Rotation{Keep: time.Hour}})
+	second := o.change(t, "ci", access.AccountChange{Kind: access.KindRobot, Rotate: &access.Rotation{Keep: time.Hour}})
 	for what, good := range map[string]bool{
 		"the old one within its hour":         o.logsIn(t, "ci", first.Secret, 59*time.Minute),
 		"the new one for as long as it was":   o.logsIn(t, "ci", second.Secret, 89*24*time.Hour),
@@ -180,7 +180,7 @@ func TestRobotsRotateWithoutAGap(t *testing.T) {
 		}
 	}
 	forever := time.Duration(0)
-	third := o.change(t, "ci", accessapi.AccountChange{Kind: accessapi.KindRobot, Rotate: &accessapi.Rotation{TTL: &forever}})
+	third := o.change(t, "ci", access.AccountChange{Kind: access.KindRobot, Rotate: &access.Rotation{TTL: &forever}})
 	if o.logsIn(t, "ci", first.Secret, 0) || o.logsIn(t, "ci", second.Secret, 0) || !o.logsIn(t, "ci", third.Secret, 1e5*time.Hour) {
 		t.Error("with no time to keep, other secrets count than the last")
 	}
@@ -188,7 +188,7 @@ func TestRobotsRotateWithoutAGap(t *testing.T) {
 		t.Error("what was logged in with a secret that ended goes on")
 	}
 	id := third.Account.Secrets[len(third.Account.Secrets)-1].ID
-	o.change(t, "ci", accessapi.AccountChange{Kind: accessapi.KindRobot, Revoke: id})
+	o.change(t, "ci", access.AccountChange{Kind: access.KindRobot, Revoke: id})
 	if o.logsIn(t, "ci", third.Secret, 0) {
 		t.Error("a revoked secret counts")
 	}
@@ -197,16 +197,16 @@ func TestRobotsRotateWithoutAGap(t *testing.T) {
 func TestRobotHasOnlySoManySecrets(t *testing.T) {
 	t.Parallel()
 	o := openOffice(t)
-	o.create(t, accessapi.NewAccount{Name: "ci", Kind: accessapi.KindRobot})
+	o.create(t, access.NewAccount{Name: "ci", Kind: access.KindRobot})
 	for range metadata.MaxSecrets - 1 {
-		o.change(t, "ci", accessapi.AccountChange{Kind: accessapi.KindRobot, Rotate: &accessapi.Rotation{Keep: time.Hour}})
+		o.change(t, "ci", access.AccountChange{Kind: access.KindRobot, Rotate: &access.Rotation{Keep: time.Hour}})
 	}
-	_, err := o.call(t, accessapi.ChangeAccount, accessapi.ChangeAccountInput{Name: "ci", Body: accessapi.AccountChange{Kind: accessapi.KindRobot, Rotate: &accessapi.Rotation{Keep: time.Hour}}})
+	_, err := o.call(t, access.ChangeAccount, access.ChangeAccountInput{Name: "ci", Body: access.AccountChange{Kind: access.KindRobot, Rotate: &access.Rotation{Keep: time.Hour}}})
 	if err == nil || !strings.Contains(err.Error(), "atoll robot revoke ci") {
 		t.Errorf("one secret too many: %v", err)
 	}
 	// Those that are over make room.
-	if answer := o.change(t, "ci", accessapi.AccountChange{Kind: accessapi.KindRobot, Rotate: &accessapi.Rotation{}}); len(answer.Account.Secrets) != 1 {
+	if answer := o.change(t, "ci", access.AccountChange{Kind: access.KindRobot, Rotate: &access.Rotation{}}); len(answer.Account.Secrets) != 1 {
 		t.Errorf("secrets are %v", answer.Account.Secrets)
 	}
 }
@@ -215,50 +215,50 @@ func TestRobotHasOnlySoManySecrets(t *testing.T) {
 func TestMistakesWithAccounts(t *testing.T) {
 	t.Parallel()
 	o := openOffice(t)
-	o.create(t, accessapi.NewAccount{Name: "alice", Kind: accessapi.KindUser})
-	o.create(t, accessapi.NewAccount{Name: "ci", Kind: accessapi.KindRobot})
-	create := func(made accessapi.NewAccount) error {
-		_, err := o.call(t, accessapi.CreateAccount, api.WithBody(made))
+	o.create(t, access.NewAccount{Name: "alice", Kind: access.KindUser})
+	o.create(t, access.NewAccount{Name: "ci", Kind: access.KindRobot})
+	create := func(made access.NewAccount) error {
+		_, err := o.call(t, access.CreateAccount, api.WithBody(made))
 		return err
 	}
-	change := func(name string, c accessapi.AccountChange) error {
-		_, err := o.call(t, accessapi.ChangeAccount, accessapi.ChangeAccountInput{Name: name, Body: c})
+	change := func(name string, c access.AccountChange) error {
+		_, err := o.call(t, access.ChangeAccount, access.ChangeAccountInput{Name: name, Body: c})
 		return err
 	}
 	remove := func(kind, name string) error {
-		_, err := o.call(t, accessapi.RemoveAccount, accessapi.OfAccount{Kind: kind, Name: name})
+		_, err := o.call(t, access.RemoveAccount, access.OfAccount{Kind: kind, Name: name})
 		return err
 	}
 	fetch := func(kind, name string) error {
-		_, err := o.call(t, accessapi.GetAccount, accessapi.OfAccount{Kind: kind, Name: name})
+		_, err := o.call(t, access.GetAccount, access.OfAccount{Kind: kind, Name: name})
 		return err
 	}
-	short, none := accessapi.Secret("short"), accessapi.Secret("")
+	short, none := access.Secret("short"), access.Secret("")
 	for _, test := range []struct {
 		err  error
 		says string
 	}{
-		{create(accessapi.NewAccount{Name: "alice", Kind: accessapi.KindRobot}), "choose another name"},
-		{create(accessapi.NewAccount{Name: "sso:bob", Kind: accessapi.KindUser}), "has no colon"},
-		{create(accessapi.NewAccount{Name: "ALICE", Kind: accessapi.KindUser}), "choose another name"},
-		{create(accessapi.NewAccount{Name: "bob@example.com", Kind: accessapi.KindUser}), "'atoll upgrade' shows what it is waiting for"},
-		{create(accessapi.NewAccount{Name: "bob", Kind: "person"}), "user or robot"},
-		{create(accessapi.NewAccount{Name: "bob", Kind: accessapi.KindUser, Password: short}), "choose a longer one"},
-		{create(accessapi.NewAccount{Name: "bob", Kind: accessapi.KindUser, Groups: []string{"a*b"}}), `"a*b"`},
-		{create(accessapi.NewAccount{Name: "bob", Kind: accessapi.KindRobot, TTL: -1}), "can't be valid for"},
-		{change("bob", accessapi.AccountChange{Kind: accessapi.KindUser}), "atoll user list"},
-		{change("../v2/", accessapi.AccountChange{Kind: accessapi.KindUser}), "atoll user list"},
-		{change("", accessapi.AccountChange{Kind: accessapi.KindRobot}), "atoll robot list"},
-		{change("ci", accessapi.AccountChange{Kind: accessapi.KindUser}), "use 'atoll robot'"},
-		{change("ci", accessapi.AccountChange{Kind: accessapi.KindRobot, Password: &none}), "atoll robot rotate ci"},
-		{change("ci", accessapi.AccountChange{Kind: accessapi.KindRobot, Revoke: "1234"}), "atoll robot list"},
-		{change("ci", accessapi.AccountChange{Kind: accessapi.KindRobot, Rotate: &accessapi.Rotation{Keep: -1}}), "can't stay valid for"},
-		{change("alice", accessapi.AccountChange{Kind: accessapi.KindUser, Rotate: &accessapi.Rotation{}}), "atoll user passwd alice"},
-		{change("alice", accessapi.AccountChange{Kind: accessapi.KindUser, RemoveGroups: []string{"g"}}), "not in group"},
-		{remove(accessapi.KindRobot, "alice"), "use 'atoll user'"},
-		{remove(accessapi.KindUser, "bob"), "atoll user list"},
-		{fetch(accessapi.KindRobot, "alice"), "use 'atoll user'"},
-		{fetch(accessapi.KindUser, "bob"), "atoll user list"},
+		{create(access.NewAccount{Name: "alice", Kind: access.KindRobot}), "choose another name"},
+		{create(access.NewAccount{Name: "sso:bob", Kind: access.KindUser}), "has no colon"},
+		{create(access.NewAccount{Name: "ALICE", Kind: access.KindUser}), "choose another name"},
+		{create(access.NewAccount{Name: "bob@example.com", Kind: access.KindUser}), "'atoll upgrade' shows what it is waiting for"},
+		{create(access.NewAccount{Name: "bob", Kind: "person"}), "user or robot"},
+		{create(access.NewAccount{Name: "bob", Kind: access.KindUser, Password: short}), "choose a longer one"},
+		{create(access.NewAccount{Name: "bob", Kind: access.KindUser, Groups: []string{"a*b"}}), `"a*b"`},
+		{create(access.NewAccount{Name: "bob", Kind: access.KindRobot, TTL: -1}), "can't be valid for"},
+		{change("bob", access.AccountChange{Kind: access.KindUser}), "atoll user list"},
+		{change("../v2/", access.AccountChange{Kind: access.KindUser}), "atoll user list"},
+		{change("", access.AccountChange{Kind: access.KindRobot}), "atoll robot list"},
+		{change("ci", access.AccountChange{Kind: access.KindUser}), "use 'atoll robot'"},
+		{change("ci", access.AccountChange{Kind: access.KindRobot, Password: &none}), "atoll robot rotate ci"},
+		{change("ci", access.AccountChange{Kind: access.KindRobot, Revoke: "1234"}), "atoll robot list"},
+		{change("ci", access.AccountChange{Kind: access.KindRobot, Rotate: &access.Rotation{Keep: -1}}), "can't stay valid for"},
+		{change("alice", access.AccountChange{Kind: access.KindUser, Rotate: &access.Rotation{}}), "atoll user passwd alice"},
+		{change("alice", access.AccountChange{Kind: access.KindUser, RemoveGroups: []string{"g"}}), "not in group"},
+		{remove(access.KindRobot, "alice"), "use 'atoll user'"},
+		{remove(access.KindUser, "bob"), "atoll user list"},
+		{fetch(access.KindRobot, "alice"), "use 'atoll user'"},
+		{fetch(access.KindUser, "bob"), "atoll user list"},
 	} {
 		if test.err == nil || !strings.Contains(test.err.Error(), test.says) {
 			t.Errorf("error is %v, want one with %q", test.err, test.says)
@@ -273,17 +273,17 @@ func TestMistakesWithAccounts(t *testing.T) {
 func TestTypedSecretsAreNotWrittenDown(t *testing.T) {
 	t.Parallel()
 	o := openOffice(t)
-	robot := o.create(t, accessapi.NewAccount{Name: "ci", Kind: accessapi.KindRobot})
+	robot := o.create(t, access.NewAccount{Name: "ci", Kind: access.KindRobot})
 	const password = "Hunter22-and-more"
 	var errs []error
 	keep := func(_ any, err error) { errs = append(errs, err) }
-	keep(o.call(t, accessapi.ChangeAccount, accessapi.ChangeAccountInput{Name: "ci", Body: accessapi.AccountChange{Kind: accessapi.KindRobot, Revoke: password}}))
-	keep(o.call(t, accessapi.ChangeAccount, accessapi.ChangeAccountInput{Name: password, Body: accessapi.AccountChange{Kind: accessapi.KindUser, Password: new(accessapi.Secret)}}))
-	keep(o.call(t, accessapi.RemoveAccount, accessapi.OfAccount{Kind: accessapi.KindUser, Name: password}))
-	keep(o.call(t, accessapi.CreateAccount, api.WithBody(accessapi.NewAccount{Name: password + "*", Kind: accessapi.KindUser})))
-	keep(o.call(t, accessapi.CreateAccount, api.WithBody(accessapi.NewAccount{Name: "bob", Kind: accessapi.KindUser, Groups: []string{password + "*"}})))
-	keep(o.call(t, accessapi.ChangeAccount, accessapi.ChangeAccountInput{Name: "ci", Body: accessapi.AccountChange{Kind: accessapi.KindRobot, RemoveGroups: []string{password}}}))
-	keep(o.call(t, accessapi.ChangeAccount, accessapi.ChangeAccountInput{Name: "ci", Body: accessapi.AccountChange{Kind: accessapi.KindRobot, AddGroups: []string{password + "*"}}}))
+	keep(o.call(t, access.ChangeAccount, access.ChangeAccountInput{Name: "ci", Body: access.AccountChange{Kind: access.KindRobot, Revoke: password}}))
+	keep(o.call(t, access.ChangeAccount, access.ChangeAccountInput{Name: password, Body: access.AccountChange{Kind: access.KindUser, Password: new(access.Secret)}}))
+	keep(o.call(t, access.RemoveAccount, access.OfAccount{Kind: access.KindUser, Name: password}))
+	keep(o.call(t, access.CreateAccount, api.WithBody(access.NewAccount{Name: password + "*", Kind: access.KindUser})))
+	keep(o.call(t, access.CreateAccount, api.WithBody(access.NewAccount{Name: "bob", Kind: access.KindUser, Groups: []string{password + "*"}})))
+	keep(o.call(t, access.ChangeAccount, access.ChangeAccountInput{Name: "ci", Body: access.AccountChange{Kind: access.KindRobot, RemoveGroups: []string{password}}}))
+	keep(o.call(t, access.ChangeAccount, access.ChangeAccountInput{Name: "ci", Body: access.AccountChange{Kind: access.KindRobot, AddGroups: []string{password + "*"}}}))
 	keep(o.call(t, cluster.RevokeJoinToken, cluster.RevokeJoinTokenInput{ID: password}))
 	for _, err := range errs {
 		if err == nil || !strings.Contains(err.Error(), password) {
@@ -311,22 +311,22 @@ func TestNamesOfPeopleAndMailboxes(t *testing.T) {
 	}
 	yes := true
 	for _, name := range []string{"Jürgen Groß", "me@example.com", "ns+robot", "ns/robot", "CORP\\ann", "100%"} {
-		made := o.create(t, accessapi.NewAccount{Name: name, Kind: accessapi.KindUser, Groups: []string{"Team A", "team a"}})
+		made := o.create(t, access.NewAccount{Name: name, Kind: access.KindUser, Groups: []string{"Team A", "team a"}})
 		if want := strings.ToLower(name); made.Account.Name != want || !slices.Equal(made.Account.Groups, []string{"team a"}) {
 			t.Errorf("%q is %+v", name, made.Account)
 		}
-		if got := o.change(t, name, accessapi.AccountChange{Kind: accessapi.KindUser, AddGroups: []string{"Ops"}, RemoveGroups: []string{"TEAM A"}}); !slices.Equal(got.Account.Groups, []string{"ops"}) {
+		if got := o.change(t, name, access.AccountChange{Kind: access.KindUser, AddGroups: []string{"Ops"}, RemoveGroups: []string{"TEAM A"}}); !slices.Equal(got.Account.Groups, []string{"ops"}) {
 			t.Errorf("%q is in %q", name, got.Account.Groups)
 		}
-		if got, err := o.call(t, accessapi.GetAccount, accessapi.OfAccount{Kind: accessapi.KindUser, Name: name}); err != nil || got.Name != made.Account.Name {
+		if got, err := o.call(t, access.GetAccount, access.OfAccount{Kind: access.KindUser, Name: name}); err != nil || got.Name != made.Account.Name {
 			t.Errorf("%q: %+v, %v", name, got, err)
 		}
-		o.setPolicy(t, accessapi.NewPolicy{Text: "rules:\n- {repositories: [a], subjects: ['user:" + name + "'], rights: [push]}\n"})
-		if got, err := o.call(t, accessapi.CheckPolicy, accessapi.CheckPolicyInput{Subject: "user:" + strings.ToUpper(name), Repository: "a"}); err != nil || got.Rights != "pull, push" || got.Account != "enabled" {
+		o.setPolicy(t, access.NewPolicy{Text: "rules:\n- {repositories: [a], subjects: ['user:" + name + "'], rights: [push]}\n"})
+		if got, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{Subject: "user:" + strings.ToUpper(name), Repository: "a"}); err != nil || got.Rights != "pull, push" || got.Account != "enabled" {
 			t.Errorf("%q: %+v, %v", name, got, err)
 		}
-		o.change(t, name, accessapi.AccountChange{Kind: accessapi.KindUser, Disabled: &yes})
-		if _, err := o.call(t, accessapi.RemoveAccount, accessapi.OfAccount{Kind: accessapi.KindUser, Name: name}); err != nil {
+		o.change(t, name, access.AccountChange{Kind: access.KindUser, Disabled: &yes})
+		if _, err := o.call(t, access.RemoveAccount, access.OfAccount{Kind: access.KindUser, Name: name}); err != nil {
 			t.Errorf("%q: %v", name, err)
 		}
 	}
@@ -335,7 +335,7 @@ func TestNamesOfPeopleAndMailboxes(t *testing.T) {
 func TestOperatorIsWarned(t *testing.T) {
 	t.Parallel()
 	o := openOffice(t)
-	warned := func(answer *accessapi.AccountAnswer, says string) {
+	warned := func(answer *access.AccountAnswer, says string) {
 		t.Helper()
 		text := strings.Join(answer.Warnings, "\n")
 		if (says == "") != (text == "") || !strings.Contains(text, says) {
@@ -343,14 +343,14 @@ func TestOperatorIsWarned(t *testing.T) {
 		}
 	}
 	yes := true
-	warned(o.create(t, accessapi.NewAccount{Name: "ci", Kind: accessapi.KindRobot}), "has no permissions yet")
-	warned(o.create(t, accessapi.NewAccount{Name: "cd", Kind: accessapi.KindRobot, Groups: []string{"developers"}}), "")
-	warned(o.create(t, accessapi.NewAccount{Name: "root", Kind: accessapi.KindRobot, Groups: []string{"admins"}}), "")
-	warned(o.create(t, accessapi.NewAccount{Name: "chief", Kind: accessapi.KindRobot, Groups: []string{"admins"}}), "")
-	warned(o.change(t, "chief", accessapi.AccountChange{Kind: accessapi.KindRobot, Disabled: &yes}), "") // there is another one
-	warned(o.change(t, "root", accessapi.AccountChange{Kind: accessapi.KindRobot, RemoveGroups: []string{"admins"}, Force: true}), "no account would be left")
-	warned(o.change(t, "root", accessapi.AccountChange{Kind: accessapi.KindRobot, AddGroups: []string{"admins"}}), "")
-	if _, err := o.call(t, accessapi.RemoveAccount, accessapi.OfAccount{Kind: accessapi.KindRobot, Name: "root"}); err == nil || !strings.Contains(err.Error(), "--force") {
+	warned(o.create(t, access.NewAccount{Name: "ci", Kind: access.KindRobot}), "has no permissions yet")
+	warned(o.create(t, access.NewAccount{Name: "cd", Kind: access.KindRobot, Groups: []string{"developers"}}), "")
+	warned(o.create(t, access.NewAccount{Name: "root", Kind: access.KindRobot, Groups: []string{"admins"}}), "")
+	warned(o.create(t, access.NewAccount{Name: "chief", Kind: access.KindRobot, Groups: []string{"admins"}}), "")
+	warned(o.change(t, "chief", access.AccountChange{Kind: access.KindRobot, Disabled: &yes}), "") // there is another one
+	warned(o.change(t, "root", access.AccountChange{Kind: access.KindRobot, RemoveGroups: []string{"admins"}, Force: true}), "no account would be left")
+	warned(o.change(t, "root", access.AccountChange{Kind: access.KindRobot, AddGroups: []string{"admins"}}), "")
+	if _, err := o.call(t, access.RemoveAccount, access.OfAccount{Kind: access.KindRobot, Name: "root"}); err == nil || !strings.Contains(err.Error(), "--force") {
 		t.Errorf("the removal of the last operator: %v", err)
 	}
 }
@@ -360,15 +360,15 @@ func TestOperatorIsWarned(t *testing.T) {
 func TestChangesAreWrittenDownWithoutSecrets(t *testing.T) {
 	t.Parallel()
 	o := openOffice(t)
-	chosen := accessapi.Secret("correct horse battery")
-	user := o.create(t, accessapi.NewAccount{Name: "alice", Kind: accessapi.KindUser, Password: chosen})
-	robot := o.create(t, accessapi.NewAccount{Name: "ci", Kind: accessapi.KindRobot})
-	rotated := o.change(t, "ci", accessapi.AccountChange{Kind: accessapi.KindRobot, Rotate: &accessapi.Rotation{}})
-	made := o.change(t, "alice", accessapi.AccountChange{Kind: accessapi.KindUser, Password: new(accessapi.Secret)})
-	if _, err := o.call(t, accessapi.ChangeAccount, accessapi.ChangeAccountInput{Name: "nobody", Body: accessapi.AccountChange{Kind: accessapi.KindUser, Password: &chosen}}); err == nil {
+	chosen := access.Secret("correct horse battery")
+	user := o.create(t, access.NewAccount{Name: "alice", Kind: access.KindUser, Password: chosen})
+	robot := o.create(t, access.NewAccount{Name: "ci", Kind: access.KindRobot})
+	rotated := o.change(t, "ci", access.AccountChange{Kind: access.KindRobot, Rotate: &access.Rotation{}})
+	made := o.change(t, "alice", access.AccountChange{Kind: access.KindUser, Password: new(access.Secret)})
+	if _, err := o.call(t, access.ChangeAccount, access.ChangeAccountInput{Name: "nobody", Body: access.AccountChange{Kind: access.KindUser, Password: &chosen}}); err == nil {
 		t.Error("nobody has a password")
 	}
-	if _, err := o.call(t, accessapi.RemoveAccount, accessapi.OfAccount{Kind: accessapi.KindRobot, Name: "ci"}); err != nil {
+	if _, err := o.call(t, access.RemoveAccount, access.OfAccount{Kind: access.KindRobot, Name: "ci"}); err != nil {
 		t.Fatal(err)
 	}
 	var actions []string
@@ -389,8 +389,8 @@ func TestChangesAreWrittenDownWithoutSecrets(t *testing.T) {
 	if !slices.Equal(actions, expected) {
 		t.Errorf("written down is %q", actions)
 	}
-	printed := fmt.Sprintf("%s %v %+v %#v %v", o.written.String(), user, *robot, rotated.Secret, accessapi.AccountChange{Password: &chosen})
-	for _, secret := range []accessapi.Secret{chosen, robot.Secret, rotated.Secret, made.Secret} {
+	printed := fmt.Sprintf("%s %v %+v %#v %v", o.written.String(), user, *robot, rotated.Secret, access.AccountChange{Password: &chosen})
+	for _, secret := range []access.Secret{chosen, robot.Secret, rotated.Secret, made.Secret} {
 		if secret == "" || strings.Contains(printed, string(secret)) {
 			t.Errorf("a secret is printed in %s", printed)
 		}
@@ -400,16 +400,16 @@ func TestChangesAreWrittenDownWithoutSecrets(t *testing.T) {
 func TestAccountsWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	o := openOffice(t)
-	o.create(t, accessapi.NewAccount{Name: "ci", Kind: accessapi.KindRobot})
+	o.create(t, access.NewAccount{Name: "ci", Kind: access.KindRobot})
 	o.log.SetDown(true)
-	if _, err := o.call(t, accessapi.CreateAccount, api.WithBody(accessapi.NewAccount{Name: "bob", Kind: accessapi.KindRobot})); err == nil {
+	if _, err := o.call(t, access.CreateAccount, api.WithBody(access.NewAccount{Name: "bob", Kind: access.KindRobot})); err == nil {
 		t.Error("an account is made without a quorum")
 	}
-	if _, err := o.call(t, accessapi.ListAccounts, accessapi.OfKind{Kind: accessapi.KindUser}); err == nil {
+	if _, err := o.call(t, access.ListAccounts, access.OfKind{Kind: access.KindUser}); err == nil {
 		t.Error("accounts are listed without a quorum")
 	}
 	o.log.SetDown(false)
-	if accounts, err := o.call(t, accessapi.ListAccounts, accessapi.OfKind{Kind: accessapi.KindRobot}); err != nil || len(*accounts) != 1 {
+	if accounts, err := o.call(t, access.ListAccounts, access.OfKind{Kind: access.KindRobot}); err != nil || len(*accounts) != 1 {
 		t.Errorf("robots are %v (%v)", accounts, err)
 	}
 }
@@ -425,7 +425,7 @@ func TestVeryManyAccounts(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	accounts, err := o.call(t, accessapi.ListAccounts, accessapi.OfKind{Kind: accessapi.KindUser})
+	accounts, err := o.call(t, access.ListAccounts, access.OfKind{Kind: access.KindUser})
 	if err != nil || len(*accounts) != many {
 		t.Errorf("%d accounts (%v)", len(*accounts), err)
 	}

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	accessapi "github.com/atollregistry/atoll/gateway/api/access"
+	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node/operator/access"
+	nodeaccess "github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -22,9 +22,9 @@ rules:
     rights: [admin]
 `
 
-func (o *office) setPolicy(t *testing.T, next accessapi.NewPolicy) *accessapi.PolicyChange {
+func (o *office) setPolicy(t *testing.T, next access.NewPolicy) *access.PolicyChange {
 	t.Helper()
-	change, err := o.call(t, accessapi.SetPolicy, api.WithBody(next))
+	change, err := o.call(t, access.SetPolicy, api.WithBody(next))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,32 +32,32 @@ func (o *office) setPolicy(t *testing.T, next accessapi.NewPolicy) *accessapi.Po
 }
 
 // withIssuer are the users of a password file and of an issuer.
-func withIssuer() access.ExternalIdentities {
-	return access.ExternalIdentitiesOf(settings.AuthConfig{Htpasswd: "users", Issuers: []settings.IssuerConfig{{Prefix: "sso:"}}})
+func withIssuer() nodeaccess.ExternalIdentities {
+	return nodeaccess.ExternalIdentitiesOf(settings.AuthConfig{Htpasswd: "users", Issuers: []settings.IssuerConfig{{Prefix: "sso:"}}})
 }
 
 func TestPolicyIsShownAndSet(t *testing.T) {
 	t.Parallel()
 	o := openOffice(t)
-	current, err := o.call(t, accessapi.GetPolicy, api.None{})
+	current, err := o.call(t, access.GetPolicy, api.None{})
 	if err != nil || current.Revision != 0 || current.Updated != nil || current.Text != string(policy.Default().GetText()) {
 		t.Fatalf("policy of a new cluster is %+v (%v)", current, err)
 	}
-	if change := o.setPolicy(t, accessapi.NewPolicy{Text: current.Text}); change.Changed || change.Diff != "" || change.Revision != 0 {
+	if change := o.setPolicy(t, access.NewPolicy{Text: current.Text}); change.Changed || change.Diff != "" || change.Revision != 0 {
 		t.Errorf("the same policy changes %+v", change)
 	}
-	dry := o.setPolicy(t, accessapi.NewPolicy{Text: teamPolicy, DryRun: true})
+	dry := o.setPolicy(t, access.NewPolicy{Text: teamPolicy, DryRun: true})
 	if dry.Changed || !strings.Contains(dry.Diff, "+ group:team-a may push in team-a/**\n") || !strings.Contains(dry.Diff, "- authenticated may pull in **\n") {
 		t.Errorf("dry run says %+v", dry)
 	}
-	change := o.setPolicy(t, accessapi.NewPolicy{Text: teamPolicy})
+	change := o.setPolicy(t, access.NewPolicy{Text: teamPolicy})
 	if !change.Changed || change.Revision != 1 || change.Diff != dry.Diff || o.store.LocalPolicy().Revision() != 1 {
 		t.Errorf("change is %+v", change)
 	}
-	if current, err = o.call(t, accessapi.GetPolicy, api.None{}); err != nil || current.Text != teamPolicy || current.Revision != 1 || current.Updated == nil {
+	if current, err = o.call(t, access.GetPolicy, api.None{}); err != nil || current.Text != teamPolicy || current.Revision != 1 || current.Updated == nil {
 		t.Errorf("policy is %+v (%v)", current, err)
 	}
-	if change := o.setPolicy(t, accessapi.NewPolicy{Text: teamPolicy + "# more words\n"}); !change.Changed || change.Diff != "" || change.Revision != 2 {
+	if change := o.setPolicy(t, access.NewPolicy{Text: teamPolicy + "# more words\n"}); !change.Changed || change.Diff != "" || change.Revision != 2 {
 		t.Errorf("another comment changes %+v", change)
 	}
 	if strings.Count(o.written.String(), `"event":"policy set"`) != 2 {
@@ -69,22 +69,22 @@ func TestMistakesWithThePolicy(t *testing.T) {
 	t.Parallel()
 	o := openOffice(t)
 	wrong := uint64(7)
-	set := func(next accessapi.NewPolicy) error {
-		_, err := o.call(t, accessapi.SetPolicy, api.WithBody(next))
+	set := func(next access.NewPolicy) error {
+		_, err := o.call(t, access.SetPolicy, api.WithBody(next))
 		return err
 	}
 	check := func(subject string) error {
-		_, err := o.call(t, accessapi.CheckPolicy, accessapi.CheckPolicyInput{Subject: subject, Repository: "app"})
+		_, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{Subject: subject, Repository: "app"})
 		return err
 	}
 	for _, test := range []struct {
 		err  error
 		says string
 	}{
-		{set(accessapi.NewPolicy{Text: "rules:\n- repositories: [a]\n  subjects: [alice]\n  rights: [own]\n"}), `line 3: unknown subject "alice"`},
-		{set(accessapi.NewPolicy{}), "policy is empty"},
-		{set(accessapi.NewPolicy{Text: teamPolicy, Revision: &wrong}), "at revision 0, not 7"},
-		{set(accessapi.NewPolicy{Text: strings.Repeat("#", policy.MaxTextBytes+1)}), "more than the limit"},
+		{set(access.NewPolicy{Text: "rules:\n- repositories: [a]\n  subjects: [alice]\n  rights: [own]\n"}), `line 3: unknown subject "alice"`},
+		{set(access.NewPolicy{}), "policy is empty"},
+		{set(access.NewPolicy{Text: teamPolicy, Revision: &wrong}), "at revision 0, not 7"},
+		{set(access.NewPolicy{Text: strings.Repeat("#", policy.MaxTextBytes+1)}), "more than the limit"},
 		{check("alice"), "user:NAME"},
 		{check("authenticated"), "not a single subject"},
 		{check("group:team-*"), "is a pattern"},
@@ -102,27 +102,27 @@ func TestPolicyChangeWarns(t *testing.T) {
 	t.Parallel()
 	o := openOffice(t)
 	open := "rules: [{repositories: ['**'], subjects: [anonymous], rights: [pull]}]"
-	if warnings := o.setPolicy(t, accessapi.NewPolicy{Text: open, DryRun: true}).Warnings; len(warnings) != 1 || !strings.Contains(warnings[0], "have not logged in") {
+	if warnings := o.setPolicy(t, access.NewPolicy{Text: open, DryRun: true}).Warnings; len(warnings) != 1 || !strings.Contains(warnings[0], "have not logged in") {
 		t.Errorf("warnings are %q", warnings) // nobody has administered before
 	}
-	o.create(t, accessapi.NewAccount{Name: "chief", Kind: accessapi.KindRobot, Groups: []string{"admins"}})
+	o.create(t, access.NewAccount{Name: "chief", Kind: access.KindRobot, Groups: []string{"admins"}})
 	want := []string{
 		"no account would be left to operate the cluster, except on a node: commands with --data can give the permission back",
 		"some rules are for users or groups that don't exist yet: group:team-a, user:root",
 		"no rule grants anything to robot:chief",
 	}
-	if warnings := o.setPolicy(t, accessapi.NewPolicy{Text: teamPolicy, Force: true}).Warnings; !slices.Equal(warnings, want) {
+	if warnings := o.setPolicy(t, access.NewPolicy{Text: teamPolicy, Force: true}).Warnings; !slices.Equal(warnings, want) {
 		t.Errorf("warnings are %q, want %q", warnings, want)
 	}
 	// What was there before is no news.
 	more := teamPolicy + "  - {repositories: [a], subjects: ['robot:Chief'], rights: [pull]}\n"
-	if warnings := o.setPolicy(t, accessapi.NewPolicy{Text: more}).Warnings; len(warnings) != 0 {
+	if warnings := o.setPolicy(t, access.NewPolicy{Text: more}).Warnings; len(warnings) != 0 {
 		t.Errorf("warnings are %q", warnings)
 	}
 	// Nor is it known here whom others vouch for.
 	o = openOfficeWith(t, withIssuer())
 	others := "rules: [{repositories: [a], subjects: ['group:sso:b', 'user:sso:ann', 'user:Carol', 'group:c'], rights: [pull]}]"
-	if warnings := o.setPolicy(t, accessapi.NewPolicy{Text: others}).Warnings; !slices.Equal(warnings, []string{"some rules are for users or groups that don't exist yet: group:c"}) {
+	if warnings := o.setPolicy(t, access.NewPolicy{Text: others}).Warnings; !slices.Equal(warnings, []string{"some rules are for users or groups that don't exist yet: group:c"}) {
 		t.Errorf("warnings are %q", warnings)
 	}
 }
@@ -131,9 +131,9 @@ func TestPolicyChangeWarns(t *testing.T) {
 func TestPolicyIsAskedAboutWhatCanBe(t *testing.T) {
 	t.Parallel()
 	o := openOffice(t)
-	o.setPolicy(t, accessapi.NewPolicy{Text: teamPolicy + "immutable: [{repositories: ['**'], tags: ['1.*']}]\n"})
-	o.create(t, accessapi.NewAccount{Name: "alice", Kind: accessapi.KindUser, Groups: []string{"team-a"}})
-	check, err := o.call(t, accessapi.CheckPolicy, accessapi.CheckPolicyInput{Subject: "user:alice", Repository: "registry.example.net/team-a/app:1.2"})
+	o.setPolicy(t, access.NewPolicy{Text: teamPolicy + "immutable: [{repositories: ['**'], tags: ['1.*']}]\n"})
+	o.create(t, access.NewAccount{Name: "alice", Kind: access.KindUser, Groups: []string{"team-a"}})
+	check, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{Subject: "user:alice", Repository: "registry.example.net/team-a/app:1.2"})
 	if err != nil || check.Repository != "team-a/app" || check.Tag != "1.2" || !check.Kept || check.Rights != "pull, push" {
 		t.Errorf("an image: %+v, %v", check, err)
 	}
@@ -145,17 +145,17 @@ func TestPolicyIsAskedAboutWhatCanBe(t *testing.T) {
 		{"user:sso:ann", "app", "team-a", "no other issuer configured"},
 		{"user:alice", "app", "_team", `"group:_team" can't exist`},
 	} {
-		if check, err := o.call(t, accessapi.CheckPolicy, accessapi.CheckPolicyInput{Subject: c.subject, Repository: c.image, Groups: []string{c.group}}); err == nil || !strings.Contains(err.Error(), c.says) {
+		if check, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{Subject: c.subject, Repository: c.image, Groups: []string{c.group}}); err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s in %s: %+v, %v", c.subject, c.image, check, err)
 		}
 	}
 	o = openOfficeWith(t, withIssuer())
 	for _, subject := range []string{"user:_alice", "user:sso:ann"} {
-		if _, err := o.call(t, accessapi.CheckPolicy, accessapi.CheckPolicyInput{Subject: subject, Repository: "app", Groups: []string{"sso:devs"}}); err != nil {
+		if _, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{Subject: subject, Repository: "app", Groups: []string{"sso:devs"}}); err != nil {
 			t.Errorf("%s: %v", subject, err)
 		}
 	}
-	if _, err := o.call(t, accessapi.CheckPolicy, accessapi.CheckPolicyInput{Subject: "user:gh:ann", Repository: "app"}); err == nil || !strings.Contains(err.Error(), "begin with sso:") {
+	if _, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{Subject: "user:gh:ann", Repository: "app"}); err == nil || !strings.Contains(err.Error(), "begin with sso:") {
 		t.Errorf("an issuer that is not known: %v", err)
 	}
 }
@@ -163,9 +163,9 @@ func TestPolicyIsAskedAboutWhatCanBe(t *testing.T) {
 func TestPolicyIsExplained(t *testing.T) {
 	t.Parallel()
 	o := openOffice(t)
-	o.setPolicy(t, accessapi.NewPolicy{Text: teamPolicy})
-	o.create(t, accessapi.NewAccount{Name: "alice", Kind: accessapi.KindUser, Groups: []string{"team-a"}})
-	o.create(t, accessapi.NewAccount{Name: "root", Kind: accessapi.KindRobot})
+	o.setPolicy(t, access.NewPolicy{Text: teamPolicy})
+	o.create(t, access.NewAccount{Name: "alice", Kind: access.KindUser, Groups: []string{"team-a"}})
+	o.create(t, access.NewAccount{Name: "root", Kind: access.KindRobot})
 	for _, test := range []struct {
 		subject, repository string
 		groups              []string
@@ -179,7 +179,7 @@ func TestPolicyIsExplained(t *testing.T) {
 		{"robot:root", "app", nil, "nothing", "enabled", 0},
 		{"anonymous", "app", nil, "nothing", "", 0},
 	} {
-		check, err := o.call(t, accessapi.CheckPolicy, accessapi.CheckPolicyInput{Subject: test.subject, Repository: test.repository, Groups: test.groups})
+		check, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{Subject: test.subject, Repository: test.repository, Groups: test.groups})
 		if err != nil {
 			t.Errorf("%s: %v", test.subject, err)
 			continue
