@@ -68,7 +68,9 @@ func exportMember(out scrape.Output, member *atoll.Node, reachable bool) {
 	out.Gauge("atoll_node_lost_writes", "1 if a node has stopped with acknowledged writes that the cluster has lost.", "name").
 		SetBool(member.LostWritesUnixMs != 0, member.Name)
 	states := out.Gauge("atoll_node_state", "1 for the state that a node is in, 0 for the others.", "name", "state")
-	for _, state := range []string{cluster.StateActive, cluster.StateUnreachable, cluster.StateDown, cluster.StateDraining} {
+	for _, state := range []string{
+		cluster.StateActive, cluster.StateUnreachable, cluster.StateDown, cluster.StateDraining,
+	} {
 		states.SetBool(state == operator.StateOf(member, reachable), member.Name, state)
 	}
 }

@@ -78,15 +78,22 @@ func compactionOf(answer statefile.Answer) cluster.Compaction {
 	case answer.Err != nil:
 		return cluster.Compaction{Node: name, State: cluster.CompactionUnknown, Error: answer.Err.Error()}
 	case report.Compacting:
-		return cluster.Compaction{Node: name, State: cluster.CompactionRunning, BeforeBytes: report.FileBytes, CopiedBytes: report.CopiedBytes}
+		return cluster.Compaction{
+			Node: name, State: cluster.CompactionRunning, BeforeBytes: report.FileBytes,
+			CopiedBytes: report.CopiedBytes,
+		}
 	case report.Requested:
 		return cluster.Compaction{Node: name, State: cluster.CompactionWaiting, BeforeBytes: report.FileBytes}
 	case last == nil:
 		return cluster.Compaction{Node: name, State: cluster.CompactionIdle}
 	case last.Error != "":
-		return cluster.Compaction{Node: name, State: cluster.CompactionFailed, BeforeBytes: last.BeforeBytes, Error: last.Error}
+		return cluster.Compaction{
+			Node: name, State: cluster.CompactionFailed, BeforeBytes: last.BeforeBytes, Error: last.Error,
+		}
 	default:
-		return cluster.Compaction{Node: name, State: cluster.CompactionDone, BeforeBytes: last.BeforeBytes, AfterBytes: last.AfterBytes}
+		return cluster.Compaction{
+			Node: name, State: cluster.CompactionDone, BeforeBytes: last.BeforeBytes, AfterBytes: last.AfterBytes,
+		}
 	}
 }
 

@@ -16,7 +16,8 @@ import (
 func trendCapability(c *core, operations *operator.Operations) capability {
 	room := func() trends.Room {
 		silent := func(n *atoll.Node) bool {
-			return n.State == atoll.NodeState_NODE_STATE_ACTIVE && !n.Witness && operator.StateOf(n, c.peers.Reachable(n.Id)) != cluster.StateActive
+			return n.State == atoll.NodeState_NODE_STATE_ACTIVE && !n.Witness &&
+				operator.StateOf(n, c.peers.Reachable(n.Id)) != cluster.StateActive
 		}
 		obstacle, _ := errors.AsType[layout.DiskState](c.blobs.CheckPush())
 		return trends.Room{

@@ -60,7 +60,8 @@ func TestCopiesByANode(t *testing.T) {
 	s.has("the page", s.submit(400, "import", "do=save&url="+source.URL), "401")
 	s.has("the page", s.submit(200, "import", "do=save&user=ann&password=s3cret&url="+source.URL), "Import started")
 	s.awaitOutput("task list", "failed")
-	s.atoll("task show "+s.printed[[]tasks.Task]("task list")[0].ID, "copied 1 tag", "secret/old:v1", "lacks the permission")
+	s.atoll("task show "+s.printed[[]tasks.Task]("task list")[0].ID, "copied 1 tag", "secret/old:v1",
+		"lacks the permission")
 	s.awaitImage("dev/old", "v1", imported.Digest.String())
 
 	hub := registrytest.New(t, registrytest.Options{})

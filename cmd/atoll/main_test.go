@@ -100,7 +100,9 @@ func TestExitCode(t *testing.T) {
 }
 
 func TestCheckHealth(t *testing.T) {
-	for health, want := range map[clusterapi.Health]int{clusterapi.HealthOK: 0, clusterapi.HealthDegraded: 1, clusterapi.HealthReadOnly: 1, clusterapi.HealthLosing: 2} {
+	for health, want := range map[clusterapi.Health]int{
+		clusterapi.HealthOK: 0, clusterapi.HealthDegraded: 1, clusterapi.HealthReadOnly: 1, clusterapi.HealthLosing: 2,
+	} {
 		code := 0
 		if err := cluster.CheckHealth(health); err != nil {
 			code = exitCode(err)

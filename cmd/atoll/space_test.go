@@ -212,7 +212,9 @@ func TestWrongPushIsUndone(t *testing.T) {
 	s.atoll("repository usage", "images without a tag stay", "in 1 image, the most in team/app", "atoll retention add '**' --untagged-after 90d")
 	s.has("the page", s.http(200, "GET", "/ui/usage", ""), "in 1 image without a tag stay")
 	s.atoll("retention add ** --untagged-after 1s")
-	s.await("one config and one layer are left", func() bool { return s.printed[clusterapi.Status]("status").Blobs.Whole == 2 })
+	s.await("one config and one layer are left", func() bool {
+		return s.printed[clusterapi.Status]("status").Blobs.Whole == 2
+	})
 	s.refused("image restore team/app@"+wrong, "history")
 	s.atoll("settings unset collect.grace", "is now 1d")
 }

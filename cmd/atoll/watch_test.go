@@ -93,7 +93,11 @@ func TestWatchedCluster(t *testing.T) {
 	parent := []string{"Traceparent", "00-" + trace + "-00f067aa0ba902b7-01"}
 	s.Eventually(nodetest.FormTimeout, "n3 sees three voters", func() error {
 		seen, err := n3.Status()
-		if err == nil && slices.ContainsFunc(seen.Nodes, func(n cluster.NodeStatus) bool { return !n.Voter || n.LastContactMS < 0 }) {
+		if err == nil &&
+			slices.ContainsFunc(seen.Nodes, func(n cluster.NodeStatus) bool {
+				return !n.Voter ||
+					n.LastContactMS < 0
+			}) {
 			err = fmt.Errorf("%+v", seen.Nodes)
 		}
 		return err

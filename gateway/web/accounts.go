@@ -111,7 +111,8 @@ func (a accountsPage) create(w http.ResponseWriter, r *http.Request, name string
 // showChanged shows the list after a change, with what was made to log in with.
 func (a accountsPage) showChanged(w http.ResponseWriter, r *http.Request, changed access.AccountAnswer, err error) {
 	shown := accountsView{
-		Made: string(changed.Secret), Link: string(changed.Link), Name: changed.Account.Name, Warnings: changed.Warnings,
+		Made: string(changed.Secret), Link: string(changed.Link), Name: changed.Account.Name,
+		Warnings: changed.Warnings,
 	}
 	if a.kind == "robot" {
 		shown.Login = robotLoginOf(r, changed)

@@ -78,7 +78,8 @@ var menuSections = []menuSection{
 	}},
 	{"cluster", "Cluster", []tab{
 		{"cluster", "Nodes", toOperators}, {"edges", "Edges", toOperators}, {"standbys", "Standbys", toOperators},
-		{"upgrade", "Upgrade", toOperators}, {"garbage", "Garbage", func(who access.Me) bool { return who.Operates }}, {"tokens", "Join tokens", toOperators},
+		{"upgrade", "Upgrade", toOperators}, {"garbage", "Garbage", func(who access.Me) bool { return who.Operates }},
+		{"tokens", "Join tokens", toOperators},
 		{"tasks", "Tasks", toOperators}, {"settings", "Settings", toOperators}, {"apply", "Dump and apply", toOperators},
 	}},
 	{"access", "Access", []tab{

@@ -58,7 +58,8 @@ func (c *cluster) create(t *testing.T, made access.NewAccount) access.Secret {
 
 func (c *cluster) setPolicy(t *testing.T, text string) {
 	t.Helper()
-	if _, err := remote.Call(t.Context(), c.dir, access.SetPolicy, api.WithBody(access.NewPolicy{Text: text})); err != nil {
+	_, err := remote.Call(t.Context(), c.dir, access.SetPolicy, api.WithBody(access.NewPolicy{Text: text}))
+	if err != nil {
 		t.Fatal(err)
 	}
 }
@@ -122,7 +123,9 @@ func TestAccessIsRestored(t *testing.T) {
 	if !next.logsIn(t, "alice", password, 0) || !next.logsIn(t, "ci", secret, 0) || next.logsIn(t, "ci", secret, 2*time.Hour) {
 		t.Error("who could log in can't, or for longer")
 	}
-	check, err := remote.Call(t.Context(), next.dir, access.CheckPolicy, access.CheckPolicyInput{Subject: "user:alice", Repository: "team-a/app"})
+	check, err := remote.Call(t.Context(), next.dir, access.CheckPolicy, access.CheckPolicyInput{
+		Subject: "user:alice", Repository: "team-a/app",
+	})
 	if err != nil || check.Rights != "pull, push" {
 		t.Errorf("alice may %+v (%v)", check, err)
 	}
@@ -167,7 +170,9 @@ func TestOwnRightsAreRestored(t *testing.T) {
 	if err := r.access(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if check, err := remote.Call(t.Context(), next.dir, access.CheckPolicy, access.CheckPolicyInput{Subject: "robot:ci", Repository: "team/app"}); err != nil || check.Rights != "pull, push" {
+	check, err := remote.Call(t.Context(), next.dir, access.CheckPolicy,
+		access.CheckPolicyInput{Subject: "robot:ci", Repository: "team/app"})
+	if err != nil || check.Rights != "pull, push" {
 		t.Errorf("the robot may %+v (%v)", check, err)
 	}
 }

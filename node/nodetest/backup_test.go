@@ -69,7 +69,8 @@ func testBackupAndRestore(t *testing.T) {
 	if _, err := c.Members[0].Call(t.Context(), access.SetPolicy, api.WithBody(keep)); err != nil {
 		t.Fatal(err)
 	}
-	robot, err := c.Members[1].Call(t.Context(), access.CreateAccount, api.WithBody(access.NewAccount{Name: "ci", Kind: access.KindRobot}))
+	robot, err := c.Members[1].Call(t.Context(), access.CreateAccount,
+		api.WithBody(access.NewAccount{Name: "ci", Kind: access.KindRobot}))
 	if err != nil {
 		t.Fatal(err)
 	}

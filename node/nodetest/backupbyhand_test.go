@@ -22,7 +22,8 @@ func TestBackupByHandBesideDeletions(t *testing.T) {
 		_, drop := n.blob(10)
 		return func() {
 			drop()
-			_, err := cluster.CollectNow.Call(t.Context(), remote.Sender(c.Members[0].Config.Home()), cluster.CollectNowInput{Spare: "0s"})
+			_, err := cluster.CollectNow.Call(t.Context(), remote.Sender(c.Members[0].Config.Home()),
+				cluster.CollectNowInput{Spare: "0s"})
 			n.must(err)
 		}
 	}

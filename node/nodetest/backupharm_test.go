@@ -155,7 +155,8 @@ func restoreHarmed(t *testing.T, c *Cluster, to backup.Location, folder string, 
 // harmState harms the metadata file of a further backup, which leaves the one before it.
 func harmState(t *testing.T, c *Cluster, to backup.Location, folder string, do harm) {
 	ctx, home := t.Context(), c.Members[0].Config.Home()
-	_, err := cluster.SetSetting.Call(ctx, remote.Sender(home), cluster.SetSettingInput{Name: "retention.paused", Value: "true"})
+	_, err := cluster.SetSetting.Call(ctx, remote.Sender(home),
+		cluster.SetSettingInput{Name: "retention.paused", Value: "true"})
 	mustSucceed(t, err)
 	last, err := to.Backup(ctx, home, true, false)
 	mustSucceed(t, err)

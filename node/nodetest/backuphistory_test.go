@@ -33,7 +33,9 @@ func testBackupBringsHistory(t *testing.T) {
 		must(nil, old.DeleteRepository(ctx, repository))
 	}
 	must(nil, old.FlushPulls(ctx))
-	must(c.Members[0].Call(ctx, access.SetPolicy, api.WithBody(access.NewPolicy{Text: "rules: []\nquotas: [{repositories: [kept], bytes: 1}]"})))
+	must(c.Members[0].Call(ctx, access.SetPolicy, api.WithBody(access.NewPolicy{
+		Text: "rules: []\nquotas: [{repositories: [kept], bytes: 1}]",
+	})))
 	must(backup.Backup(ctx, c.Members[0].Config.Home(), to, true, false))
 
 	restored := Start(t, 1)

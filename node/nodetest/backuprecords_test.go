@@ -148,7 +148,8 @@ func fillTheRest(t *testing.T, c *Cluster) {
 	m, store, ctx := c.Members[0], c.Members[0].running().Metadata(), t.Context()
 	c.setPolicy(`{rules: [], immutable: [{repositories: [b], tags: ["semver:any"]}], quotas: [{repositories: [b], tags: 9}], retention: [{repositories: [none], keep: {labels: [keep]}}]}`)
 	c.Token(1)
-	_, accountErr := m.Call(ctx, access.CreateAccount, api.WithBody(access.NewAccount{Name: "ci", Kind: access.KindRobot}))
+	_, accountErr := m.Call(ctx, access.CreateAccount,
+		api.WithBody(access.NewAccount{Name: "ci", Kind: access.KindRobot}))
 	const nowhere, all = "https://registry.invalid", "**"
 	upload, uploadErr := store.NewUpload(ctx, "b", "user:ann", 9)
 	err := errors.Join(accountErr, uploadErr,

@@ -161,7 +161,8 @@ func testContinueWithoutALostVoter(t *testing.T) {
 	snapshot := copyOf(t, n2)
 	n2.Start()
 	n2.WaitReady()
-	if _, err := n2.Call(t.Context(), cluster.Continue, cluster.ContinueInput{Without: []string{"n1"}}); err == nil || !strings.Contains(err.Error(), "has a leader") {
+	_, err := n2.Call(t.Context(), cluster.Continue, cluster.ContinueInput{Without: []string{"n1"}})
+	if err == nil || !strings.Contains(err.Error(), "has a leader") {
 		t.Errorf("in a healthy cluster: %v", err)
 	}
 	push(t, c, "app", "v1", 1, n2)
@@ -179,10 +180,12 @@ func testContinueWithoutALostVoter(t *testing.T) {
 		}
 		return nil
 	})
-	if _, err := n3.Call(t.Context(), cluster.Continue, cluster.ContinueInput{Without: []string{"n2"}}); err == nil || !strings.Contains(err.Error(), "--without n1") {
+	_, err = n3.Call(t.Context(), cluster.Continue, cluster.ContinueInput{Without: []string{"n2"}})
+	if err == nil || !strings.Contains(err.Error(), "--without n1") {
 		t.Errorf("without the wrong node: %v", err)
 	}
-	if done, err := n3.Call(t.Context(), cluster.Continue, cluster.ContinueInput{Without: []string{"n1"}}); err != nil || fmt.Sprint(*done) != "{[n1] [n2]}" {
+	done, err := n3.Call(t.Context(), cluster.Continue, cluster.ContinueInput{Without: []string{"n1"}})
+	if err != nil || fmt.Sprint(*done) != "{[n1] [n2]}" {
 		t.Fatalf("%v, %v", done, err)
 	}
 	n2.WaitReady()

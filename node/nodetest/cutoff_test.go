@@ -21,13 +21,16 @@ func TestStaleRefusalHasAWarning(t *testing.T) { nettest.Run(t, testStaleRefusal
 func testStaleRefusalHasAWarning(t *testing.T) {
 	c := Start(t, 3, func(cfg *settings.Config) { cfg.Auth.Enabled = true })
 	leader, stale := leaderAndFollower(c)
-	admin, err := leader.Call(t.Context(), access.CreateAccount, api.WithBody(access.NewAccount{Name: "admin", Kind: access.KindRobot, Groups: []string{"admins"}}))
+	admin, err := leader.Call(t.Context(), access.CreateAccount, api.WithBody(access.NewAccount{
+		Name: "admin", Kind: access.KindRobot, Groups: []string{"admins"},
+	}))
 	mustSucceed(t, err)
 	stale.User = url.UserPassword("admin", string(admin.Secret))
 	blob, err := c.PushBlob("app", []byte("layer"), stale)
 	mustSucceed(t, err)
 	c.Isolate(stale)
-	made, err := leader.Call(t.Context(), access.CreateAccount, api.WithBody(access.NewAccount{Name: "ci", Kind: access.KindRobot}))
+	made, err := leader.Call(t.Context(), access.CreateAccount,
+		api.WithBody(access.NewAccount{Name: "ci", Kind: access.KindRobot}))
 	mustSucceed(t, err)
 	stale.User = url.UserPassword("ci", string(made.Secret))
 	for _, path := range []string{"/token?service=atoll", "/v2/app/manifests/" + Digest(nil)} {

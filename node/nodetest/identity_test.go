@@ -344,7 +344,8 @@ func testAuthorityRotation(t *testing.T) {
 	for crash := range 2 {
 		leader := c.Leader()
 		l.without(leader)
-		if status, err := leader.Call(t.Context(), cluster.GetAuthority, api.None{}); crash == 0 && (err != nil || status.State == "settled") {
+		status, err := leader.Call(t.Context(), cluster.GetAuthority, api.None{})
+		if crash == 0 && (err != nil || status.State == "settled") {
 			t.Fatalf("the rotation must be under way when the leader dies: %+v, %v", status, err)
 		}
 		leader.Crash()

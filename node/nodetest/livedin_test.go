@@ -191,7 +191,8 @@ func testMaintenance(t *testing.T) {
 		return nil
 	})
 	asked.awaitStatus("health ok", planned.Config.Name+" is in maintenance until")
-	if repair, err := asked.Call(t.Context(), cluster.GetRepair, api.None{}); err != nil || repair.Done+repair.DownShards > 0 {
+	repair, err := asked.Call(t.Context(), cluster.GetRepair, api.None{})
+	if err != nil || repair.Done+repair.DownShards > 0 {
 		t.Errorf("repair has begun: %+v, %v", repair, err)
 	}
 

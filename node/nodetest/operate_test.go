@@ -63,10 +63,12 @@ func testDrainAndRemoveTheLeader(t *testing.T) {
 	if err != nil || removal.Removed || !strings.Contains(removal.Refusal, "drain") {
 		t.Fatalf("removal of a node that holds shards: %+v, %v", removal, err)
 	}
-	if drain, err := remote.Call(t.Context(), victimData, cluster.DrainNode, cluster.DrainInput{Node: name}); err != nil || !drain.Draining || drain.Shards == 0 {
+	drain, err := remote.Call(t.Context(), victimData, cluster.DrainNode, cluster.DrainInput{Node: name})
+	if err != nil || !drain.Draining || drain.Shards == 0 {
 		t.Fatalf("drain is %+v, %v", drain, err)
 	}
-	if drain, err := remote.Call(t.Context(), data, cluster.DrainNode, cluster.DrainInput{Node: name, Cancel: true}); err != nil || drain.Draining {
+	drain, err = remote.Call(t.Context(), data, cluster.DrainNode, cluster.DrainInput{Node: name, Cancel: true})
+	if err != nil || drain.Draining {
 		t.Fatalf("cancelled drain is %+v, %v", drain, err)
 	}
 
@@ -110,7 +112,8 @@ func testTwoDrainsAtOnce(t *testing.T) {
 		var both sync.WaitGroup
 		for i := range errs {
 			both.Go(func() {
-				_, errs[i] = c.Members[i].Call(t.Context(), cluster.DrainNode, cluster.DrainInput{Node: c.Members[i].Config.Name})
+				_, errs[i] = c.Members[i].Call(t.Context(), cluster.DrainNode,
+					cluster.DrainInput{Node: c.Members[i].Config.Name})
 			})
 		}
 		both.Wait()
@@ -123,7 +126,9 @@ func testTwoDrainsAtOnce(t *testing.T) {
 			t.Errorf("round %d: neither is drained: %v", round, errs)
 		}
 		for _, m := range c.Members[:2] {
-			if _, err := c.Members[2].Call(t.Context(), cluster.DrainNode, cluster.DrainInput{Node: m.Config.Name, Cancel: true}); err != nil {
+			_, err := c.Members[2].Call(t.Context(), cluster.DrainNode,
+				cluster.DrainInput{Node: m.Config.Name, Cancel: true})
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -218,8 +223,14 @@ func TestRepairRateIsSetOrAuto(t *testing.T) {
 			want   cluster.RepairSettings
 		}{
 			{cluster.ChangeRepairInput{Concurrency: "4"}, auto}, // This stores the default, as earlier releases did.
-			{cluster.ChangeRepairInput{BytesPerSecond: "67108864"}, cluster.RepairSettings{BytesPerSecond: 64 << 20, Concurrency: 4}},
-			{cluster.ChangeRepairInput{Concurrency: "4"}, cluster.RepairSettings{BytesPerSecond: 64 << 20, Concurrency: 4}},
+			{
+				cluster.ChangeRepairInput{BytesPerSecond: "67108864"},
+				cluster.RepairSettings{BytesPerSecond: 64 << 20, Concurrency: 4},
+			},
+			{
+				cluster.ChangeRepairInput{Concurrency: "4"},
+				cluster.RepairSettings{BytesPerSecond: 64 << 20, Concurrency: 4},
+			},
 			{cluster.ChangeRepairInput{BytesPerSecond: "0"}, cluster.RepairSettings{Concurrency: 4}},
 			{cluster.ChangeRepairInput{BytesPerSecond: "auto"}, auto},
 		} {

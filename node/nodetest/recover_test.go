@@ -133,7 +133,8 @@ func testRecoverFromLossOfQuorum(t *testing.T) {
 	second.wantSuperseded()
 	chosen.WaitReady()
 	status, err := chosen.Status()
-	if err != nil || status.Cluster != id || status.Health != cluster.HealthLosing || len(status.Nodes) != 3 || len(status.Notes) != 1 {
+	if err != nil || status.Cluster != id || status.Health != cluster.HealthLosing || len(status.Nodes) != 3 ||
+		len(status.Notes) != 1 {
 		t.Errorf("status of the recovered node is %+v, %v", status, err)
 	}
 	if lost := chosen.lost(); uint64(len(lost)) != status.Blobs.Lost {

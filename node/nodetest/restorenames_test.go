@@ -53,7 +53,8 @@ func testRestoreGivesNothingAway(t *testing.T) {
 	from.pushSeeded("former", "v2", 7, size)
 	leak := from.pushSeeded("leak", "v1", 1, size)
 	old := from.running().Metadata()
-	_, err = from.Call(ctx, access.CreateAccount, api.WithBody(access.NewAccount{Name: "leaked", Kind: access.KindRobot}))
+	_, err = from.Call(ctx, access.CreateAccount,
+		api.WithBody(access.NewAccount{Name: "leaked", Kind: access.KindRobot}))
 	from.cluster.must(err)
 	_, err = from.Call(ctx, access.CreateAccount, api.WithBody(access.NewAccount{Name: "ci", Kind: access.KindRobot}))
 	past := from.pushSeeded("app", "past", 5, size)

@@ -16,7 +16,8 @@ func TestMachineThatRemovedItselfMayBeSwitchedOff(t *testing.T) {
 			c := Start(t, 4)
 			c.Eventually(settleTimeout, "all nodes vote", func() error {
 				status, err := c.Members[0].Status()
-				if err == nil && slices.ContainsFunc(status.Nodes, func(n cluster.NodeStatus) bool { return !n.Voter }) {
+				if err == nil &&
+					slices.ContainsFunc(status.Nodes, func(n cluster.NodeStatus) bool { return !n.Voter }) {
 					err = errors.New("one does not")
 				}
 				return err

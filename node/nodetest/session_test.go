@@ -57,13 +57,17 @@ func TestPasswordRules(t *testing.T) {
 	nettest.Run(t, func(t *testing.T) {
 		m := loggedIn(t, 1, func(cfg *settings.Config) { cfg.Auth.MinPasswordLength = 30 }).Members[0]
 		ctx, home, root := t.Context(), m.Config.Home(), basicAuth("root", "password of root")
-		_, err := remote.Call(ctx, home, access.CreateAccount, api.WithBody(access.NewAccount{Name: "ann", Kind: access.KindUser, Password: "zwölf Boxkämpfer jagen Vögel"}))
+		_, err := remote.Call(ctx, home, access.CreateAccount, api.WithBody(access.NewAccount{
+			Name: "ann", Kind: access.KindUser, Password: "zwölf Boxkämpfer jagen Vögel",
+		}))
 		wantError(t, err, "28 characters, and this registry requires 30")
-		made, err := remote.Call(ctx, home, access.CreateAccount, api.WithBody(access.NewAccount{Name: "ann", Kind: access.KindUser}))
+		made, err := remote.Call(ctx, home, access.CreateAccount,
+			api.WithBody(access.NewAccount{Name: "ann", Kind: access.KindUser}))
 		if err != nil || len(made.Secret) != 30 {
 			t.Fatalf("a password is generated as %v: %v", made, err)
 		}
-		robot, err := remote.Call(ctx, home, access.CreateAccount, api.WithBody(access.NewAccount{Name: "ci", Kind: access.KindRobot}))
+		robot, err := remote.Call(ctx, home, access.CreateAccount,
+			api.WithBody(access.NewAccount{Name: "ci", Kind: access.KindRobot}))
 		mustSucceed(t, err)
 		secret := m.fetch(http.MethodPost, "/api/v1/me/secrets", `{"description": "mine", "days": 1}`, root, "secret")
 		logins := []string{root, m.session(root), m.pushToken(root), basicAuth("root", secret)}

@@ -34,7 +34,8 @@ func requireLogins(c *Cluster) {
 func addRestrictedImages(t *testing.T, c *Cluster) (logins []*url.Userinfo) {
 	m, store, ctx := c.Members[0], c.Members[0].running().Metadata(), t.Context()
 	for _, name := range []string{"member", "outsider", "removed"} {
-		created, err := m.Call(ctx, access.CreateAccount, api.WithBody(access.NewAccount{Name: name, Kind: access.KindRobot}))
+		created, err := m.Call(ctx, access.CreateAccount,
+			api.WithBody(access.NewAccount{Name: name, Kind: access.KindRobot}))
 		mustSucceed(t, err)
 		logins = append(logins, url.UserPassword(name, string(created.Secret)))
 	}

@@ -71,14 +71,16 @@ func testStatusOfAnOutage(t *testing.T) {
 	s := n1.waitStatus("the outage shows", func(s *cluster.Status) bool {
 		return s.Condition == "unavailable" && s.Space.Nodes == 1 && s.Blobs.Lost > 0
 	})
-	if s.Health != cluster.HealthLosing || s.Blobs.OutOfReach != s.Blobs.Lost || *s.Works != (cluster.Works{}) || s.SurvivesText != "nothing more" ||
+	if s.Health != cluster.HealthLosing || s.Blobs.OutOfReach != s.Blobs.Lost || *s.Works != (cluster.Works{}) ||
+		s.SurvivesText != "nothing more" ||
 		s.Space.FreeBytes != s.Nodes[0].FreeBytes || !strings.HasPrefix(s.Remedy, "start n2 and n3 again") {
 		t.Errorf("during the outage: %+v", s)
 	}
 	if response, _, err := n1.Do("GET", "/v2/app/manifests/v1", nil, nil); err != nil || response.StatusCode != http.StatusServiceUnavailable {
 		t.Errorf("a tag during the outage: %v, %v", response, err)
 	}
-	if repair, err := n1.Call(t.Context(), cluster.GetRepair, api.None{}); err != nil || !strings.Contains(repair.Blocked, "without a quorum") {
+	repair, err := n1.Call(t.Context(), cluster.GetRepair, api.None{})
+	if err != nil || !strings.Contains(repair.Blocked, "without a quorum") {
 		t.Errorf("repair during the outage: %+v, %v", repair, err)
 	}
 
@@ -111,16 +113,18 @@ func testStatusAndCommandsKnowZones(t *testing.T) {
 	n3.waitSurvives("any one zone")
 	_, err = remote.Call(ctx, home, cluster.DrainNode, cluster.DrainInput{Node: "n9"})
 	wantError(t, err, "its nodes are n1, n2, n3, n4, n5")
-	if drain, err := remote.Call(ctx, home, cluster.DrainNode, cluster.DrainInput{Node: "n1", Cancel: true}); err != nil || !strings.Contains(drain.Warning, "is not draining") {
+	drain, err := remote.Call(ctx, home, cluster.DrainNode, cluster.DrainInput{Node: "n1", Cancel: true})
+	if err != nil || !strings.Contains(drain.Warning, "is not draining") {
 		t.Errorf("without a drain to cancel: %+v, %v", drain, err)
 	}
-	drain, err := remote.Call(ctx, home, cluster.DrainNode, cluster.DrainInput{Node: "n1"})
+	drain, err = remote.Call(ctx, home, cluster.DrainNode, cluster.DrainInput{Node: "n1"})
 	if err != nil || !strings.Contains(drain.Warning, "the loss of zone b would stop pushes") {
 		t.Errorf("the drain of one node of a room: %+v, %v", drain, err)
 	}
 	_, err = remote.Call(ctx, home, cluster.DrainNode, cluster.DrainInput{Node: "n2"})
 	wantError(t, err, "the setting redundancy is zone")
-	if drain, err := remote.Call(ctx, home, cluster.DrainNode, cluster.DrainInput{Node: "n1", Cancel: true}); err != nil || drain.Warning != "" {
+	drain, err = remote.Call(ctx, home, cluster.DrainNode, cluster.DrainInput{Node: "n1", Cancel: true})
+	if err != nil || drain.Warning != "" {
 		t.Fatalf("the cancelled drain: %+v, %v", drain, err)
 	}
 
@@ -134,13 +138,15 @@ func testStatusAndCommandsKnowZones(t *testing.T) {
 		}
 		return err
 	})
-	if check, err := remote.Call(ctx, home, cluster.CheckStop, cluster.CheckStopInput{}); err != nil || !slices.Contains(check.Reasons, "node n1 does not answer") {
+	check, err := remote.Call(ctx, home, cluster.CheckStop, cluster.CheckStopInput{})
+	if err != nil || !slices.Contains(check.Reasons, "node n1 does not answer") {
 		t.Errorf("may a node of the other room stop? %+v, %v", check, err)
 	}
 
 	n2.Crash()
 	c.Eventually(settleTimeout, "a drain warns that a zone is away", func() error {
-		_, cancelErr := remote.Call(ctx, home, cluster.DrainNode, cluster.DrainInput{Node: witness.Config.Name, Cancel: true})
+		_, cancelErr := remote.Call(ctx, home, cluster.DrainNode,
+			cluster.DrainInput{Node: witness.Config.Name, Cancel: true})
 		drain, err := remote.Call(ctx, home, cluster.DrainNode, cluster.DrainInput{Node: witness.Config.Name})
 		if cancelErr != nil || err != nil || !strings.Contains(drain.Warning, "no node answers in zone a") {
 			return fmt.Errorf("drain is %+v, %v, %v", drain, cancelErr, err)
@@ -162,7 +168,9 @@ func testStatusNamesBrokenLinks(t *testing.T) {
 	// The room that leads is near, so that no cut causes an election.
 	near, far := c.Members[:2], c.Members[2:4]
 	leads := func(n cluster.NodeStatus) bool { return n.Leader }
-	s := witness.waitStatus("a room leads", func(s *cluster.Status) bool { return slices.ContainsFunc(s.Nodes[:4], leads) })
+	s := witness.waitStatus("a room leads", func(s *cluster.Status) bool {
+		return slices.ContainsFunc(s.Nodes[:4], leads)
+	})
 	if slices.ContainsFunc(s.Nodes[2:4], leads) {
 		near, far = far, near
 	}

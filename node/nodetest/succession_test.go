@@ -23,11 +23,15 @@ func TestSuccessor(t *testing.T) {
 	home := successor.c.Members[0].Config.Home()
 	for _, n := range []*nights{old, successor} {
 		for name, description := range map[string]string{"admin": access.MadeByInit, "changed": access.MadeByInit, "alice": ""} {
-			_, err := n.c.Members[0].Call(t.Context(), access.CreateAccount, api.WithBody(access.NewAccount{Name: name, Kind: access.KindUser, Description: description}))
+			_, err := n.c.Members[0].Call(t.Context(), access.CreateAccount, api.WithBody(access.NewAccount{
+				Name: name, Kind: access.KindUser, Description: description,
+			}))
 			n.must(err)
 		}
 	}
-	_, err := remote.Call(t.Context(), home, access.ChangeAccount, access.ChangeAccountInput{Name: "changed", Body: access.AccountChange{Kind: access.KindUser, Password: new(access.Secret)}})
+	_, err := remote.Call(t.Context(), home, access.ChangeAccount, access.ChangeAccountInput{
+		Name: "changed", Body: access.AccountChange{Kind: access.KindUser, Password: new(access.Secret)},
+	})
 	old.must(err)
 	blob, _ := old.blob(1000)
 	old.pass("", "good")

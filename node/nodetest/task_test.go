@@ -43,7 +43,8 @@ func testTasks(t *testing.T) {
 	begin := func(rate string) string {
 		t.Helper()
 		var begun tasks.Task
-		if status, code := first.ask(http.MethodPost, "/tasks/verify?rate="+rate, &begun); status != http.StatusOK || begun.Node != first.Config.Name || begun.State != tasks.TaskRunning {
+		status, code := first.ask(http.MethodPost, "/tasks/verify?rate="+rate, &begun)
+		if status != http.StatusOK || begun.Node != first.Config.Name || begun.State != tasks.TaskRunning {
 			t.Fatalf("begun is %+v, %d %s", begun, status, code)
 		}
 		return begun.ID
@@ -59,7 +60,8 @@ func testTasks(t *testing.T) {
 		})
 		return task
 	}
-	if task := await(begin("0"), tasks.TaskDone); task.Blobs != 1 || task.Bytes != 4<<20 || task.Faults != 0 || task.Ended == nil {
+	task := await(begin("0"), tasks.TaskDone)
+	if task.Blobs != 1 || task.Bytes != 4<<20 || task.Faults != 0 || task.Ended == nil {
 		t.Errorf("the task is %+v", task)
 	}
 
@@ -73,7 +75,8 @@ func testTasks(t *testing.T) {
 			t.Errorf("%s lists %+v", m.Config.Name, list)
 		}
 		after := list.Next
-		if m.ask(http.MethodGet, "/tasks?after="+url.QueryEscape(after), &list); len(list.Items) != 1 || list.Items[0].State != tasks.TaskDone {
+		if m.ask(http.MethodGet, "/tasks?after="+url.QueryEscape(after), &list); len(list.Items) != 1 ||
+			list.Items[0].State != tasks.TaskDone {
 			t.Errorf("%s lists %+v after %s", m.Config.Name, list, after)
 		}
 	}
@@ -126,10 +129,11 @@ func testStopCheckOfAnotherNode(t *testing.T) {
 		t.Errorf("%s still leads", name)
 	}
 	others[1].Crash()
-	if check, err := remote.Call(t.Context(), data, cluster.CheckStop, cluster.CheckStopInput{Node: name}); err != nil || check.Ready {
+	check, err := remote.Call(t.Context(), data, cluster.CheckStop, cluster.CheckStopInput{Node: name})
+	if err != nil || check.Ready {
 		t.Errorf("while another is down: %+v, %v", check, err)
 	}
-	_, err := remote.Call(t.Context(), data, cluster.CheckStop, cluster.CheckStopInput{Node: others[1].Config.Name})
+	_, err = remote.Call(t.Context(), data, cluster.CheckStop, cluster.CheckStopInput{Node: others[1].Config.Name})
 	wantError(t, err, "does not answer")
 	_, err = remote.Call(t.Context(), data, cluster.CheckStop, cluster.CheckStopInput{Node: "n9"})
 	wantError(t, err, `no node "n9"`)

@@ -157,7 +157,8 @@ func testFewerVotersOnlyForProtectedZones(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if voters := slices.DeleteFunc(status.Nodes, func(n cluster.NodeStatus) bool { return !n.Voter }); len(voters) != want {
+		voters := slices.DeleteFunc(status.Nodes, func(n cluster.NodeStatus) bool { return !n.Voter })
+		if len(voters) != want {
 			return fmt.Errorf("%d nodes vote, not %d: %+v", len(voters), want, voters)
 		}
 		return nil

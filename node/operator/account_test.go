@@ -154,7 +154,8 @@ func TestUserFromFirstToLast(t *testing.T) {
 	if _, err := o.call(t, access.RemoveAccount, access.OfAccount{Kind: access.KindUser, Name: "alice"}); err != nil {
 		t.Fatal(err)
 	}
-	if accounts, err := o.call(t, access.ListAccounts, access.OfKind{Kind: access.KindUser}); err != nil || len(*accounts) != 0 {
+	accounts, err := o.call(t, access.ListAccounts, access.OfKind{Kind: access.KindUser})
+	if err != nil || len(*accounts) != 0 {
 		t.Errorf("accounts are %v (%v)", accounts, err)
 	}
 }
@@ -201,7 +202,9 @@ func TestRobotHasOnlySoManySecrets(t *testing.T) {
 	for range metadata.MaxSecrets - 1 {
 		o.change(t, "ci", access.AccountChange{Kind: access.KindRobot, Rotate: &access.Rotation{Keep: time.Hour}})
 	}
-	_, err := o.call(t, access.ChangeAccount, access.ChangeAccountInput{Name: "ci", Body: access.AccountChange{Kind: access.KindRobot, Rotate: &access.Rotation{Keep: time.Hour}}})
+	_, err := o.call(t, access.ChangeAccount, access.ChangeAccountInput{
+		Name: "ci", Body: access.AccountChange{Kind: access.KindRobot, Rotate: &access.Rotation{Keep: time.Hour}},
+	})
 	if err == nil || !strings.Contains(err.Error(), "atoll robot revoke ci") {
 		t.Errorf("one secret too many: %v", err)
 	}
@@ -277,13 +280,23 @@ func TestTypedSecretsAreNotWrittenDown(t *testing.T) {
 	const password = "Hunter22-and-more"
 	var errs []error
 	keep := func(_ any, err error) { errs = append(errs, err) }
-	keep(o.call(t, access.ChangeAccount, access.ChangeAccountInput{Name: "ci", Body: access.AccountChange{Kind: access.KindRobot, Revoke: password}}))
-	keep(o.call(t, access.ChangeAccount, access.ChangeAccountInput{Name: password, Body: access.AccountChange{Kind: access.KindUser, Password: new(access.Secret)}}))
+	keep(o.call(t, access.ChangeAccount, access.ChangeAccountInput{
+		Name: "ci", Body: access.AccountChange{Kind: access.KindRobot, Revoke: password},
+	}))
+	keep(o.call(t, access.ChangeAccount, access.ChangeAccountInput{
+		Name: password, Body: access.AccountChange{Kind: access.KindUser, Password: new(access.Secret)},
+	}))
 	keep(o.call(t, access.RemoveAccount, access.OfAccount{Kind: access.KindUser, Name: password}))
 	keep(o.call(t, access.CreateAccount, api.WithBody(access.NewAccount{Name: password + "*", Kind: access.KindUser})))
-	keep(o.call(t, access.CreateAccount, api.WithBody(access.NewAccount{Name: "bob", Kind: access.KindUser, Groups: []string{password + "*"}})))
-	keep(o.call(t, access.ChangeAccount, access.ChangeAccountInput{Name: "ci", Body: access.AccountChange{Kind: access.KindRobot, RemoveGroups: []string{password}}}))
-	keep(o.call(t, access.ChangeAccount, access.ChangeAccountInput{Name: "ci", Body: access.AccountChange{Kind: access.KindRobot, AddGroups: []string{password + "*"}}}))
+	keep(o.call(t, access.CreateAccount, api.WithBody(access.NewAccount{
+		Name: "bob", Kind: access.KindUser, Groups: []string{password + "*"},
+	})))
+	keep(o.call(t, access.ChangeAccount, access.ChangeAccountInput{
+		Name: "ci", Body: access.AccountChange{Kind: access.KindRobot, RemoveGroups: []string{password}},
+	}))
+	keep(o.call(t, access.ChangeAccount, access.ChangeAccountInput{
+		Name: "ci", Body: access.AccountChange{Kind: access.KindRobot, AddGroups: []string{password + "*"}},
+	}))
 	keep(o.call(t, cluster.RevokeJoinToken, cluster.RevokeJoinTokenInput{ID: password}))
 	for _, err := range errs {
 		if err == nil || !strings.Contains(err.Error(), password) {
@@ -318,12 +331,16 @@ func TestNamesOfPeopleAndMailboxes(t *testing.T) {
 		if got := o.change(t, name, access.AccountChange{Kind: access.KindUser, AddGroups: []string{"Ops"}, RemoveGroups: []string{"TEAM A"}}); !slices.Equal(got.Account.Groups, []string{"ops"}) {
 			t.Errorf("%q is in %q", name, got.Account.Groups)
 		}
-		if got, err := o.call(t, access.GetAccount, access.OfAccount{Kind: access.KindUser, Name: name}); err != nil || got.Name != made.Account.Name {
+		got, err := o.call(t, access.GetAccount, access.OfAccount{Kind: access.KindUser, Name: name})
+		if err != nil || got.Name != made.Account.Name {
 			t.Errorf("%q: %+v, %v", name, got, err)
 		}
 		o.setPolicy(t, access.NewPolicy{Text: "rules:\n- {repositories: [a], subjects: ['user:" + name + "'], rights: [push]}\n"})
-		if got, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{Subject: "user:" + strings.ToUpper(name), Repository: "a"}); err != nil || got.Rights != "pull, push" || got.Account != "enabled" {
-			t.Errorf("%q: %+v, %v", name, got, err)
+		check, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{
+			Subject: "user:" + strings.ToUpper(name), Repository: "a",
+		})
+		if err != nil || check.Rights != "pull, push" || check.Account != "enabled" {
+			t.Errorf("%q: %+v, %v", name, check, err)
 		}
 		o.change(t, name, access.AccountChange{Kind: access.KindUser, Disabled: &yes})
 		if _, err := o.call(t, access.RemoveAccount, access.OfAccount{Kind: access.KindUser, Name: name}); err != nil {
@@ -350,7 +367,8 @@ func TestOperatorIsWarned(t *testing.T) {
 	warned(o.change(t, "chief", access.AccountChange{Kind: access.KindRobot, Disabled: &yes}), "") // there is another one
 	warned(o.change(t, "root", access.AccountChange{Kind: access.KindRobot, RemoveGroups: []string{"admins"}, Force: true}), "no account would be left")
 	warned(o.change(t, "root", access.AccountChange{Kind: access.KindRobot, AddGroups: []string{"admins"}}), "")
-	if _, err := o.call(t, access.RemoveAccount, access.OfAccount{Kind: access.KindRobot, Name: "root"}); err == nil || !strings.Contains(err.Error(), "--force") {
+	_, err := o.call(t, access.RemoveAccount, access.OfAccount{Kind: access.KindRobot, Name: "root"})
+	if err == nil || !strings.Contains(err.Error(), "--force") {
 		t.Errorf("the removal of the last operator: %v", err)
 	}
 }
@@ -365,7 +383,10 @@ func TestChangesAreWrittenDownWithoutSecrets(t *testing.T) {
 	robot := o.create(t, access.NewAccount{Name: "ci", Kind: access.KindRobot})
 	rotated := o.change(t, "ci", access.AccountChange{Kind: access.KindRobot, Rotate: &access.Rotation{}})
 	made := o.change(t, "alice", access.AccountChange{Kind: access.KindUser, Password: new(access.Secret)})
-	if _, err := o.call(t, access.ChangeAccount, access.ChangeAccountInput{Name: "nobody", Body: access.AccountChange{Kind: access.KindUser, Password: &chosen}}); err == nil {
+	_, err := o.call(t, access.ChangeAccount, access.ChangeAccountInput{
+		Name: "nobody", Body: access.AccountChange{Kind: access.KindUser, Password: &chosen},
+	})
+	if err == nil {
 		t.Error("nobody has a password")
 	}
 	if _, err := o.call(t, access.RemoveAccount, access.OfAccount{Kind: access.KindRobot, Name: "ci"}); err != nil {
@@ -402,14 +423,16 @@ func TestAccountsWithoutQuorum(t *testing.T) {
 	o := openOffice(t)
 	o.create(t, access.NewAccount{Name: "ci", Kind: access.KindRobot})
 	o.log.SetDown(true)
-	if _, err := o.call(t, access.CreateAccount, api.WithBody(access.NewAccount{Name: "bob", Kind: access.KindRobot})); err == nil {
+	_, err := o.call(t, access.CreateAccount, api.WithBody(access.NewAccount{Name: "bob", Kind: access.KindRobot}))
+	if err == nil {
 		t.Error("an account is made without a quorum")
 	}
 	if _, err := o.call(t, access.ListAccounts, access.OfKind{Kind: access.KindUser}); err == nil {
 		t.Error("accounts are listed without a quorum")
 	}
 	o.log.SetDown(false)
-	if accounts, err := o.call(t, access.ListAccounts, access.OfKind{Kind: access.KindRobot}); err != nil || len(*accounts) != 1 {
+	accounts, err := o.call(t, access.ListAccounts, access.OfKind{Kind: access.KindRobot})
+	if err != nil || len(*accounts) != 1 {
 		t.Errorf("robots are %v (%v)", accounts, err)
 	}
 }

@@ -46,7 +46,9 @@ func (o *Operations) exportCertificate(out scrape.Output) {
 
 // judgeRegistryCertificate warns of the end of the certificate that clients see on the answering node, and adds failed attempts to
 // get a new one. judgeUnserved has those that clients already reject.
-func (s *assessment) judgeRegistryCertificate(expires time.Time, lifetime time.Duration, record *atoll.RegistryCertificate) {
+func (s *assessment) judgeRegistryCertificate(
+	expires time.Time, lifetime time.Duration, record *atoll.RegistryCertificate,
+) {
 	const ends = "this node's certificate for clients expires on %s: replace the files of registry.tls"
 	switch left := time.Until(expires); {
 	case left < 0 || left >= min(lifetime/noticeShare, maxNotice):
@@ -56,7 +58,8 @@ func (s *assessment) judgeRegistryCertificate(expires time.Time, lifetime time.D
 		s.note(ends, expires.Format(time.DateTime))
 	}
 	if record.GetFailures() > 0 && record.GetProblem() != "" {
-		s.worsen(cluster.HealthDegraded, seeExpiredCertificate, "the last %d attempts to get a certificate from %s failed, most recently on %s: %s",
+		s.worsen(cluster.HealthDegraded, seeExpiredCertificate,
+			"the last %d attempts to get a certificate from %s failed, most recently on %s: %s",
 			record.GetFailures(), record.GetDirectory(),
 			time.UnixMilli(record.GetAttemptedUnixMs()).Format(time.DateTime), record.GetProblem())
 	}

@@ -72,7 +72,9 @@ func (o *Operations) Collect(ctx context.Context, dryRun bool) (*cluster.Collect
 // lastGarbage is Collect with dryRun and the garbage as it was last counted, which takes long among many blobs. Before the first count
 // there is none.
 func (o *Operations) lastGarbage(ctx context.Context) (*cluster.Collection, error) {
-	last := o.counts().garbage.Get(ctx, pageWait, func(ctx context.Context) (*cluster.Collection, error) { return o.Collect(ctx, true) })
+	last := o.counts().garbage.Get(ctx, pageWait, func(ctx context.Context) (*cluster.Collection, error) {
+		return o.Collect(ctx, true)
+	})
 	if last.At.IsZero() {
 		return &cluster.Collection{DryRun: true, Garbage: []cluster.Garbage{}}, nil
 	}

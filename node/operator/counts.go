@@ -51,7 +51,10 @@ func CountBlobs(ctx context.Context, store *metadata.Store, peers *peers.Watcher
 	readable, err := StillRead(store, peers)
 	spared := min(uint64(len(readable)), counts.OutOfReach)
 	counts.Degraded, counts.OutOfReach = counts.Degraded+spared, counts.OutOfReach-spared
-	return cluster.BlobCounts{Whole: counts.Whole, Degraded: counts.Degraded, Lost: counts.OutOfReach + counts.Gone, OutOfReach: counts.OutOfReach}, err
+	return cluster.BlobCounts{
+		Whole: counts.Whole, Degraded: counts.Degraded,
+		Lost: counts.OutOfReach + counts.Gone, OutOfReach: counts.OutOfReach,
+	}, err
 }
 
 // StillRead returns the blobs that are lost by the records, while clients read them from a disk that is out of service.
@@ -81,7 +84,9 @@ const pageWait = 40 * time.Millisecond
 
 // lastBlobs returns the last count of blobs, which is being made anew if it is old.
 func (o *Operations) lastBlobs(ctx context.Context, patience time.Duration) (cluster.BlobCounts, error) {
-	last := o.counts().blobs.Get(ctx, patience, func(ctx context.Context) (cluster.BlobCounts, error) { return CountBlobs(ctx, o.Store, o.Peers) })
+	last := o.counts().blobs.Get(ctx, patience, func(ctx context.Context) (cluster.BlobCounts, error) {
+		return CountBlobs(ctx, o.Store, o.Peers)
+	})
 	if last.At.IsZero() {
 		return cluster.BlobCounts{AgeMS: -1}, ctx.Err()
 	}

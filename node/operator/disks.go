@@ -48,11 +48,14 @@ func (s *assessment) judgeDisk(n assessedNode, disk cluster.DiskStatus) {
 	switch remedy := s.remedyOf(disk); {
 	case !isHindered(disk):
 	case disk.Fault == "":
-		s.worsen(cluster.HealthDegraded, seeDiskStates, "disk %s of node %s %v, so it takes no new shards: %s", disk.Folder, n.ID, disk.State, remedy)
+		s.worsen(cluster.HealthDegraded, seeDiskStates, "disk %s of node %s %v, so it takes no new shards: %s",
+			disk.Folder, n.ID, disk.State, remedy)
 	case s.mayHaveLastCopies():
-		s.worsen(cluster.HealthDegraded, seeFailedDisk, failing, disk.Folder, n.ID, disk.Fault, "it may have last copies, so keep it until no blob lacks shards", remedy)
+		s.worsen(cluster.HealthDegraded, seeFailedDisk, failing, disk.Folder, n.ID, disk.Fault,
+			"it may have last copies, so keep it until no blob lacks shards", remedy)
 	default:
-		s.worsen(cluster.HealthDegraded, seeFailedDisk, failing, disk.Folder, n.ID, disk.Fault, "no blob lacks shards", remedy)
+		s.worsen(cluster.HealthDegraded, seeFailedDisk, failing, disk.Folder, n.ID, disk.Fault, "no blob lacks shards",
+			remedy)
 	}
 }
 

@@ -10,9 +10,13 @@ import (
 
 func TestDiskWithLastCopiesIsNotToBeReplaced(t *testing.T) {
 	for _, state := range []layout.DiskState{layout.DiskReadOnly, layout.DiskFailed, layout.DiskHanging} {
-		for blobs, mayReplace := range map[cluster.BlobCounts]bool{{Whole: 1}: true, {Degraded: 1}: false, {AgeMS: -1}: false} {
+		for blobs, mayReplace := range map[cluster.BlobCounts]bool{
+			{Whole: 1}: true, {Degraded: 1}: false, {AgeMS: -1}: false,
+		} {
 			disk := cluster.DiskStatus{Folder: "/shards", State: state, Fault: "it fails"}
-			n := assessedNode{ID: "n1", State: cluster.StateActive, CapacityBytes: 1 << 30, Disks: []cluster.DiskStatus{disk}}
+			n := assessedNode{
+				ID: "n1", State: cluster.StateActive, CapacityBytes: 1 << 30, Disks: []cluster.DiskStatus{disk},
+			}
 			s := &assessment{Blobs: blobs, Nodes: []assessedNode{n}}
 			s.judgeDisk(n, disk)
 			for _, advice := range []string{strings.Join(s.Problems, "\n"), s.diskRemedy()} {

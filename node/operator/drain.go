@@ -30,7 +30,10 @@ func (o *Operations) Drain(ctx context.Context, name string) (*cluster.Drain, er
 		return nil, fmt.Errorf("count the shards of node %s: %w", name, err)
 	}
 	of := usage[member.Id]
-	drain := &cluster.Drain{Node: name, Draining: member.State == atoll.NodeState_NODE_STATE_DRAINING, Shards: of.GetShards(), Bytes: of.GetBytes()}
+	drain := &cluster.Drain{
+		Node: name, Draining: member.State == atoll.NodeState_NODE_STATE_DRAINING, Shards: of.GetShards(),
+		Bytes: of.GetBytes(),
+	}
 	if len(o.Peers.Members()) > 1 { // The only node can't be removed.
 		drain.Without = o.departure(member).warning()
 	}
@@ -155,7 +158,8 @@ func (o *Operations) departure(member *atoll.Node) departure {
 		demanded: o.Store.LocalSettings().GetRedundancy() == atoll.Redundancy_REDUNDANCY_ZONE, witness: member.Witness,
 	}
 	for _, zone := range zonesOf(nodes) {
-		if zone != member.Zone && !slices.ContainsFunc(nodes, func(n assessedNode) bool { return n.Zone == zone && !n.isSilent() }) {
+		if zone != member.Zone &&
+			!slices.ContainsFunc(nodes, func(n assessedNode) bool { return n.Zone == zone && !n.isSilent() }) {
 			d.awayZones = append(d.awayZones, zone)
 		}
 	}

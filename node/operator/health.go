@@ -40,22 +40,29 @@ func (s *assessment) judge(in situation) {
 	switch {
 	case s.Blobs.Degraded == 0, in.onlyMaintenance:
 	case !s.Works.Quorum:
-		worsen(cluster.HealthDegraded, seeNodeAway, "%d blobs lack shards, but can be read; there is no repair without a quorum", s.Blobs.Degraded)
+		worsen(cluster.HealthDegraded, seeNodeAway,
+			"%d blobs lack shards, but can be read; there is no repair without a quorum", s.Blobs.Degraded)
 	case !s.Works.Repair:
-		worsen(cluster.HealthDegraded, seeNodeAway, "%d blobs lack shards, but can be read; their repair waits for nodes that can take shards", s.Blobs.Degraded)
+		worsen(cluster.HealthDegraded, seeNodeAway,
+			"%d blobs lack shards, but can be read; their repair waits for nodes that can take shards",
+			s.Blobs.Degraded)
 	default:
-		worsen(cluster.HealthDegraded, seeNodeAway, "%d blobs lack shards: 'atoll cluster repair' shows the progress of their repair", s.Blobs.Degraded)
+		worsen(cluster.HealthDegraded, seeNodeAway,
+			"%d blobs lack shards: 'atoll cluster repair' shows the progress of their repair", s.Blobs.Degraded)
 	}
 	for _, reason := range slices.Sorted(maps.Keys(s.Waiting)) {
-		worsen(cluster.HealthDegraded, seeRoomToHeal, "%d extents can't be repaired or moved: %s: %s", s.Waiting[reason], reason, s.waitingRemedy(reason))
+		worsen(cluster.HealthDegraded, seeRoomToHeal, "%d extents can't be repaired or moved: %s: %s",
+			s.Waiting[reason], reason, s.waitingRemedy(reason))
 	}
 	for _, fault := range s.clockFaults {
-		worsen(cluster.HealthDegraded, seeClocks, "%s: synchronise the clocks by NTP; until then tokens and certificates may be refused, and little garbage is collected",
+		worsen(cluster.HealthDegraded, seeClocks,
+			"%s: synchronise the clocks by NTP; until then tokens and certificates may be refused, and little garbage is collected",
 			fault)
 	}
 	for _, node := range s.Nodes {
 		if node.certificateLate {
-			worsen(cluster.HealthDegraded, seeNodeCertificate, "the certificate of node %s expires on %s and was not renewed: see the node's log",
+			worsen(cluster.HealthDegraded, seeNodeCertificate,
+				"the certificate of node %s expires on %s and was not renewed: see the node's log",
 				node.ID, node.CertificateExpires.Format(time.DateTime))
 		}
 	}
@@ -71,9 +78,10 @@ func (s *assessment) judge(in situation) {
 func (s *assessment) judgeLostWrites() {
 	for _, n := range s.Nodes {
 		if n.LostWrites != nil {
-			s.worsen(cluster.HealthDegraded, seeRescue, "node %s has stopped, because it has acknowledged writes that the cluster has lost in a rollback of "+
-				"other nodes (found on %s): its data folder has the only copy, so keep it as it is, and run 'atoll node rescue' with the "+
-				"configuration of %s on its machine; until then, shards that no record names are not swept",
+			s.worsen(cluster.HealthDegraded, seeRescue,
+				"node %s has stopped, because it has acknowledged writes that the cluster has lost in a rollback of "+
+					"other nodes (found on %s): its data folder has the only copy, so keep it as it is, and run 'atoll node rescue' with the "+
+					"configuration of %s on its machine; until then, shards that no record names are not swept",
 				n.ID, n.LostWrites.Format(time.DateTime), n.ID)
 		}
 	}
@@ -87,16 +95,19 @@ func (s *assessment) judgeRolledBack(v votes) {
 	}
 	for _, n := range s.Nodes {
 		if n.RolledBack {
-			s.worsen(cluster.HealthDegraded, seeRollback, "node %s was rolled back to an earlier copy of its data folder, and counts for no quorum until it has "+
-				"caught up: %s", n.ID, next)
+			s.worsen(cluster.HealthDegraded, seeRollback,
+				"node %s was rolled back to an earlier copy of its data folder, and counts for no quorum until it has "+
+					"caught up: %s", n.ID, next)
 		}
 	}
 }
 
 // judgePlacement adds that new blobs find too few nodes. Nodes that are full have problems of their own.
 func (s *assessment) judgePlacement(in situation) {
-	if s.Works.Quorum && errors.Is(in.placement, blobstore.ErrInsufficientNodes) && slices.ContainsFunc(s.Nodes, assessedNode.isAway) {
-		s.worsen(cluster.HealthDegraded, seeOutage, "pushes of new layers are refused, since too few data nodes are left to store them with redundancy: %s",
+	if s.Works.Quorum && errors.Is(in.placement, blobstore.ErrInsufficientNodes) &&
+		slices.ContainsFunc(s.Nodes, assessedNode.isAway) {
+		s.worsen(cluster.HealthDegraded, seeOutage,
+			"pushes of new layers are refused, since too few data nodes are left to store them with redundancy: %s",
 			s.placementRemedy(in))
 	}
 }
@@ -112,7 +123,8 @@ func (s *assessment) judgeDisks() {
 			if n.filledByOthers {
 				remedy = "delete files of other programs there, or enlarge it"
 			}
-			s.worsen(cluster.HealthDegraded, seeFullDisk, "node %s takes no new shards: its disk is full up to the reserve: %s", n.ID, remedy)
+			s.worsen(cluster.HealthDegraded, seeFullDisk,
+				"node %s takes no new shards: its disk is full up to the reserve: %s", n.ID, remedy)
 		}
 		if sync := time.Duration(n.SyncMicroseconds) * time.Microsecond; sync >= slowSync && !n.isSilent() {
 			s.note("node %s has a slow disk: a sync takes %d ms, which slows pushes and elections: give %s a faster or less busy disk "+
@@ -126,7 +138,9 @@ func (s *assessment) judgeDisks() {
 }
 
 // healthOrder has the values of Health, from good to bad.
-var healthOrder = []cluster.Health{cluster.HealthOK, cluster.HealthDegraded, cluster.HealthReadOnly, cluster.HealthLosing}
+var healthOrder = []cluster.Health{
+	cluster.HealthOK, cluster.HealthDegraded, cluster.HealthReadOnly, cluster.HealthLosing,
+}
 
 // worsen adds a problem, with the section of the manual that explains it. The worst one sets the health.
 func (s *assessment) worsen(health cluster.Health, section, format string, args ...any) {

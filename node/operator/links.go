@@ -24,7 +24,9 @@ func (o *Operations) measureLinks(ctx context.Context) []cluster.Link {
 		measuring.Wait()
 		links = append(links, round...)
 	}
-	slices.SortFunc(links, func(a, b cluster.Link) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To)) })
+	slices.SortFunc(links, func(a, b cluster.Link) int {
+		return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To))
+	})
 	return links
 }
 

@@ -17,19 +17,25 @@ import (
 )
 
 func (o *Operations) registerMaintenance(g api.Group) {
-	cluster.BeginMaintenance.HandlePointer(g, func(ctx context.Context, in *cluster.BeginMaintenanceInput) (*cluster.Maintenance, error) {
+	cluster.BeginMaintenance.HandlePointer(g, func(
+		ctx context.Context, in *cluster.BeginMaintenanceInput,
+	) (*cluster.Maintenance, error) {
 		begun, err := o.beginMaintenance(ctx, in)
 		api.Record(ctx, in.Node, "for "+in.For, err)
 		return begun, err
 	})
-	cluster.EndMaintenance.HandlePointer(g, func(ctx context.Context, in *cluster.AboutNode) (*cluster.Maintenance, error) {
+	cluster.EndMaintenance.HandlePointer(g, func(
+		ctx context.Context, in *cluster.AboutNode,
+	) (*cluster.Maintenance, error) {
 		ended, err := o.endMaintenance(ctx, in.Node)
 		api.Record(ctx, in.Node, "end", err)
 		return ended, err
 	})
 }
 
-func (o *Operations) beginMaintenance(ctx context.Context, in *cluster.BeginMaintenanceInput) (*cluster.Maintenance, error) {
+func (o *Operations) beginMaintenance(
+	ctx context.Context, in *cluster.BeginMaintenanceInput,
+) (*cluster.Maintenance, error) {
 	lasts, err := policy.ParseAge(in.For)
 	if err != nil || lasts < time.Second || lasts > metadata.MaxMaintenance {
 		return nil, socket.Malformed(fmt.Sprintf("a maintenance can't last for %q: give a time from 1s to %s, like 4h", in.For, policy.FormatAge(metadata.MaxMaintenance)))
@@ -53,7 +59,8 @@ func (o *Operations) beginMaintenance(ctx context.Context, in *cluster.BeginMain
 		return nil, err
 	}
 	until := api.OptionalTime(member.MaintenanceUntilUnixMs)
-	return &cluster.Maintenance{Node: member.Name, Until: until, Objections: objections, OthersRead: o.othersRead(ctx, member.Name)}, nil
+	return &cluster.Maintenance{Node: member.Name, Until: until, Objections: objections, OthersRead: o.othersRead(ctx,
+		member.Name)}, nil
 }
 
 // objectionsTo returns why a member should not be stopped. If this node knows no reason, a member that runs is asked too, and hands over
@@ -80,7 +87,9 @@ func (o *Operations) endMaintenance(ctx context.Context, name string) (*cluster.
 		return nil, err
 	}
 	if !o.Peers.InMaintenance(member) {
-		return &cluster.Maintenance{Node: name, Warning: fmt.Sprintf("node %s is not in maintenance, so nothing was changed", name)}, nil
+		return &cluster.Maintenance{
+			Node: name, Warning: fmt.Sprintf("node %s is not in maintenance, so nothing was changed", name),
+		}, nil
 	}
 	if err := o.Store.SetMaintenance(ctx, member.Id, 0); err != nil {
 		return nil, err

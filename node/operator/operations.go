@@ -100,7 +100,10 @@ func (o *Operations) status(ctx context.Context, patience time.Duration) (*clust
 	asking, cancel := context.WithTimeout(ctx, max(patience, leastAskWait))
 	defer cancel()
 	silent := o.Peers.FindSilent(asking)
-	status := &assessment{Cluster: o.Store.ClusterID(), Node: o.Self.Name, Nodes: o.nodeStatuses(silent...), Standby: !o.Store.IsPrimary()}
+	status := &assessment{
+		Cluster: o.Store.ClusterID(), Node: o.Self.Name, Nodes: o.nodeStatuses(silent...),
+		Standby: !o.Store.IsPrimary(),
+	}
 	if o.Store.IsFrozen() {
 		status.Frozen = o.Store.LocalFreeze().GetReason()
 	}
@@ -126,7 +129,9 @@ func (o *Operations) status(ctx context.Context, patience time.Duration) (*clust
 	if err != nil {
 		return nil, err
 	}
-	status.Redundancy = &cluster.Redundancy{Zones: p.protection.Zones, Factor: p.protection.Factor(), ZoneFactor: p.protection.ZoneFactor()}
+	status.Redundancy = &cluster.Redundancy{
+		Zones: p.protection.Zones, Factor: p.protection.Factor(), ZoneFactor: p.protection.ZoneFactor(),
+	}
 	if status.Blobs, err = o.lastBlobs(ctx, patience); err != nil {
 		return nil, err
 	}
@@ -273,7 +278,9 @@ func (s *assessment) noteUnequalSettings(nodes map[string]*atoll.HeartbeatRespon
 }
 
 // noteUnequal leaves out witnesses, whose settings never apply.
-func (s *assessment) noteUnequal(nodes map[string]*atoll.HeartbeatResponse, what string, describe func(*atoll.HeartbeatResponse) string) {
+func (s *assessment) noteUnequal(
+	nodes map[string]*atoll.HeartbeatResponse, what string, describe func(*atoll.HeartbeatResponse) string,
+) {
 	by := make(map[string][]string)
 	for _, name := range slices.Sorted(maps.Keys(nodes)) {
 		witness := slices.ContainsFunc(s.Nodes, func(n assessedNode) bool { return n.ID == name && n.Witness })

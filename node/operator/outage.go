@@ -121,20 +121,23 @@ func (s *assessment) judgeQuorum(in situation, v votes) {
 // judgeUnreadable adds the blobs that can't be read, and how to get them back.
 func (s *assessment) judgeUnreadable() {
 	if gone := s.Blobs.Gone(); gone > 0 {
-		s.worsen(cluster.HealthLosing, seeLostBlobs, "%d blobs are lost, since too many of their shards are gone or damaged: "+
-			"if 'atoll cluster refill' finds no copy, push their images again, or show a node an old disk with 'atoll cluster refill --from'; "+
-			"to give their images up, run 'atoll delete --forever', and run 'atoll cluster gc --skip-grace'", gone)
+		s.worsen(cluster.HealthLosing, seeLostBlobs,
+			"%d blobs are lost, since too many of their shards are gone or damaged: "+
+				"if 'atoll cluster refill' finds no copy, push their images again, or show a node an old disk with 'atoll cluster refill --from'; "+
+				"to give their images up, run 'atoll delete --forever', and run 'atoll cluster gc --skip-grace'", gone)
 	}
 	if s.Blobs.OutOfReach > 0 {
-		s.worsen(cluster.HealthLosing, seeOutage, "%d blobs are out of reach, but not gone while their nodes keep their disks: %s, and don't wipe or remove "+
-			"a node before that", s.Blobs.OutOfReach, s.reachRemedy())
+		s.worsen(cluster.HealthLosing, seeOutage,
+			"%d blobs are out of reach, but not gone while their nodes keep their disks: %s, and don't wipe or remove "+
+				"a node before that", s.Blobs.OutOfReach, s.reachRemedy())
 	}
 }
 
 // judgeLinks adds the broken links between nodes that answer.
 func (s *assessment) judgeLinks() {
 	for _, link := range s.brokenLinks() {
-		s.worsen(cluster.HealthDegraded, seeNetwork, "a broken link separates %s, although they run: check the network and the firewalls between their cluster ports", link)
+		s.worsen(cluster.HealthDegraded, seeNetwork,
+			"a broken link separates %s, although they run: check the network and the firewalls between their cluster ports", link)
 	}
 }
 
@@ -160,8 +163,9 @@ func (s *assessment) judgeUnready(in situation) {
 	}
 	for _, n := range s.Nodes {
 		if n.unready && !n.RolledBack {
-			s.worsen(cluster.HealthDegraded, seeNodeAddress, "node %s answers, but stays unready, so it serves no tags or pushes and counts for no quorum: "+
-				"'atoll status' on its machine says why", n.ID)
+			s.worsen(cluster.HealthDegraded, seeNodeAddress,
+				"node %s answers, but stays unready, so it serves no tags or pushes and counts for no quorum: "+
+					"'atoll status' on its machine says why", n.ID)
 		}
 	}
 }
@@ -173,7 +177,8 @@ func (s *assessment) judgeAway(in situation) {
 		if len(all) > 1 && !slices.ContainsFunc(s.Nodes, func(n assessedNode) bool {
 			return n.Zone == zone && (!n.isSilent() || n.runs || n.MaintenanceUntil != nil)
 		}) {
-			s.worsen(cluster.HealthDegraded, seeZoneAway, "no node of zone %s answers (%s): check its power and network", zone, strings.Join(all, ", "))
+			s.worsen(cluster.HealthDegraded, seeZoneAway,
+				"no node of zone %s answers (%s): check its power and network", zone, strings.Join(all, ", "))
 		}
 	}
 	for _, n := range s.Nodes {
@@ -182,14 +187,19 @@ func (s *assessment) judgeAway(in situation) {
 		case n.MaintenanceUntil != nil:
 			s.noteMaintenance(n)
 		case n.State == cluster.StateDown && !n.isSilent():
-			s.worsen(cluster.HealthDegraded, seeNodeAway, "node %s answers again, but counts as down until a quorum has recorded that", n.ID)
-		case (n.SetAside || n.losesPackets) && n.State == cluster.StateUnreachable: // It runs, and has a problem that says what is wrong.
+			s.worsen(cluster.HealthDegraded, seeNodeAway,
+				"node %s answers again, but counts as down until a quorum has recorded that", n.ID)
+			// It runs, and has a problem that says what is wrong.
+		case (n.SetAside || n.losesPackets) && n.State == cluster.StateUnreachable:
 		case n.runs:
-			s.worsen(cluster.HealthDegraded, seeNodeAway, "node %s does not answer this node, %s, but answers others: mend the link to it", n.ID, n.seen())
+			s.worsen(cluster.HealthDegraded, seeNodeAway,
+				"node %s does not answer this node, %s, but answers others: mend the link to it", n.ID, n.seen())
 		case n.State == cluster.StateUnreachable:
-			s.worsen(cluster.HealthDegraded, seeNodeAway, "node %s does not answer, %s: %s", n.ID, n.seen(), s.awayRemedy(n, in))
+			s.worsen(cluster.HealthDegraded, seeNodeAway, "node %s does not answer, %s: %s", n.ID, n.seen(),
+				s.awayRemedy(n, in))
 		case n.State == cluster.StateDown:
-			s.worsen(cluster.HealthDegraded, seeNodeAway, "node %s is down, %s: %s", n.ID, n.seen(), s.awayRemedy(n, in))
+			s.worsen(cluster.HealthDegraded, seeNodeAway, "node %s is down, %s: %s", n.ID, n.seen(),
+				s.awayRemedy(n, in))
 		}
 	}
 }

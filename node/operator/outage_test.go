@@ -22,7 +22,8 @@ func sketch(words string) (nodes []assessedNode) {
 		has := func(mark string) bool { return strings.Contains(word[1:], mark) }
 		name := fmt.Sprint("n", i+1)
 		n := assessedNode{
-			ID: name, UUID: name, Zone: strings.Trim(word[:1], "_"), State: cluster.StateActive, Leader: has("*"), Voter: !has("n") && !has("r"),
+			ID: name, UUID: name, Zone: strings.Trim(word[:1], "_"), State: cluster.StateActive, Leader: has("*"),
+			Voter:   !has("n") && !has("r"),
 			Witness: has("w"), RolledBack: has("r"), suspended: has("r"), ignoresZones: has("o"), unready: has("u"), runs: has("~"),
 		}
 		for j, other := range fields {
@@ -62,23 +63,27 @@ var outages = []struct {
 	{name: "all is well", nodes: "_* _ _", health: cluster.HealthOK, condition: "ok", summary: "pulls and pushes work"},
 	{
 		name: "one of three is down", nodes: "_* _ _x", blobs: cluster.BlobCounts{Degraded: 10},
-		health: cluster.HealthDegraded, condition: "degraded", summary: "pulls and pushes work", problem: "being rebuilt",
+		health: cluster.HealthDegraded, condition: "degraded", summary: "pulls and pushes work",
+		problem: "being rebuilt",
 	},
 	{
 		name: "the leader has just died", nodes: "_ _ _-",
-		health: cluster.HealthDegraded, condition: "electing", summary: "tags and pushes wait for an election; pulls by digest work", never: "can't serve",
+		health: cluster.HealthDegraded, condition: "electing",
+		summary: "tags and pushes wait for an election; pulls by digest work", never: "can't serve",
 	},
 	{
-		name: "two of three are away", nodes: "_ _- _x", blobs: cluster.BlobCounts{Degraded: 1, Lost: 10, OutOfReach: 10},
-		in: situation{writes: errCutOff, placement: tooFew}, health: cluster.HealthLosing, condition: "unavailable",
+		name: "two of three are away", nodes: "_ _- _x",
+		blobs: cluster.BlobCounts{Degraded: 1, Lost: 10, OutOfReach: 10},
+		in:    situation{writes: errCutOff, placement: tooFew}, health: cluster.HealthLosing, condition: "unavailable",
 		summary: "without a quorum, tags and pushes fail at this node; pulls by digest work, except for 10 blobs that are out of reach; " +
 			"no blob is known to be gone",
 		remedy: "start n2 and n3 again", problem: "reaches 1 of 3 voters", never: "rebuilt|lost|atoll node remove|progress",
 	},
 	{
 		name: "two of three are away, and readiness lags behind", nodes: "_ _- _-", in: situation{placement: tooFew},
-		health: cluster.HealthDegraded, condition: "unavailable", summary: "without a quorum, tags and pushes fail at this node; pulls by digest work",
-		remedy: "start n2 and n3 again", problem: "can't serve tags or pushes", never: "rebuilt",
+		health: cluster.HealthDegraded, condition: "unavailable",
+		summary: "without a quorum, tags and pushes fail at this node; pulls by digest work",
+		remedy:  "start n2 and n3 again", problem: "can't serve tags or pushes", never: "rebuilt",
 	},
 	{
 		name: "tags are read without a quorum", nodes: "_ _- _-", in: situation{writes: errCutOff, placement: tooFew, staleTags: true},
@@ -88,8 +93,9 @@ var outages = []struct {
 	},
 	{
 		name: "all answer, and none is elected", nodes: "_ _ _", in: situation{writes: errCutOff},
-		health: cluster.HealthReadOnly, condition: "unavailable", summary: "without a quorum, tags and pushes fail at this node; pulls by digest work",
-		remedy: "check that the voters reach each other", problem: "cluster.election-timeout",
+		health: cluster.HealthReadOnly, condition: "unavailable",
+		summary: "without a quorum, tags and pushes fail at this node; pulls by digest work",
+		remedy:  "check that the voters reach each other", problem: "cluster.election-timeout",
 	},
 	{
 		name: "a quorum, but too few shards", nodes: "_* _ _ _x _x", blobs: cluster.BlobCounts{Lost: 2, OutOfReach: 2},
@@ -98,46 +104,56 @@ var outages = []struct {
 		remedy:  "start n4 and n5 again", problem: "don't wipe or remove", never: "being rebuilt|atoll node remove",
 	},
 	{
-		name: "some blobs are gone, and others out of reach", nodes: "_* _ _-", blobs: cluster.BlobCounts{Lost: 3, OutOfReach: 2},
-		health: cluster.HealthLosing, condition: "losing", summary: "pushes work; pulls work, except for 1 blobs that are gone and 2 that are out of reach",
-		remedy: "start n3 again", problem: "1 blobs are lost",
+		name: "some blobs are gone, and others out of reach", nodes: "_* _ _-",
+		blobs:  cluster.BlobCounts{Lost: 3, OutOfReach: 2},
+		health: cluster.HealthLosing, condition: "losing",
+		summary: "pushes work; pulls work, except for 1 blobs that are gone and 2 that are out of reach",
+		remedy:  "start n3 again", problem: "1 blobs are lost",
 	},
 	{
 		name: "blobs are gone", nodes: "_* _ _", blobs: cluster.BlobCounts{Lost: 3},
-		health: cluster.HealthLosing, condition: "losing", summary: "pushes work; pulls work, except for 3 blobs that are gone", remedy: "run 'atoll cluster refill'",
+		health: cluster.HealthLosing, condition: "losing",
+		summary: "pushes work; pulls work, except for 3 blobs that are gone", remedy: "run 'atoll cluster refill'",
 	},
 	{
-		name: "one data node and a witness are left", nodes: "a* bx cw", blobs: cluster.BlobCounts{Degraded: 2}, in: situation{placement: tooFew},
+		name: "one data node and a witness are left", nodes: "a* bx cw", blobs: cluster.BlobCounts{Degraded: 2},
+		in:     situation{placement: tooFew},
 		health: cluster.HealthDegraded, condition: "read-only", summary: "pushes of new layers fail; pulls work",
 		remedy: "start n2 again", problem: "no other node can take its shards", never: "rebuilt|progress",
 	},
 	{
 		name: "the witness is down", nodes: "a* b cwx",
-		health: cluster.HealthDegraded, condition: "degraded", summary: "pulls and pushes work", problem: "holds no shards", never: "rebuilt",
+		health: cluster.HealthDegraded, condition: "degraded", summary: "pulls and pushes work",
+		problem: "holds no shards", never: "rebuilt",
 	},
 	{
 		name: "a zone is away", nodes: "a- a- b* b c",
-		health: cluster.HealthDegraded, condition: "degraded", summary: "pulls and pushes work", problem: "no node of zone a answers (n1, n2)",
+		health: cluster.HealthDegraded, condition: "degraded", summary: "pulls and pushes work",
+		problem: "no node of zone a answers (n1, n2)",
 	},
 	{
 		name: "a node catches up after a rollback", nodes: "_* _r _",
-		health: cluster.HealthDegraded, condition: "degraded", summary: "pulls and pushes work", problem: "n2 was rolled back",
+		health: cluster.HealthDegraded, condition: "degraded", summary: "pulls and pushes work",
+		problem: "n2 was rolled back",
 	},
 	{
 		name: "a rolled-back node waits for a silent one", nodes: "_- _r _", in: situation{writes: errCutOff},
-		health: cluster.HealthReadOnly, condition: "unavailable", summary: "without a quorum, tags and pushes fail at this node; pulls by digest work",
+		health: cluster.HealthReadOnly, condition: "unavailable",
+		summary: "without a quorum, tags and pushes fail at this node; pulls by digest work",
 		remedy:  "start n1 again, with the same data; if that is impossible for good, run 'atoll cluster continue --without n1' on the machine of n2",
 		problem: "it waits for n1", never: "cluster recover|see docs/recover",
 	},
 	{
 		name: "it waits for two", nodes: "_- _r _ _ _-", in: situation{writes: errCutOff},
-		health: cluster.HealthReadOnly, condition: "unavailable", summary: "without a quorum, tags and pushes fail at this node; pulls by digest work",
-		remedy: "start n1 and n5 again", problem: "'atoll cluster continue --without n1,n5'",
+		health: cluster.HealthReadOnly, condition: "unavailable",
+		summary: "without a quorum, tags and pushes fail at this node; pulls by digest work",
+		remedy:  "start n1 and n5 again", problem: "'atoll cluster continue --without n1,n5'",
 	},
 	{
 		name: "too few answer to continue", nodes: "_- _r _-", in: situation{writes: errCutOff},
-		health: cluster.HealthReadOnly, condition: "unavailable", summary: "without a quorum, tags and pushes fail at this node; pulls by digest work",
-		remedy: "start n1 and n3 again", problem: "docs/recover.md", never: "atoll cluster continue",
+		health: cluster.HealthReadOnly, condition: "unavailable",
+		summary: "without a quorum, tags and pushes fail at this node; pulls by digest work",
+		remedy:  "start n1 and n3 again", problem: "docs/recover.md", never: "atoll cluster continue",
 	},
 	{
 		name: "a node has lost writes", nodes: "_x! _* _",
@@ -146,21 +162,25 @@ var outages = []struct {
 	},
 	{
 		name: "a quorum comes before a rescue", nodes: "_x! _- _", in: situation{writes: errCutOff},
-		health: cluster.HealthReadOnly, condition: "needs-rescue", summary: "without a quorum, tags and pushes fail at this node; pulls by digest work",
-		remedy: "start n2 again", problem: "atoll node rescue",
+		health: cluster.HealthReadOnly, condition: "needs-rescue",
+		summary: "without a quorum, tags and pushes fail at this node; pulls by digest work",
+		remedy:  "start n2 again", problem: "atoll node rescue",
 	},
 	{
 		name: "a node stays unready", nodes: "_* _u _",
-		health: cluster.HealthDegraded, condition: "degraded", summary: "pulls and pushes work", problem: "n2 answers, but stays unready",
+		health: cluster.HealthDegraded, condition: "degraded", summary: "pulls and pushes work",
+		problem: "n2 answers, but stays unready",
 	},
 	{
 		name: "without a quorum, no node is blamed for being unready", nodes: "_ _u _u", in: situation{writes: errCutOff},
-		health: cluster.HealthReadOnly, condition: "unavailable", summary: "without a quorum, tags and pushes fail at this node; pulls by digest work",
-		remedy: "check that the voters reach each other", never: "stays unready",
+		health: cluster.HealthReadOnly, condition: "unavailable",
+		summary: "without a quorum, tags and pushes fail at this node; pulls by digest work",
+		remedy:  "check that the voters reach each other", never: "stays unready",
 	},
 	{
 		name: "the witness does not reach a room", nodes: "a* a b< b< _w>",
-		health: cluster.HealthDegraded, condition: "degraded", summary: "pulls and pushes work", problem: "separates n3 and n4 from n5,", never: "n5 from",
+		health: cluster.HealthDegraded, condition: "degraded", summary: "pulls and pushes work",
+		problem: "separates n3 and n4 from n5,", never: "n5 from",
 	},
 	{
 		name: "a split, at the witness", nodes: "a*< a< bu> bu> _w",
@@ -169,8 +189,9 @@ var outages = []struct {
 	},
 	{
 		name: "a split, in the room without a quorum", nodes: "a~ a~ b bu _w", in: situation{writes: errCutOff},
-		health: cluster.HealthReadOnly, condition: "unavailable", summary: "without a quorum, tags and pushes fail at this node; pulls by digest work",
-		remedy: "mend the link from this node to n1 and n2", problem: "but answers others", never: "start |election-timeout|power",
+		health: cluster.HealthReadOnly, condition: "unavailable",
+		summary: "without a quorum, tags and pushes fail at this node; pulls by digest work",
+		remedy:  "mend the link from this node to n1 and n2", problem: "but answers others", never: "start |election-timeout|power",
 	},
 	{
 		name: "a split, and a node is dead", nodes: "a~ a- b* b _w", blobs: cluster.BlobCounts{Lost: 1, OutOfReach: 1},
@@ -180,15 +201,18 @@ var outages = []struct {
 	},
 	{
 		name: "the audit log fails", nodes: "_* _ _", in: situation{unaudited: true},
-		health: cluster.HealthOK, condition: "read-only", summary: "without its audit log, this node refuses pushes; pulls work",
+		health: cluster.HealthOK, condition: "read-only",
+		summary: "without its audit log, this node refuses pushes; pulls work",
 	},
 	{
 		name: "pulls need it too", nodes: "_* _ _", in: situation{unaudited: true, auditsPulls: true},
-		health: cluster.HealthOK, condition: "unavailable", summary: "without its audit log, this node refuses pulls and pushes",
+		health: cluster.HealthOK, condition: "unavailable",
+		summary: "without its audit log, this node refuses pulls and pushes",
 	},
 	{
 		name: "this node stops", nodes: "_* _ _", in: situation{writes: errors.New("shutting down")},
-		health: cluster.HealthReadOnly, condition: "unavailable", summary: "tags and pushes fail at this node; pulls by digest work",
+		health: cluster.HealthReadOnly, condition: "unavailable",
+		summary: "tags and pushes fail at this node; pulls by digest work",
 	},
 }
 
@@ -217,7 +241,8 @@ func TestOutages(t *testing.T) {
 }
 
 func TestSpaceCountsOnlyDataNodesThatAnswer(t *testing.T) {
-	if got, want := *spaceOf(sketch("a* a b- bx cw")), (cluster.Space{Nodes: 2, FreeBytes: 20, CapacityBytes: 200}); got != want {
+	got, want := *spaceOf(sketch("a* a b- bx cw")), (cluster.Space{Nodes: 2, FreeBytes: 20, CapacityBytes: 200})
+	if got != want {
 		t.Errorf("space is %+v, want %+v", got, want)
 	}
 }

@@ -33,7 +33,9 @@ func (o *office) setPolicy(t *testing.T, next access.NewPolicy) *access.PolicyCh
 
 // withIssuer are the users of a password file and of an issuer.
 func withIssuer() nodeaccess.ExternalIdentities {
-	return nodeaccess.ExternalIdentitiesOf(settings.AuthConfig{Htpasswd: "users", Issuers: []settings.IssuerConfig{{Prefix: "sso:"}}})
+	return nodeaccess.ExternalIdentitiesOf(settings.AuthConfig{
+		Htpasswd: "users", Issuers: []settings.IssuerConfig{{Prefix: "sso:"}},
+	})
 }
 
 func TestPolicyIsShownAndSet(t *testing.T) {
@@ -54,7 +56,8 @@ func TestPolicyIsShownAndSet(t *testing.T) {
 	if !change.Changed || change.Revision != 1 || change.Diff != dry.Diff || o.store.LocalPolicy().Revision() != 1 {
 		t.Errorf("change is %+v", change)
 	}
-	if current, err = o.call(t, access.GetPolicy, api.None{}); err != nil || current.Text != teamPolicy || current.Revision != 1 || current.Updated == nil {
+	current, err = o.call(t, access.GetPolicy, api.None{})
+	if err != nil || current.Text != teamPolicy || current.Revision != 1 || current.Updated == nil {
 		t.Errorf("policy is %+v (%v)", current, err)
 	}
 	if change := o.setPolicy(t, access.NewPolicy{Text: teamPolicy + "# more words\n"}); !change.Changed || change.Diff != "" || change.Revision != 2 {
@@ -133,7 +136,9 @@ func TestPolicyIsAskedAboutWhatCanBe(t *testing.T) {
 	o := openOffice(t)
 	o.setPolicy(t, access.NewPolicy{Text: teamPolicy + "immutable: [{repositories: ['**'], tags: ['1.*']}]\n"})
 	o.create(t, access.NewAccount{Name: "alice", Kind: access.KindUser, Groups: []string{"team-a"}})
-	check, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{Subject: "user:alice", Repository: "registry.example.net/team-a/app:1.2"})
+	check, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{
+		Subject: "user:alice", Repository: "registry.example.net/team-a/app:1.2",
+	})
 	if err != nil || check.Repository != "team-a/app" || check.Tag != "1.2" || !check.Kept || check.Rights != "pull, push" {
 		t.Errorf("an image: %+v, %v", check, err)
 	}
@@ -145,17 +150,24 @@ func TestPolicyIsAskedAboutWhatCanBe(t *testing.T) {
 		{"user:sso:ann", "app", "team-a", "no other issuer configured"},
 		{"user:alice", "app", "_team", `"group:_team" can't exist`},
 	} {
-		if check, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{Subject: c.subject, Repository: c.image, Groups: []string{c.group}}); err == nil || !strings.Contains(err.Error(), c.says) {
+		check, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{
+			Subject: c.subject, Repository: c.image, Groups: []string{c.group},
+		})
+		if err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s in %s: %+v, %v", c.subject, c.image, check, err)
 		}
 	}
 	o = openOfficeWith(t, withIssuer())
 	for _, subject := range []string{"user:_alice", "user:sso:ann"} {
-		if _, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{Subject: subject, Repository: "app", Groups: []string{"sso:devs"}}); err != nil {
+		_, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{
+			Subject: subject, Repository: "app", Groups: []string{"sso:devs"},
+		})
+		if err != nil {
 			t.Errorf("%s: %v", subject, err)
 		}
 	}
-	if _, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{Subject: "user:gh:ann", Repository: "app"}); err == nil || !strings.Contains(err.Error(), "begin with sso:") {
+	_, err = o.call(t, access.CheckPolicy, access.CheckPolicyInput{Subject: "user:gh:ann", Repository: "app"})
+	if err == nil || !strings.Contains(err.Error(), "begin with sso:") {
 		t.Errorf("an issuer that is not known: %v", err)
 	}
 }
@@ -179,7 +191,9 @@ func TestPolicyIsExplained(t *testing.T) {
 		{"robot:root", "app", nil, "nothing", "enabled", 0},
 		{"anonymous", "app", nil, "nothing", "", 0},
 	} {
-		check, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{Subject: test.subject, Repository: test.repository, Groups: test.groups})
+		check, err := o.call(t, access.CheckPolicy, access.CheckPolicyInput{
+			Subject: test.subject, Repository: test.repository, Groups: test.groups,
+		})
 		if err != nil {
 			t.Errorf("%s: %v", test.subject, err)
 			continue

@@ -26,7 +26,9 @@ const (
 
 // judgeOwn adds faults in the answering node's configuration and files, and in the certificate that clients see
 // there.
-func (s *assessment) judgeOwn(warnings []error, followed map[string]Follower, certificates certificate.Certificates, record *atoll.RegistryCertificate) {
+func (s *assessment) judgeOwn(
+	warnings []error, followed map[string]Follower, certificates certificate.Certificates, record *atoll.RegistryCertificate,
+) {
 	for _, warning := range warnings {
 		s.worsen(cluster.HealthDegraded, seeSettings, "fault in this node's configuration: %v", warning)
 	}
@@ -87,9 +89,11 @@ type LoginSource struct {
 func (s *assessment) judgeLogins(sources []LoginSource) {
 	for _, source := range sources {
 		if fault := source.Fault(); fault != "" && source.Misconfigured != nil && source.Misconfigured() {
-			s.worsen(cluster.HealthDegraded, seeLogins, "users of %s can't log in at this node, because of a mistake in the settings: %s", source.Name, fault)
+			s.worsen(cluster.HealthDegraded, seeLogins,
+				"users of %s can't log in at this node, because of a mistake in the settings: %s", source.Name, fault)
 		} else if fault != "" {
-			s.worsen(cluster.HealthDegraded, seeLogins, "users of %s can't log in at this node: %s: check its servers and the settings of %s, for example with 'atoll config check'",
+			s.worsen(cluster.HealthDegraded, seeLogins,
+				"users of %s can't log in at this node: %s: check its servers and the settings of %s, for example with 'atoll config check'",
 				source.Name, fault, source.Setting)
 		}
 		if source.Findings != nil {
@@ -100,7 +104,9 @@ func (s *assessment) judgeLogins(sources []LoginSource) {
 }
 
 // judgeCapabilities adds what the node's capabilities report; ask may be nil.
-func (s *assessment) judgeCapabilities(ctx context.Context, ask func(context.Context) (problems, notes []string, err error)) error {
+func (s *assessment) judgeCapabilities(
+	ctx context.Context, ask func(context.Context) (problems, notes []string, err error),
+) error {
 	if ask == nil {
 		return nil
 	}
@@ -137,7 +143,8 @@ func (s *assessment) judgeOthers(heartbeats map[string]*atoll.HeartbeatResponse)
 func (s *assessment) judgeFiles(followed map[string]Follower) {
 	for _, setting := range slices.Sorted(maps.Keys(followed)) {
 		if problem := followed[setting].Problem(); problem != "" {
-			s.worsen(cluster.HealthDegraded, seeSettings, "this node can't use the file of %s, and keeps what it has last read there since its start: replace the file: %s",
+			s.worsen(cluster.HealthDegraded, seeSettings,
+				"this node can't use the file of %s, and keeps what it has last read there since its start: replace the file: %s",
 				setting, problem)
 		}
 	}
@@ -179,7 +186,8 @@ func (s *assessment) judgeConfig(configFault *ConfigFault) {
 		s.Notes = append(s.Notes, "restart this node to apply its changed settings: "+strings.Join(*keys, ", "))
 	}
 	if why := configFault.text.Load(); why != nil {
-		s.worsen(cluster.HealthDegraded, seeSettings, "this node can't use its new configuration and keeps using the old one: fix it and send SIGHUP, or the node won't start again: %s",
+		s.worsen(cluster.HealthDegraded, seeSettings,
+			"this node can't use its new configuration and keeps using the old one: fix it and send SIGHUP, or the node won't start again: %s",
 			*why)
 	}
 }

@@ -22,10 +22,14 @@ func TestProblemsOfOtherNodes(t *testing.T) {
 	if len(told) != 1 || !strings.Contains(told[0], "auth.htpasswd") || !strings.Contains(told[0], "line 3") {
 		t.Fatalf("told is %q", told)
 	}
-	status := &assessment{Health: cluster.HealthOK, Node: "n1", Nodes: []assessedNode{{ID: "n1"}, {ID: "n2"}, {ID: "n3", State: cluster.StateDown}}}
+	status := &assessment{
+		Health: cluster.HealthOK, Node: "n1",
+		Nodes: []assessedNode{{ID: "n1"}, {ID: "n2"}, {ID: "n3", State: cluster.StateDown}},
+	}
 	said := &atoll.HeartbeatResponse{Problems: told}
 	status.judgeOthers(map[string]*atoll.HeartbeatResponse{"n1": said, "n2": said, "n3": said})
-	if status.Health != cluster.HealthDegraded || len(status.Problems) != 1 || !strings.HasPrefix(status.Problems[0], "node n2 reports: ") {
+	if status.Health != cluster.HealthDegraded || len(status.Problems) != 1 ||
+		!strings.HasPrefix(status.Problems[0], "node n2 reports: ") {
 		t.Errorf("status is %s, %q", status.Health, status.Problems)
 	}
 }
@@ -53,7 +57,8 @@ func TestPendingSettingsAreNoted(t *testing.T) {
 		fault.SetPending(keys)
 		s := &assessment{Health: cluster.HealthOK}
 		s.judgeConfig(fault)
-		if s.Health != cluster.HealthOK || len(s.Notes) != len(keys) || !strings.Contains(fmt.Sprint(s.Notes), strings.Join(keys, "")) {
+		if s.Health != cluster.HealthOK || len(s.Notes) != len(keys) ||
+			!strings.Contains(fmt.Sprint(s.Notes), strings.Join(keys, "")) {
 			t.Errorf("%v: %s, %q", keys, s.Health, s.Notes)
 		}
 	}

@@ -69,7 +69,8 @@ func (s *assessment) rescueRemedy() string {
 
 // reachRemedy says how to read the blobs that are out of reach.
 func (s *assessment) reachRemedy() string {
-	if holders := s.namesOf(func(n assessedNode) bool { return n.isSilent() && n.Shards > 0 && n.LostWrites == nil }); len(holders) > 0 {
+	holders := s.namesOf(func(n assessedNode) bool { return n.isSilent() && n.Shards > 0 && n.LostWrites == nil })
+	if len(holders) > 0 {
 		return s.bringBack(holders)
 	}
 	for _, n := range s.Nodes {
@@ -91,7 +92,8 @@ func (s *assessment) placementRemedy(in situation) string {
 		}
 		return "add nodes or space, or delete images forever and run 'atoll cluster gc --skip-grace'"
 	}
-	if silent := s.namesOf(func(n assessedNode) bool { return n.isSilent() && !n.Witness && n.LostWrites == nil }); len(silent) > 0 {
+	silent := s.namesOf(func(n assessedNode) bool { return n.isSilent() && !n.Witness && n.LostWrites == nil })
+	if len(silent) > 0 {
 		return s.bringBack(silent) + ", or add nodes"
 	}
 	return "add nodes that can take shards"
@@ -136,14 +138,17 @@ func (s *assessment) linkRemedy() string {
 
 // bringBack says how to get an answer from these silent nodes.
 func (s *assessment) bringBack(names []string) string {
-	if lossy := s.namesOf(func(n assessedNode) bool { return slices.Contains(names, n.ID) && n.losesPackets }); len(lossy) > 0 {
+	lossy := s.namesOf(func(n assessedNode) bool { return slices.Contains(names, n.ID) && n.losesPackets })
+	if len(lossy) > 0 {
 		return fmt.Sprintf("correct the MTU between this node and %s, since large packets are lost", listOf(lossy, "and"))
 	}
 	var steps []string
-	if stopped := s.namesOf(func(n assessedNode) bool { return slices.Contains(names, n.ID) && !n.runs }); len(stopped) > 0 {
+	stopped := s.namesOf(func(n assessedNode) bool { return slices.Contains(names, n.ID) && !n.runs })
+	if len(stopped) > 0 {
 		steps = append(steps, fmt.Sprintf("start %s again, with the same data", listOf(stopped, "and")))
 	}
-	if running := s.namesOf(func(n assessedNode) bool { return slices.Contains(names, n.ID) && n.runs }); len(running) > 0 {
+	running := s.namesOf(func(n assessedNode) bool { return slices.Contains(names, n.ID) && n.runs })
+	if len(running) > 0 {
 		steps = append(steps, fmt.Sprintf("mend the link from this node to %s, which other nodes still reach", listOf(running, "and")))
 	}
 	return strings.Join(steps, ", and ")
@@ -181,5 +186,8 @@ func (s *assessment) awayRemedy(n assessedNode, in situation) string {
 // zoneIsAway reports whether a zone that the layout protects against has no data node that answers.
 func (s *assessment) zoneIsAway(zone string) bool {
 	return zone != "" && s.Redundancy != nil && s.Redundancy.Zones &&
-		!slices.ContainsFunc(s.Nodes, func(n assessedNode) bool { return n.Zone == zone && !n.Witness && !n.isSilent() })
+		!slices.ContainsFunc(s.Nodes, func(n assessedNode) bool {
+			return n.Zone == zone && !n.Witness &&
+				!n.isSilent()
+		})
 }

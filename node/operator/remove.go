@@ -163,7 +163,9 @@ func (o *Operations) listLosses(ctx context.Context, id string, removal *cluster
 		if err != nil {
 			return err
 		}
-		removal.Lost = append(removal.Lost, cluster.LostBlob{Digest: blob.Digest, Bytes: blob.Size, Repositories: blob.Repositories, Images: images})
+		removal.Lost = append(removal.Lost, cluster.LostBlob{
+			Digest: blob.Digest, Bytes: blob.Size, Repositories: blob.Repositories, Images: images,
+		})
 	}
 	return nil
 }

@@ -98,7 +98,8 @@ func (c repairChange) apply(settings *atoll.Settings) {
 // changeRepair changes the repair settings and returns the new status. Concurrent changes of other settings are kept.
 func (o *Operations) changeRepair(ctx context.Context, change repairChange) (repair *cluster.Repair, err error) {
 	defer func() {
-		o.RecordChange(ctx, "repair change", "cluster", cluster.ChangeRepair.Request(change.input()).Query.Encode(), err)
+		o.RecordChange(ctx, "repair change", "cluster", cluster.ChangeRepair.Request(change.input()).Query.Encode(),
+			err)
 	}()
 	err = o.Store.ChangeSettings(ctx, change.apply)
 	if errors.Is(err, metadata.ErrInvalid) {

@@ -51,7 +51,10 @@ func scrubPass(p *atoll.ScrubPass) *cluster.ScrubPass {
 	if p.GetStartedUnixMs() == 0 {
 		return nil
 	}
-	pass := &cluster.ScrubPass{Started: time.UnixMilli(p.StartedUnixMs), Shards: p.Shards, Bytes: p.Bytes, Damaged: p.Damaged, Missing: p.Missing}
+	pass := &cluster.ScrubPass{
+		Started: time.UnixMilli(p.StartedUnixMs), Shards: p.Shards, Bytes: p.Bytes, Damaged: p.Damaged,
+		Missing: p.Missing,
+	}
 	if p.EndedUnixMs != 0 {
 		pass.Ended = new(time.UnixMilli(p.EndedUnixMs))
 	}
@@ -60,7 +63,9 @@ func scrubPass(p *atoll.ScrubPass) *cluster.ScrubPass {
 
 // othersRead says how long ago the shards were read that remain without a node. Rot since then is not known yet.
 func (o *Operations) othersRead(ctx context.Context, absent string) string {
-	return describeReads(slices.DeleteFunc(o.Scrub(ctx), func(s cluster.Scrub) bool { return s.Node == absent }), time.Now())
+	return describeReads(slices.DeleteFunc(o.Scrub(ctx), func(s cluster.Scrub) bool {
+		return s.Node == absent
+	}), time.Now())
 }
 
 func describeReads(scrubs []cluster.Scrub, now time.Time) string {

@@ -51,7 +51,9 @@ func (o *Operations) CollectNow(ctx context.Context, spare time.Duration, dryRun
 	warning := policy.DoubtMinutes("spare", spare)
 	if dryRun {
 		bytes, err := o.Store.FreedNow(ctx, spare)
-		return &cluster.Freed{DryRun: true, FreedBytes: bytes, HistoryBytes: all.GetHistoryBytes(), Warning: warning}, err
+		return &cluster.Freed{
+			DryRun: true, FreedBytes: bytes, HistoryBytes: all.GetHistoryBytes(), Warning: warning,
+		}, err
 	}
 	gone, err := o.Store.CollectNow(ctx, spare)
 	o.RecordChange(ctx, "collect", "cluster", fmt.Sprintf("%d blobs without grace", gone.Blobs), err)

@@ -53,7 +53,9 @@ func (o *Operations) serveStateSlices(w http.ResponseWriter, r *http.Request) {
 }
 
 // backupsOf returns what the nodes that answer report of their scheduled backups, and which of them keep these beside their data.
-func backupsOf(nodes []assessedNode, heartbeats map[string]*atoll.HeartbeatResponse) (backups []cluster.BackupStatus, beside []string) {
+func backupsOf(
+	nodes []assessedNode, heartbeats map[string]*atoll.HeartbeatResponse,
+) (backups []cluster.BackupStatus, beside []string) {
 	type view struct {
 		folder, fault string
 		last          int64
@@ -67,7 +69,10 @@ func backupsOf(nodes []assessedNode, heartbeats map[string]*atoll.HeartbeatRespo
 		seen := view{r.Folder, r.Fault, r.LastUnixMs}
 		if _, known := places[seen]; !known {
 			places[seen] = len(backups)
-			backups = append(backups, cluster.BackupStatus{Folder: r.Folder, Last: api.OptionalTime(r.LastUnixMs), Bytes: r.Bytes, Kept: r.Kept, Next: api.OptionalTime(r.NextUnixMs), Fault: r.Fault})
+			backups = append(backups, cluster.BackupStatus{
+				Folder: r.Folder, Last: api.OptionalTime(r.LastUnixMs), Bytes: r.Bytes, Kept: r.Kept,
+				Next: api.OptionalTime(r.NextUnixMs), Fault: r.Fault,
+			})
 		}
 		b := &backups[places[seen]]
 		b.Nodes, b.Running, b.Overdue = append(b.Nodes, n.ID), b.Running || r.Running, b.Overdue || r.Overdue

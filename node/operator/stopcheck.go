@@ -130,7 +130,8 @@ func (o *Operations) CheckStopOf(ctx context.Context, name string) (*cluster.Sto
 	if err != nil {
 		return nil, socket.Refusal(fmt.Sprintf("node %s does not answer node %s: %s", name, o.Self.Name, status.Convert(err).Message()))
 	}
-	return &cluster.StopCheck{Node: name, Ready: len(answer.GetReasons()) == 0, Reasons: append([]string{}, answer.GetReasons()...)}, nil
+	return &cluster.StopCheck{Node: name, Ready: len(answer.GetReasons()) == 0, Reasons: append([]string{},
+		answer.GetReasons()...)}, nil
 }
 
 // faultOf says why a member can't replace another, by its answers since asked; empty if it can.

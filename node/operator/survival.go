@@ -42,7 +42,9 @@ type prospects struct {
 }
 
 // prospects gathers the facts. It waits for the margin of the extents for so long at most.
-func (o *Operations) prospects(ctx context.Context, nodes []assessedNode, quorum bool, patience time.Duration) (p prospects, err error) {
+func (o *Operations) prospects(
+	ctx context.Context, nodes []assessedNode, quorum bool, patience time.Duration,
+) (p prospects, err error) {
 	p = prospects{nodes: nodes, quorum: quorum, protection: o.Blobs.Protection(), setting: o.Store.LocalSettings().GetRedundancy()}
 	var leaving []string
 	for _, n := range nodes {
@@ -86,7 +88,10 @@ func pushStoppers(nodes []assessedNode, check func(without ...string) error) (st
 // a margin which is not known yet.
 func (p prospects) survival() (now *cluster.Survival, needed []string) {
 	majority := votesOf(p.nodes).needed()
-	voters := slices.DeleteFunc(slices.Clone(p.nodes), func(n assessedNode) bool { return n.unready || votesOf([]assessedNode{n}).present == 0 })
+	voters := slices.DeleteFunc(slices.Clone(p.nodes), func(n assessedNode) bool {
+		return n.unready ||
+			votesOf([]assessedNode{n}).present == 0
+	})
 	spareVotes := spare(voters, majority)
 	if !p.quorum || spareVotes <= 0 {
 		return &cluster.Survival{}, nil
@@ -113,7 +118,9 @@ func haveQuorum(voters []assessedNode, size int) bool {
 		return size == 0
 	}
 	first, others := voters[0], voters[1:]
-	linked := slices.DeleteFunc(slices.Clone(others), func(n assessedNode) bool { return slices.Contains(first.cutFrom, n.ID) })
+	linked := slices.DeleteFunc(slices.Clone(others), func(n assessedNode) bool {
+		return slices.Contains(first.cutFrom, n.ID)
+	})
 	return haveQuorum(linked, size-1) || haveQuorum(others, size)
 }
 
@@ -146,7 +153,9 @@ func (p prospects) hasTwoVoters() bool { return len(p.nodes) == 2 && votesOf(p.n
 
 // votesIn counts the voters in a zone that count for a quorum now.
 func (p prospects) votesIn(zone string) int {
-	return votesOf(slices.DeleteFunc(slices.Clone(p.nodes), func(n assessedNode) bool { return n.Zone != zone })).present
+	return votesOf(slices.DeleteFunc(slices.Clone(p.nodes), func(n assessedNode) bool {
+		return n.Zone != zone
+	})).present
 }
 
 // zoneless returns the names of the data nodes without a zone. A witness without one counts as being in a place of its own.
@@ -241,8 +250,9 @@ func (s *assessment) judgeZones(p prospects) {
 	}
 	switch {
 	case p.setting == atoll.Redundancy_REDUNDANCY_ZONE && !protection.Zones:
-		s.worsen(cluster.HealthDegraded, seeRedundancy, "the setting redundancy is zone, but blobs are not protected against the loss of a zone, since %s: "+
-			"see docs/requirements.md#zones, or run 'atoll cluster settings set redundancy auto'", protection.Why)
+		s.worsen(cluster.HealthDegraded, seeRedundancy,
+			"the setting redundancy is zone, but blobs are not protected against the loss of a zone, since %s: "+
+				"see docs/requirements.md#zones, or run 'atoll cluster settings set redundancy auto'", protection.Why)
 	case p.setting == atoll.Redundancy_REDUNDANCY_NODE:
 		return
 	case !protection.Zones && protection.ZoneData > 0 && len(zoneless) == 0:
@@ -296,7 +306,8 @@ func (s *assessment) judgeConvergence(p prospects, settings *atoll.Settings) {
 	case !requested && s.Level < convergeLevel:
 		s.note(lack+"'atoll cluster rebalance --reencode' converts them", thin)
 	case !requested && settings.GetRebalancePaused():
-		s.worsen(cluster.HealthDegraded, seeSurvival, lack+"their conversion is paused: run 'atoll cluster rebalance --resume'", thin)
+		s.worsen(cluster.HealthDegraded, seeSurvival,
+			lack+"their conversion is paused: run 'atoll cluster rebalance --resume'", thin)
 	case len(s.Waiting) > 0: // That is a problem of its own.
 		s.note(lack+"they are converted as far as that is possible", thin)
 	default:

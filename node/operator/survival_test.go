@@ -40,16 +40,37 @@ func TestSurvival(t *testing.T) {
 		{"one of them runs 0.2.0", "a* b co", margin(1), 1, nil, cluster.Survival{Nodes: 1}, "any one node"},
 		{"no parity", "a* b c", margin(0, "a", "b", "c"), 0, nil, cluster.Survival{}, "nothing more"},
 		{"blobs are lost already", "a* b c", margin(-1), 1, nil, cluster.Survival{}, "nothing more"},
-		{"seven in three zones", "a* b c a b cn an", margin(2), 2, nil, cluster.Survival{2, true}, "any one zone, or any 2 nodes"},
-		{"three of five votes in a zone", "a* a a b c", margin(2), 2, nil, cluster.Survival{Nodes: 2}, "any 2 nodes, but not zone a"},
-		{"stored extents depend on a zone", "a* an b c", margin(1, "a"), 1, nil, cluster.Survival{Nodes: 1}, "any one node, but not zone a"},
-		{"the next push would", "a* an b c", margin(1), 1, []string{"a"}, cluster.Survival{Nodes: 1}, "any one node, but not zone a"},
+		{
+			"seven in three zones", "a* b c a b cn an", margin(2), 2, nil, cluster.Survival{2, true},
+			"any one zone, or any 2 nodes",
+		},
+		{
+			"three of five votes in a zone", "a* a a b c", margin(2), 2, nil, cluster.Survival{Nodes: 2},
+			"any 2 nodes, but not zone a",
+		},
+		{
+			"stored extents depend on a zone", "a* an b c", margin(1, "a"), 1, nil, cluster.Survival{Nodes: 1},
+			"any one node, but not zone a",
+		},
+		{
+			"the next push would", "a* an b c", margin(1), 1, []string{"a"}, cluster.Survival{Nodes: 1},
+			"any one node, but not zone a",
+		},
 		{"two rooms and a witness", "a* a b b _w", margin(1), 1, nil, cluster.Survival{1, true}, "any one zone"},
 		{"a room stays unready", "a* a bu bu _w", margin(2), 2, nil, cluster.Survival{}, "nothing more"},
-		{"the witness does not reach a room", "a* a b< b< _w>", margin(2), 2, nil, cluster.Survival{Nodes: 1}, "any one node, but not zone a"},
-		{"nor one node of it", "a* a b b< _w>", margin(2), 2, nil, cluster.Survival{Nodes: 1}, "any one node, but not zone a"},
+		{
+			"the witness does not reach a room", "a* a b< b< _w>", margin(2), 2, nil, cluster.Survival{Nodes: 1},
+			"any one node, but not zone a",
+		},
+		{
+			"nor one node of it", "a* a b b< _w>", margin(2), 2, nil, cluster.Survival{Nodes: 1},
+			"any one node, but not zone a",
+		},
 		{"two of three don't reach each other", "a* b< c>", margin(1), 1, nil, cluster.Survival{}, "nothing more"},
-		{"the witness is away", "a* a b b _w-", margin(1), 1, nil, cluster.Survival{Nodes: 1}, "any one node, but not zone a or b"},
+		{
+			"the witness is away", "a* a b b _w-", margin(1), 1, nil, cluster.Survival{Nodes: 1},
+			"any one node, but not zone a or b",
+		},
 	} {
 		s := &assessment{Nodes: sketch(test.nodes)}
 		s.judgeSurvival(prospects{nodes: s.Nodes, quorum: true, stored: test.stored, nextParity: test.nextParity, nextExposed: test.nextExposed})
@@ -80,9 +101,18 @@ func TestThinExtentsAreAProblemUnlessTheyConverge(t *testing.T) {
 	}{
 		{"_* _ _ _ _", convergeLevel, nil, cluster.HealthOK, "they are being converted"},
 		{"_* _ _ _ _", convergeLevel - 1, nil, cluster.HealthOK, "'atoll cluster rebalance --reencode' converts them"},
-		{"_* _ _ _ _", convergeLevel, &atoll.Settings{RebalancePaused: true}, cluster.HealthDegraded, "their conversion is paused"},
-		{"_* _ _ _ _", convergeLevel, &atoll.Settings{RebalancePaused: true, Reencode: true}, cluster.HealthOK, "they are being converted"},
-		{"_* _ _ _ _-", convergeLevel, &atoll.Settings{RebalancePaused: true}, cluster.HealthDegraded, "their conversion is paused"},
+		{
+			"_* _ _ _ _", convergeLevel, &atoll.Settings{RebalancePaused: true}, cluster.HealthDegraded,
+			"their conversion is paused",
+		},
+		{
+			"_* _ _ _ _", convergeLevel, &atoll.Settings{RebalancePaused: true, Reencode: true}, cluster.HealthOK,
+			"they are being converted",
+		},
+		{
+			"_* _ _ _ _-", convergeLevel, &atoll.Settings{RebalancePaused: true}, cluster.HealthDegraded,
+			"their conversion is paused",
+		},
 	} {
 		s := &assessment{Nodes: sketch(test.nodes), Level: test.level, Health: cluster.HealthOK}
 		s.judgeConvergence(prospects{nodes: s.Nodes, stored: margin(1), lastingParity: 2}, test.settings)
@@ -108,15 +138,36 @@ func TestNotesOnZones(t *testing.T) {
 	}{
 		{"no zones", "_* _ _", auto, blobstore.Protection{Parity: 1}, margin(1), cluster.Survival{Nodes: 1}, nil},
 		{"protected", "a* b c", auto, protected, margin(1), cluster.Survival{1, true}, nil},
-		{"mixed releases", "a* bo co", auto, protected, margin(1), cluster.Survival{1, true}, []string{"pushed to n2 or n3 may not survive"}},
-		{"too costly", "a* a b b _w", auto, costly, margin(1, "a"), cluster.Survival{1, true}, []string{"take 2 times their size instead of 1.33"}},
+		{
+			"mixed releases", "a* bo co", auto, protected, margin(1), cluster.Survival{1, true},
+			[]string{"pushed to n2 or n3 may not survive"},
+		},
+		{
+			"too costly", "a* a b b _w", auto, costly, margin(1, "a"), cluster.Survival{1, true},
+			[]string{"take 2 times their size instead of 1.33"},
+		},
 		{"declined", "a* a b b _w", node, costly, margin(1, "a"), cluster.Survival{Nodes: 1}, nil},
 		{"two rooms", "a* a b bn", zone, protected, margin(1), cluster.Survival{1, true}, []string{"run a witness"}},
-		{"asked for in vain", "a* a a", zone, costly, margin(1), cluster.Survival{1, true}, []string{"redundancy is zone, but"}},
-		{"a zone is not set", "a* b _", auto, costly, margin(1), cluster.Survival{Nodes: 1}, []string{"no zone is set on n3"}},
-		{"a slip of the shift key", "a* A b", auto, protected, margin(1), cluster.Survival{1, true}, []string{"zones A and a differ only in case"}},
-		{"old extents", "a* an b c", auto, protected, margin(1, "a"), cluster.Survival{1, true}, []string{"brought into line in the background"}},
-		{"old votes", "a* a b cn", auto, protected, margin(1), cluster.Survival{1, true}, []string{"zone a has 2 of the 3 votes"}},
+		{
+			"asked for in vain", "a* a a", zone, costly, margin(1), cluster.Survival{1, true},
+			[]string{"redundancy is zone, but"},
+		},
+		{
+			"a zone is not set", "a* b _", auto, costly, margin(1), cluster.Survival{Nodes: 1},
+			[]string{"no zone is set on n3"},
+		},
+		{
+			"a slip of the shift key", "a* A b", auto, protected, margin(1), cluster.Survival{1, true},
+			[]string{"zones A and a differ only in case"},
+		},
+		{
+			"old extents", "a* an b c", auto, protected, margin(1, "a"), cluster.Survival{1, true},
+			[]string{"brought into line in the background"},
+		},
+		{
+			"old votes", "a* a b cn", auto, protected, margin(1), cluster.Survival{1, true},
+			[]string{"zone a has 2 of the 3 votes"},
+		},
 	} {
 		s := &assessment{Nodes: sketch(test.nodes), Level: zoneLevel}
 		p := prospects{nodes: s.Nodes, quorum: true, setting: test.setting, protection: test.protection, stored: test.stored}
@@ -139,7 +190,10 @@ func TestNoAlignmentIsPromisedBelowItsLevel(t *testing.T) {
 func TestRefusedPushesAreAnnounced(t *testing.T) {
 	needsTwo := func(nodes []assessedNode) func(...string) error {
 		return func(without ...string) error {
-			left := slices.DeleteFunc(slices.Clone(nodes), func(n assessedNode) bool { return n.Witness || slices.Contains(without, n.UUID) })
+			left := slices.DeleteFunc(slices.Clone(nodes), func(n assessedNode) bool {
+				return n.Witness ||
+					slices.Contains(without, n.UUID)
+			})
 			if len(left) < 2 {
 				return errors.New("too few")
 			}

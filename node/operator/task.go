@@ -27,7 +27,8 @@ const taskAskTimeout = 5 * time.Second
 
 func taskOf(record *atoll.Task) tasks.Task {
 	t := tasks.Task{
-		ID: record.GetId(), Kind: record.GetKind(), Node: task.NodeOf(record.GetId()), By: record.GetBy(), State: tasks.TaskRunning, Error: record.GetError(),
+		ID: record.GetId(), Kind: record.GetKind(), Node: task.NodeOf(record.GetId()), By: record.GetBy(),
+		State: tasks.TaskRunning, Error: record.GetError(),
 		Started: time.UnixMilli(record.GetStartedUnixMs()).UTC(), Doing: record.GetDoing(),
 		Blobs: record.GetBlobs(), Manifests: record.GetManifests(), Bytes: record.GetBytes(), Tags: record.GetTags(), Faults: record.GetFaults(),
 	}
@@ -193,12 +194,18 @@ func (o *Operations) onNodeOf[T any](ctx context.Context, id string, do func(ctx
 	name := task.NodeOf(id)
 	member, err := o.member(name)
 	if err != nil {
-		return answer, &api.Error{Status: http.StatusNotFound, Code: tasks.CodeTaskUnknown, Message: "there is no such task: 'atoll cluster task list' shows all"}
+		return answer, &api.Error{
+			Status: http.StatusNotFound, Code: tasks.CodeTaskUnknown,
+			Message: "there is no such task: 'atoll cluster task list' shows all",
+		}
 	}
 	answer, err = do(ctx, member)
 	switch {
 	case errors.Is(err, task.ErrUnknown), status.Code(err) == codes.NotFound:
-		return answer, &api.Error{Status: http.StatusNotFound, Code: tasks.CodeTaskUnknown, Message: "node " + name + " has no such task: it was restarted since, or the task ended long ago"}
+		return answer, &api.Error{
+			Status: http.StatusNotFound, Code: tasks.CodeTaskUnknown,
+			Message: "node " + name + " has no such task: it was restarted since, or the task ended long ago",
+		}
 	case err != nil:
 		return answer, &api.Error{Status: http.StatusServiceUnavailable, Code: "node_unavailable", Message: fmt.Sprintf("node %s, which has the task, does not answer: %s", name, status.Convert(err).Message())}
 	}

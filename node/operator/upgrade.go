@@ -36,7 +36,9 @@ func (o *Operations) FinishUpgrade(ctx context.Context) (*cluster.Upgrade, error
 	return o.changeUpgrade(ctx, "finish", o.Upgrades.Finish)
 }
 
-func (o *Operations) changeUpgrade(ctx context.Context, what string, change func(context.Context) error) (*cluster.Upgrade, error) {
+func (o *Operations) changeUpgrade(
+	ctx context.Context, what string, change func(context.Context) error,
+) (*cluster.Upgrade, error) {
 	if err := o.CheckAudit(); err != nil {
 		return nil, err
 	}
@@ -48,14 +50,18 @@ func (o *Operations) changeUpgrade(ctx context.Context, what string, change func
 // describeUpgrade describes the upgrade by this node's state and the latest heartbeats.
 func (o *Operations) describeUpgrade() *cluster.Upgrade {
 	plan := o.Upgrades.Plan(time.Now().Add(-peers.HealthyFor))
-	told := &cluster.Upgrade{Level: plan.Level, Next: plan.Next(), Held: plan.Held, Waiting: []string{}, Nodes: []cluster.UpgradeNode{}}
+	told := &cluster.Upgrade{
+		Level: plan.Level, Next: plan.Next(), Held: plan.Held, Waiting: []string{}, Nodes: []cluster.UpgradeNode{},
+	}
 	told.Waiting = append(told.Waiting, plan.Obstacles()...)
 	if rest := plan.Rest(); told.Next != 0 && len(told.Waiting) == 0 && rest > 0 {
 		told.Waiting = append(told.Waiting, fmt.Sprintf("level %d begins in %s, when all nodes have run for %s: 'atoll upgrade finish' begins it now",
 			told.Next, rest.Round(time.Minute), upgrade.QuietDay))
 	}
 	for _, r := range plan.Members {
-		told.Nodes = append(told.Nodes, cluster.UpgradeNode{ID: r.Name, Release: r.Release, Levels: append([]uint32{}, r.Levels...), Away: !r.Present})
+		told.Nodes = append(told.Nodes, cluster.UpgradeNode{
+			ID: r.Name, Release: r.Release, Levels: append([]uint32{}, r.Levels...), Away: !r.Present,
+		})
 	}
 	return told
 }

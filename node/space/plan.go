@@ -20,7 +20,9 @@ const (
 func (k *Keeper) Register(a *api.API) {
 	k.registerPreview(a)
 	g := api.Group{API: a}
-	retentionapi.PlanRetention.HandlePointer(g, func(ctx context.Context, in *retentionapi.PlanRetentionInput) (*retentionapi.RetentionPlan, error) {
+	retentionapi.PlanRetention.HandlePointer(g, func(
+		ctx context.Context, in *retentionapi.PlanRetentionInput,
+	) (*retentionapi.RetentionPlan, error) {
 		among, err := policy.ParseRepositories(in.Repository)
 		if err != nil {
 			return nil, api.Invalid("%v", err)
@@ -44,7 +46,9 @@ func (k *Keeper) plan(
 	if len(names) > 0 {
 		_ = k.FlushPulls(ctx) // As a run does. Without it, the plan only shows too much.
 	}
-	page := &retentionapi.RetentionPlan{Items: []retentionapi.RepositoryPlan{}, Paused: k.store.LocalSettings().GetRetentionPaused()}
+	page := &retentionapi.RetentionPlan{
+		Items: []retentionapi.RepositoryPlan{}, Paused: k.store.LocalSettings().GetRetentionPaused(),
+	}
 	began, entries, frees := time.Now(), 0, k.store.Frees
 	if hidesSharing {
 		frees = k.store.FreesAtMost
@@ -74,7 +78,9 @@ func (k *Keeper) plan(
 
 // plan counts all decisions, and lists the first ones.
 func (v *verdict) plan(entries int) retentionapi.RepositoryPlan {
-	plan := retentionapi.RepositoryPlan{Repository: v.inventory.Repository, Entries: []retentionapi.PlanEntry{}, Kept: v.kept(), Immutable: v.immutable}
+	plan := retentionapi.RepositoryPlan{
+		Repository: v.inventory.Repository, Entries: []retentionapi.PlanEntry{}, Kept: v.kept(), Immutable: v.immutable,
+	}
 	rules := map[retention.Reason][]int{retention.NotKept: v.rules.TagRules, retention.Untagged: {v.rules.UntaggedRule}, retention.Expired: v.rules.ExpiryRules}
 	if v.rules.UntaggedRule == 0 {
 		delete(rules, retention.Untagged)
@@ -101,7 +107,10 @@ func (v *verdict) plan(entries int) retentionapi.RepositoryPlan {
 			plan.Tags++
 		}
 		if i < entries {
-			entry := retentionapi.PlanEntry{Tag: d.Tag, Digest: d.Digest, Reason: string(d.Reason), Doubt: string(d.Doubt), With: d.With, Due: v.due(d).UTC()}
+			entry := retentionapi.PlanEntry{
+				Tag: d.Tag, Digest: d.Digest, Reason: string(d.Reason), Doubt: string(d.Doubt), With: d.With,
+				Due: v.due(d).UTC(),
+			}
 			entry.Rules, entry.ProjectRules = v.rules.Split(rules[d.Reason])
 			entry.ImageStays = !goes[d.Digest]
 			if last, isInUse := pulls[d.Tag]; isInUse {

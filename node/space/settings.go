@@ -199,7 +199,10 @@ func (k *Keeper) Set(ctx context.Context, name, value string) (cluster.Setting, 
 	trial := k.fields(alone)
 	i := slices.IndexFunc(trial, func(f field) bool { return f.Name == name })
 	if i < 0 {
-		return cluster.Setting{}, &api.Error{Status: http.StatusNotFound, Code: "setting_unknown", Message: fmt.Sprintf("the cluster has no setting %.40q: 'atoll cluster settings list' shows all", name)}
+		return cluster.Setting{}, &api.Error{
+			Status: http.StatusNotFound, Code: "setting_unknown",
+			Message: fmt.Sprintf("the cluster has no setting %.40q: 'atoll cluster settings list' shows all", name),
+		}
 	}
 	if err := trial[i].set(value); err != nil {
 		return cluster.Setting{}, api.Invalid("%s: %v", name, err)

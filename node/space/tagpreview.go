@@ -33,7 +33,9 @@ func (k *Keeper) registerPreview(a *api.API) {
 		compiled := k.store.LocalPolicy().WithProjects(policy.Projects{}.With(policy.CompileProject(project)))
 		return k.preview(ctx, compiled, func(found *metadata.Inventory) { found.Project = project }, a.Readable(ctx, names), in.Limit)
 	})
-	retention.PreviewPolicyTags.HandlePointer(g, func(ctx context.Context, in *retention.PreviewPolicyTagsInput) (*api.List[projects.TagPreview], error) {
+	retention.PreviewPolicyTags.HandlePointer(g, func(
+		ctx context.Context, in *retention.PreviewPolicyTagsInput,
+	) (*api.List[projects.TagPreview], error) {
 		rules, err := policy.Parse([]byte(in.Body.Text))
 		scope, scopeErr := policy.ParseRepositories(in.Body.Pattern)
 		if err := errors.Join(err, scopeErr); err != nil {

@@ -62,7 +62,9 @@ func (i importer) start(ctx context.Context, in *struct{ Body tasks.Import }) (*
 		return nil, api.Invalid("%v", err)
 	}
 	accountEnded := i.watchAccount(api.CallerOf(ctx).Subject.Name)
-	return i.operations.StartTask(ctx, tasks.TaskImport, "import from "+client.URL(), func(ctx context.Context, t *task.Task) error {
+	return i.operations.StartTask(ctx, tasks.TaskImport, "import from "+client.URL(), func(
+		ctx context.Context, t *task.Task,
+	) error {
 		defer client.Close()
 		ctx, stop := context.WithCancelCause(ctx)
 		defer stop(nil)

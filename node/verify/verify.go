@@ -236,7 +236,9 @@ func (v *verifier) manifest(ctx context.Context, repository, digest string) erro
 	}
 	v.so.Manifests++
 	if err := CheckParts(v.store, repository, manifest); err != nil {
-		return v.found(tasks.VerifyFault{Kind: "manifest", Digest: digest, Repositories: []string{repository}, Error: err.Error()})
+		return v.found(tasks.VerifyFault{
+			Kind: "manifest", Digest: digest, Repositories: []string{repository}, Error: err.Error(),
+		})
 	}
 	if manifest.GetStoredAsBlob() {
 		return v.progress() // checked by blobs
@@ -250,7 +252,9 @@ func (v *verifier) manifest(ctx context.Context, repository, digest string) erro
 	if err == nil {
 		return v.progress()
 	}
-	return v.found(tasks.VerifyFault{Kind: "manifest", Digest: digest, Repositories: []string{repository}, Error: err.Error()})
+	return v.found(tasks.VerifyFault{
+		Kind: "manifest", Digest: digest, Repositories: []string{repository}, Error: err.Error(),
+	})
 }
 
 // CheckParts fails for an index that has lost a part, and says how to mend that.

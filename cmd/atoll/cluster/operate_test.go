@@ -15,11 +15,16 @@ func TestPrintRemoval(t *testing.T) {
 		removal   cluster.Removal
 		want, err string
 	}{
-		{removal: cluster.Removal{Node: "n2", Removed: true}, want: "node n2 was removed from the cluster\n", err: "<nil>"},
 		{
-			removal: cluster.Removal{Node: "n2", Refusal: "what only it has would be lost", Blobs: 3, Uploads: 1, Lost: lost},
-			want:    "would be lost: sha256:aa, 2.0 KiB, in app, base\nwould be lost: 2 more blobs\nwould be lost: 1 uploads in progress\n",
-			err:     "node n2 was not removed: what only it has would be lost",
+			removal: cluster.Removal{Node: "n2", Removed: true}, want: "node n2 was removed from the cluster\n",
+			err: "<nil>",
+		},
+		{
+			removal: cluster.Removal{
+				Node: "n2", Refusal: "what only it has would be lost", Blobs: 3, Uploads: 1, Lost: lost,
+			},
+			want: "would be lost: sha256:aa, 2.0 KiB, in app, base\nwould be lost: 2 more blobs\nwould be lost: 1 uploads in progress\n",
+			err:  "node n2 was not removed: what only it has would be lost",
 		},
 		{
 			removal: cluster.Removal{Node: "n2", Removed: true, Blobs: 1, Lost: lost},
@@ -81,7 +86,9 @@ limits      each node writes 64 MiB per second and repairs 4 extents at once
 		}
 	}
 	out.Reset()
-	err := printRepair(&out, &cluster.Repair{Settings: cluster.RepairSettings{BytesPerSecond: 64 << 20, AutoRate: true}})
+	err := printRepair(&out, &cluster.Repair{
+		Settings: cluster.RepairSettings{BytesPerSecond: 64 << 20, AutoRate: true},
+	})
 	if err != nil || !strings.Contains(out.String(), "(auto)") || strings.Contains(out.String(), "MiB") {
 		t.Errorf("repair without a rate is\n%s(%v)", out.String(), err)
 	}
@@ -90,7 +97,12 @@ limits      each node writes 64 MiB per second and repairs 4 extents at once
 func TestPrintBalance(t *testing.T) {
 	var out bytes.Buffer
 	repair := &cluster.Repair{Settings: cluster.RepairSettings{RebalancePaused: true, Reencode: true}}
-	status := &cluster.Status{Nodes: []cluster.NodeStatus{{ID: "n1", State: "active", Shards: 3, ShardBytes: 1 << 30, CapacityBytes: 4 << 30}, {ID: "n2", State: "down"}}}
+	status := &cluster.Status{
+		Nodes: []cluster.NodeStatus{
+			{ID: "n1", State: "active", Shards: 3, ShardBytes: 1 << 30, CapacityBytes: 4 << 30},
+			{ID: "n2", State: "down"},
+		},
+	}
 	if err := printBalance(&out, repair, status); err != nil {
 		t.Fatal(err)
 	}

@@ -124,7 +124,8 @@ func checkLeavingPods(metrics string, replicas int) error {
 		switch {
 		case ordinal >= replicas:
 			leaving = append(leaving, name)
-			drained = state == cluster.StateDraining && strings.Contains(metrics, fmt.Sprintf("\natoll_node_shards{name=%q} 0\n", name))
+			drained = state == cluster.StateDraining &&
+				strings.Contains(metrics, fmt.Sprintf("\natoll_node_shards{name=%q} 0\n", name))
 		case state != cluster.StateActive && state != cluster.StateDraining:
 			away = append(away, name)
 		}

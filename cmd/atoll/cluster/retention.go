@@ -72,7 +72,9 @@ func newPlanCommand() *cobra.Command {
 }
 
 func showPlan(cmd *cobra.Command, repository string, entries uint32) error {
-	plan, err := fetchPlan(cmd.Context(), cli.Data(cmd), retention.PlanRetentionInput{Repository: repository, Entries: int(entries)})
+	plan, err := fetchPlan(cmd.Context(), cli.Data(cmd), retention.PlanRetentionInput{
+		Repository: repository, Entries: int(entries),
+	})
 	if err != nil {
 		return err
 	}
@@ -185,11 +187,16 @@ for retention.history, and use space until then, unless --forever is given. On a
 					return err
 				}
 			}
-			task, err := cli.Run(cmd, retention.RunRetention, retention.RunRetentionInput{Repository: cmp.Or(args...), Forever: forever})
+			task, err := cli.Run(cmd, retention.RunRetention, retention.RunRetentionInput{
+				Repository: cmp.Or(args...), Forever: forever,
+			})
 			if err != nil {
 				return err
 			}
-			err = watchTask(cmd.Context(), cli.Data(cmd), task.ID, func(now *tasks.Task, _ []tasks.VerifyFault) error { task = now; return nil })
+			err = watchTask(cmd.Context(), cli.Data(cmd), task.ID, func(now *tasks.Task, _ []tasks.VerifyFault) error {
+				task = now
+				return nil
+			})
 			switch {
 			case err != nil:
 				return err

@@ -40,8 +40,9 @@ n3    non-voter  active       never     0        0       0 B      0 B of 0 B
 
 func TestPrintStatusOfAnOutage(t *testing.T) {
 	status := &cluster.Status{
-		Health: cluster.HealthLosing, Condition: "unavailable", Summary: "tags fail", Remedy: "start n1", SurvivesText: "nothing more",
-		Cluster: "f00d", Node: "n2", Space: &cluster.Space{Nodes: 1, FreeBytes: 1 << 30, CapacityBytes: 2 << 30},
+		Health: cluster.HealthLosing, Condition: "unavailable", Summary: "tags fail", Remedy: "start n1",
+		SurvivesText: "nothing more",
+		Cluster:      "f00d", Node: "n2", Space: &cluster.Space{Nodes: 1, FreeBytes: 1 << 30, CapacityBytes: 2 << 30},
 		Nodes: []cluster.NodeStatus{
 			{ID: "n1", Zone: "a", State: "down", Voter: true, FreeBytes: 1 << 30, CapacityBytes: 2 << 30, LostWrites: &time.Time{}},
 			{ID: "n2", Zone: "b", State: "active", RolledBack: true, FreeBytes: 1 << 30, CapacityBytes: 2 << 30},

@@ -57,7 +57,9 @@ func pollTask(ctx context.Context, data, id string, tell func(*tasks.Task, []tas
 }
 
 // lookAtTask returns a task, and what it has found since the last look.
-func lookAtTask(ctx context.Context, data, id string, told int) (task *tasks.Task, found []tasks.VerifyFault, err error) {
+func lookAtTask(
+	ctx context.Context, data, id string, told int,
+) (task *tasks.Task, found []tasks.VerifyFault, err error) {
 	if task, err = fetchTask(ctx, data, id); err == nil && task.Faults > uint64(told) {
 		found, err = fetchFaults(ctx, data, id, told)
 	}

@@ -30,7 +30,9 @@ func verifyByTask(ctx context.Context, data string, bytesPerSecond uint64, tell 
 	if err != nil {
 		return err
 	}
-	return watchTask(ctx, data, task.ID, func(task *tasks.Task, found []tasks.VerifyFault) error { return tellVerify(task, found, tell) })
+	return watchTask(ctx, data, task.ID, func(task *tasks.Task, found []tasks.VerifyFault) error {
+		return tellVerify(task, found, tell)
+	})
 }
 
 // tellVerify tells what is new of a verification. It fails if that has stopped early.

@@ -47,7 +47,8 @@ type part struct {
 // clusterParts are what a registry or a node tells about the cluster.
 func clusterParts(name, where string) (parts []part) {
 	for _, asked := range [][2]string{
-		{"status", cluster.GetStatus.Request(cluster.Quickly{Quick: true}).Target()}, {"repair", cluster.GetRepair.Path},
+		{"status", cluster.GetStatus.Request(cluster.Quickly{Quick: true}).Target()},
+		{"repair", cluster.GetRepair.Path},
 		{"scrub", cluster.GetScrub.Path}, {"upgrade", cluster.GetUpgrade.Path},
 		{"tasks", tasks.ListTasks.Path}, {"cluster-settings", cluster.ListSettings.Path},
 	} {

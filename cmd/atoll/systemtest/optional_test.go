@@ -137,7 +137,8 @@ func TestOptionalFilesKeepNoMemberDown(t *testing.T) {
 			c.add(atoll, flags(c.spare[0])...)
 			n3 := c.add(atoll, flags(c.spare[0])...)
 			c.settle("all nodes vote, and the status names the silent issuer", func(all []*cluster.Status) error {
-				if slices.ContainsFunc(all[2].Nodes, func(n cluster.NodeStatus) bool { return !n.Voter }) || !strings.Contains(fmt.Sprint(all[2].Problems), "can't log in") {
+				if slices.ContainsFunc(all[2].Nodes, func(n cluster.NodeStatus) bool { return !n.Voter }) ||
+					!strings.Contains(fmt.Sprint(all[2].Problems), "can't log in") {
 					return fmt.Errorf("it has %+v", all[2])
 				}
 				return nil

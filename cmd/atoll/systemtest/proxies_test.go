@@ -211,7 +211,8 @@ func (c *proxiedCluster) serves(t *testing.T, host, name string, flags ...string
 		})
 	})
 	for _, n := range c.nodes {
-		if status, err := remote.Call(t.Context(), n.data, cluster.GetStatus, cluster.Quickly{}); err != nil || strings.Contains(strings.Join(status.Notes, "\n"), "trusted-proxies") {
+		status, err := remote.Call(t.Context(), n.data, cluster.GetStatus, cluster.Quickly{})
+		if err != nil || strings.Contains(strings.Join(status.Notes, "\n"), "trusted-proxies") {
 			t.Errorf("%s says %v, %v", n.name, status, err)
 		}
 	}

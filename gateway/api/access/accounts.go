@@ -52,7 +52,8 @@ var managesKind = api.Require("kind", func(ctx context.Context, g api.Group, kin
 	}
 	who := api.CallerOf(ctx)
 	who.Remark = g.API.Remark(ctx)
-	return api.Denied("%s", who.Explained(who.Name()+" may manage robots only: managing other accounts requires the operate permission"))
+	return api.Denied("%s",
+		who.Explained(who.Name()+" may manage robots only: managing other accounts requires the operate permission"))
 })
 
 // Kinds of accounts.
@@ -63,7 +64,8 @@ const (
 	KindRobot = "robot"
 )
 
-// MadeByInit is the description of the first administrator. Until somebody changes that user, it gives way to its namesake in a backup.
+// MadeByInit is the description of the first administrator. Until somebody changes that user, it gives way to its
+// namesake in a backup.
 const MadeByInit = "first administrator of the cluster"
 
 // OfKind has a request say which accounts it is about.

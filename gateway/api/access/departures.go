@@ -49,8 +49,8 @@ type Departed struct {
 	Warnings  []string   `json:"warnings,omitempty"`
 }
 
-// Leftovers are what a user or robot leaves behind when it is disabled, removed or logged out. Whoever is no operator gets only the
-// robots, webhooks and projects that they manage.
+// Leftovers are what a user or robot leaves behind when it is disabled, removed or logged out. Whoever is no operator
+// gets only the robots, webhooks and projects that they manage.
 type Leftovers struct {
 	Robots     []LeftRobot   `json:"robots,omitempty" doc:"Robots with a valid secret that they or their robots have seen, by name."`
 	Unknown    []string      `json:"unknown,omitempty" doc:"Other enabled robots with a valid secret of which it is not known who has seen it."`

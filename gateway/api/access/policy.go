@@ -116,7 +116,8 @@ type PolicyCheck struct {
 	// Account is "enabled" or "disabled", or "" if no account has this name: the subject
 	// then logs in by other means.
 	Account string `json:"account,omitempty"`
-	// Namesake is the account of this name if it is of the other kind, such as robot:ci. Then the subject does not exist.
+	// Namesake is the account of this name if it is of the other kind, such as robot:ci. Then the subject does not
+	// exist.
 	Namesake string `json:"namesake,omitempty"`
 	// Rights are listed in words, such as "pull, push".
 	Rights string        `json:"rights"`

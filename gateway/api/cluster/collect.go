@@ -34,14 +34,15 @@ type Collection struct {
 	Counted *time.Time `json:"counted,omitempty"`
 	// Garbage is what was found, one entry for each kind.
 	Garbage []Garbage `json:"garbage"`
-	// FreedBytes is how much space removing everything that is due frees, FreedLaterBytes how much follows once the rest is
-	// due. Both are without parity, and include blobs of several repositories and of untagged manifests. Only with DryRun.
+	// FreedBytes is how much space removing everything that is due frees, FreedLaterBytes how much follows once the
+	// rest is due. Both are without parity, and include blobs of several repositories and of untagged manifests. Only
+	// with DryRun.
 	FreedBytes      uint64 `json:"freedBytes,omitempty"`
 	FreedLaterBytes uint64 `json:"freedLaterBytes,omitempty"`
 	// Dropped counts the removed records.
 	Dropped int `json:"dropped"`
-	// Unrecorded counts the shards still on disk that no record names, parity included: mostly those of removed blobs. Each
-	// node's sweep deletes its own, once it is certain.
+	// Unrecorded counts the shards still on disk that no record names, parity included: mostly those of removed blobs.
+	// Each node's sweep deletes its own, once it is certain.
 	Unrecorded ShardCount `json:"unrecorded"`
 }
 

@@ -62,8 +62,8 @@ type Drain struct {
 	Bytes  uint64 `json:"bytes"`
 	// Waiting says why some shards can't be moved now, and what to do; empty if nothing holds them up.
 	Waiting string `json:"waiting,omitempty"`
-	// Warning says what the cluster no longer survives without the node. Only the start of a drain reports that. After a
-	// request to cancel, it says that there was no drain.
+	// Warning says what the cluster no longer survives without the node. Only the start of a drain reports that. After
+	// a request to cancel, it says that there was no drain.
 	Warning string `json:"warning,omitempty"`
 	// Without says what the cluster would no longer survive once the node is removed; empty if nothing changes.
 	Without string `json:"without,omitempty"`

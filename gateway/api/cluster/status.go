@@ -34,11 +34,13 @@ type Quickly struct {
 type Health string
 
 const (
-	// HealthOK: every node answers, clients can connect, and all blobs have all their shards, apart from nodes in maintenance.
+	// HealthOK: every node answers, clients can connect, and all blobs have all their shards, apart from nodes in
+	// maintenance.
 	HealthOK Health = "ok"
 	// HealthDegraded: all blobs can be read, but nodes, shards or space are missing.
 	HealthDegraded Health = "degraded"
-	// HealthReadOnly: there is no quorum. Blobs and manifests can still be pulled by digest; tags only with reads: available.
+	// HealthReadOnly: there is no quorum. Blobs and manifests can still be pulled by digest; tags only with reads:
+	// available.
 	HealthReadOnly Health = "read-only"
 	// HealthLosing: some blobs can't be read, whether they are gone or only out of reach.
 	HealthLosing Health = "losing"
@@ -66,7 +68,8 @@ type Status struct {
 	// Summary says in a sentence what works, what doesn't, and whether data is gone. Works says it for programs.
 	Summary string `json:"summary,omitempty"`
 	Works   *Works `json:"works,omitempty"`
-	// Remedy is the one thing to do first while something fails for clients, or data is missing. Problems has the details.
+	// Remedy is the one thing to do first while something fails for clients, or data is missing. Problems has the
+	// details.
 	Remedy string `json:"remedy,omitempty"`
 	// Survives is what else may fail now; nil while the extents are being counted. SurvivesText says it in words.
 	Survives     *Survival `json:"survives,omitempty"`
@@ -102,7 +105,8 @@ type Status struct {
 	Addresses []addresses.FloatingAddress `json:"addresses,omitempty"`
 }
 
-// Works says what works at the node that answered. Pulls by digest do wherever clients can connect, except for the blobs that can't be read.
+// Works says what works at the node that answered. Pulls by digest do wherever clients can connect, except for the
+// blobs that can't be read.
 type Works struct {
 	// Quorum says that the node is in contact with a majority of the voters.
 	Quorum bool `json:"quorum"`
@@ -239,7 +243,8 @@ type BackupStatus struct {
 	Folder string `json:"folder"`
 	// Nodes are those that see the same there.
 	Nodes []string `json:"nodes"`
-	// Last is the moment that the last good backup shows, and Bytes the size of its blobs. Kept counts the good backups.
+	// Last is the moment that the last good backup shows, and Bytes the size of its blobs. Kept counts the good
+	// backups.
 	Last    *time.Time `json:"last,omitempty"`
 	Bytes   uint64     `json:"bytes"`
 	Kept    uint32     `json:"kept"`
@@ -263,7 +268,8 @@ type Link struct {
 	LargePackets string `json:"large_packets"`
 	// BytesPerSecond is what one connection has got beside all other traffic.
 	BytesPerSecond uint64 `json:"bytes_per_second,omitempty"`
-	// Slow says that the nodes have found this link much slower than others, and Busy that it is full of clients' transfers.
+	// Slow says that the nodes have found this link much slower than others, and Busy that it is full of clients'
+	// transfers.
 	Slow bool `json:"slow,omitempty"`
 	Busy bool `json:"busy,omitempty"`
 	// Error says why the measurement is incomplete.

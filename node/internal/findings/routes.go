@@ -111,7 +111,9 @@ func (r routes) startLoad(ctx context.Context, in *struct{ Body vulnerabilities.
 		return nil, err
 	}
 	asker := context.WithoutCancel(ctx)
-	return r.operations.StartTask(ctx, tasks.TaskAdvisories, "load advisories from "+l.shownSource(), func(ctx context.Context, t *task.Task) error {
+	return r.operations.StartTask(ctx, tasks.TaskAdvisories, "load advisories from "+l.shownSource(), func(
+		ctx context.Context, t *task.Task,
+	) error {
 		var files, total uint64
 		l.progress = func(bytes int64) {
 			files, total = files+1, total+uint64(bytes)

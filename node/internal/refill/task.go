@@ -28,7 +28,9 @@ func (r *Refiller) Register(a *api.API, operations *operator.Operations) {
 			return nil, err
 		}
 		about := strings.TrimSpace("refill " + in.From)
-		return operations.StartTask(ctx, tasks.TaskRefill, about, func(ctx context.Context, t *task.Task) error { return r.tryAll(ctx, in.From, t) })
+		return operations.StartTask(ctx, tasks.TaskRefill, about, func(ctx context.Context, t *task.Task) error {
+			return r.tryAll(ctx, in.From, t)
+		})
 	})
 }
 

@@ -56,9 +56,13 @@ var upkeepKinds = []kind{
 	chore(3, cluster.CollectNow, func(s *step) cluster.CollectNowInput {
 		return cluster.CollectNowInput{Spare: s.dice.oneOf("0s", "1m"), DryRun: s.chance(20)}
 	}),
-	chore(2, retention.RunRetention, func(s *step) retention.RunRetentionInput { return retention.RunRetentionInput{Forever: s.chance(50)} }),
+	chore(2, retention.RunRetention, func(s *step) retention.RunRetentionInput {
+		return retention.RunRetentionInput{Forever: s.chance(50)}
+	}),
 	chore(3, cluster.ChangeRepair, func(s *step) cluster.ChangeRepairInput {
-		return cluster.ChangeRepairInput{BytesPerSecond: s.dice.oneOf("auto", "1048576"), RebalancePaused: strconv.FormatBool(s.chance(30))}
+		return cluster.ChangeRepairInput{
+			BytesPerSecond: s.dice.oneOf("auto", "1048576"), RebalancePaused: strconv.FormatBool(s.chance(30)),
+		}
 	}),
 	chore(2, cluster.SetSetting, func(s *step) cluster.SetSettingInput {
 		return s.dice.oneOf([]cluster.SetSettingInput{
@@ -75,7 +79,10 @@ var upkeepKinds = []kind{
 	chore(2, backups.BackUpNow, nothing),
 	{name: "freeze", weight: 2, take: (*step).freeze, routes: []string{freeze.FreezeCluster.ID, freeze.UnfreezeCluster.ID}},
 	{name: "verify", weight: 2, take: (*step).verify, routes: []string{tasks.Verify.ID, tasks.EndTask.ID}},
-	{name: "revoke a join token", weight: 1, take: (*step).revokeJoinToken, routes: []string{cluster.RevokeJoinToken.ID}},
+	{
+		name: "revoke a join token", weight: 1, take: (*step).revokeJoinToken,
+		routes: []string{cluster.RevokeJoinToken.ID},
+	},
 }
 
 // scratchProject has no images, and the ledger does not follow it.
@@ -97,7 +104,9 @@ var settingKinds = []kind{
 		return projects.RemoveProjectInput{Name: scratchProject, DryRun: s.chance(30)}
 	}),
 	chore(1, retention.PreviewPolicyTags, always(retention.PreviewPolicyTagsInput{
-		Body: retention.DraftPolicy{Text: `{rules: [], retention: [{repositories: ["**"], keep: {newest: 1}}]}`, Pattern: "**"},
+		Body: retention.DraftPolicy{
+			Text: `{rules: [], retention: [{repositories: ["**"], keep: {newest: 1}}]}`, Pattern: "**",
+		},
 	})),
 	chore(1, access.Why, always(api.WithBody(access.WhyQuestion{Image: "red/app:1", Account: "anonymous", Push: true}))),
 	chore(1, projects.PreviewTags, always(projects.PreviewTagsInput{Name: "red", Body: projects.DraftRules{Rules: "retention: [{keep: {newest: 1}}]"}})),

@@ -38,7 +38,8 @@ func (s *step) close() {
 		s.violate(okMeansServed, "%d steps do not end after the last fault", s.tasks)
 	}
 	for _, at := range those(s.sites(), func(at *site) bool { return len(at.rotten) > 0 }) {
-		s.tell("%s looks for rot that nobody has met: %s", at.name, told(s.request(bySocket(s.node(at)), cluster.StartScrub, api.None{})()))
+		s.tell("%s looks for rot that nobody has met: %s", at.name,
+			told(s.request(bySocket(s.node(at)), cluster.StartScrub, api.None{})()))
 		s.sleep(10 * time.Second)
 	}
 	unsettled := s.persist(settleTime, s.settleSites)

@@ -107,7 +107,8 @@ func (v view) isTornAndReported(c registryClient, index, part *image) bool {
 // tag, or a site that does not answer, counts as reported.
 func (v view) isReportedBroken(c registryClient, i *image) bool {
 	status, err := v.status(c.at)
-	if err != nil || status.Health == cluster.HealthLosing || strings.Contains(strings.Join(status.Problems, "\n"), c.repository) {
+	if err != nil || status.Health == cluster.HealthLosing ||
+		strings.Contains(strings.Join(status.Problems, "\n"), c.repository) {
 		return true
 	}
 	tags, _ := v.world.call(bySocket(c.at), contents.ListTags, contents.ListTagsInput{Repository: c.repository, Limit: 1000})

@@ -48,7 +48,9 @@ var upstreamKinds = []kind{
 	chore(1, upstreams.CheckUpstream, always(upstreams.CheckUpstreamInput{Name: theUpstream.Name})),
 	chore(1, upstreams.RemoveUpstream, always(theUpstream)),
 	chore(1, tasks.StartImport, func(s *step) api.Body[tasks.Import] {
-		return api.WithBody(tasks.Import{From: s.hubURL(), CA: s.ca, Repositories: []string{hubRepository}, Prefix: "imported/", Overwrite: true})
+		return api.WithBody(tasks.Import{
+			From: s.hubURL(), CA: s.ca, Repositories: []string{hubRepository}, Prefix: "imported/", Overwrite: true,
+		})
 	}),
 	{name: "push to the hub", weight: 2, take: (*step).pushToHub},
 	{name: "pull what the hub has", weight: 8, take: (*step).pullFromHub},

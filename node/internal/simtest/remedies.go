@@ -20,7 +20,10 @@ import (
 )
 
 var remedyKinds = []kind{
-	{name: "follow the status", weight: 1, take: (*step).followSomeAdvice, routes: []string{cluster.RemoveNode.ID, tasks.Refill.ID}},
+	{
+		name: "follow the status", weight: 1, take: (*step).followSomeAdvice,
+		routes: []string{cluster.RemoveNode.ID, tasks.Refill.ID},
+	},
 }
 
 // errAvoided says that the operator does not run a remedy now.
@@ -185,7 +188,8 @@ func (s *step) resumeRebalancing(m *machine) error {
 }
 
 func (s *step) resetRedundancy(m *machine) error {
-	return s.request(s.operator(m.site), cluster.SetSetting, cluster.SetSettingInput{Name: "redundancy", Value: "auto"})()
+	return s.request(s.operator(m.site), cluster.SetSetting,
+		cluster.SetSettingInput{Name: "redundancy", Value: "auto"})()
 }
 
 // lookAfterMirrors lets the mirrors delete what they have held back, and removes one that fails because of a ban.
@@ -214,7 +218,8 @@ func (s *step) giveMemberTokens(asked *machine) error {
 		if _, found := m.readCertificate(); !found { // With new disks it is a new node, which needs a plain token.
 			continue
 		}
-		token, err := s.world.call(bySocket(asked), cluster.CreateJoinToken, cluster.CreateJoinTokenInput{TTL: "2h", Uses: "1", Member: m.name})
+		token, err := s.world.call(bySocket(asked), cluster.CreateJoinToken,
+			cluster.CreateJoinTokenInput{TTL: "2h", Uses: "1", Member: m.name})
 		if err != nil {
 			return err
 		}

@@ -14,8 +14,14 @@ import (
 
 var stopKinds = []kind{
 	{name: "rolling restart", weight: 2, take: (*step).restartInTurn, alone: true},
-	{name: "stop a node after a check", weight: 1, take: (*step).stopAfterCheck, alone: true, routes: []string{cluster.CheckStop.ID}},
-	{name: "maintenance", weight: 2, take: (*step).maintain, alone: true, routes: []string{cluster.BeginMaintenance.ID, cluster.EndMaintenance.ID}},
+	{
+		name: "stop a node after a check", weight: 1, take: (*step).stopAfterCheck, alone: true,
+		routes: []string{cluster.CheckStop.ID},
+	},
+	{
+		name: "maintenance", weight: 2, take: (*step).maintain, alone: true,
+		routes: []string{cluster.BeginMaintenance.ID, cluster.EndMaintenance.ID},
+	},
 	stopOfAnyNode,
 }
 
@@ -56,7 +62,8 @@ func (s *step) maintain() {
 	s.tryWithout(m, "the site says that it can do without "+m.name)
 	s.spawn(func() {
 		s.await(time.Hour, func() bool { return !m.held })
-		s.tell("%s ends: %s", m.name, told(s.request(s.operator(m.site), cluster.EndMaintenance, cluster.AboutNode{Node: m.name})()))
+		s.tell("%s ends: %s", m.name,
+			told(s.request(s.operator(m.site), cluster.EndMaintenance, cluster.AboutNode{Node: m.name})()))
 	})
 }
 

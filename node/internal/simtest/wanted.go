@@ -174,7 +174,8 @@ func (s *step) pullOnRecord(c registryClient, pinned *image) error {
 	if err := c.pull(pinned.digest); err != nil {
 		return err
 	}
-	if _, err := s.world.call(by, retention.PlanRetention, retention.PlanRetentionInput{Repository: c.repository}); err != nil {
+	plan := retention.PlanRetentionInput{Repository: c.repository}
+	if _, err := s.world.call(by, retention.PlanRetention, plan); err != nil {
 		return err
 	}
 	tags, err := s.world.call(by, contents.ListTags, contents.ListTagsInput{Repository: c.repository, Limit: 1000})

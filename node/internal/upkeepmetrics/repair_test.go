@@ -41,7 +41,9 @@ func TestRepairMetrics(t *testing.T) {
 	scrub := upkeep.ScrubStatus{
 		Running: true, Current: upkeep.ScrubPass{Shards: 10, Bytes: 20, Damaged: 30, Missing: 40}, Last: upkeep.ScrubPass{Ended: time.Unix(50, 0)},
 	}
-	m := Repair(func() (*cluster.Repair, error) { return repair, failure }, func() upkeep.ScrubStatus { return scrub }, zerolog.Nop())
+	m := Repair(func() (*cluster.Repair, error) {
+		return repair, failure
+	}, func() upkeep.ScrubStatus { return scrub }, zerolog.Nop())
 	ofScrub := map[string]float64{
 		"atoll_scrub_running": 1, "atoll_scrub_overdue": 0, "atoll_scrub_pass_shards": 10, "atoll_scrub_pass_bytes": 20, "atoll_scrub_pass_damaged_shards": 30,
 		"atoll_scrub_pass_missing_shards": 40, "atoll_scrub_last_end_timestamp_seconds": 50,

@@ -71,28 +71,40 @@ func (o *Access) Register(a *api.API) {
 	access.ListAccounts.Handle(g, func(ctx context.Context, in *access.OfKind) ([]access.Account, error) {
 		return o.accountsFor(ctx, a).Accounts(ctx, in.Kind)
 	})
-	access.CreateAccount.HandlePointer(g, func(ctx context.Context, in *api.Body[access.NewAccount]) (*access.AccountAnswer, error) {
+	access.CreateAccount.HandlePointer(g, func(
+		ctx context.Context, in *api.Body[access.NewAccount],
+	) (*access.AccountAnswer, error) {
 		answer, err := o.accountsFor(ctx, a).CreateAccount(ctx, in.Body)
 		return o.doubtOwnRules(ctx, a, answer, &in.Body.Rules), err
 	})
 	access.GetAccount.Handle(g, func(ctx context.Context, in *access.OfAccount) (access.Account, error) {
 		return o.accountsFor(ctx, a).Account(ctx, in.Kind, in.Name)
 	})
-	access.ChangeAccount.HandlePointer(g, func(ctx context.Context, in *access.ChangeAccountInput) (*access.AccountAnswer, error) {
+	access.ChangeAccount.HandlePointer(g, func(
+		ctx context.Context, in *access.ChangeAccountInput,
+	) (*access.AccountAnswer, error) {
 		answer, err := o.accountsFor(ctx, a).ChangeAccount(ctx, in.Name, in.Body)
 		return o.doubtOwnRules(ctx, a, answer, in.Body.Rules), err
 	})
-	access.RemoveAccount.HandlePointer(g, func(ctx context.Context, in *access.OfAccount) (*access.AccountAnswer, error) {
+	access.RemoveAccount.HandlePointer(g, func(
+		ctx context.Context, in *access.OfAccount,
+	) (*access.AccountAnswer, error) {
 		return o.accountsFor(ctx, a).RemoveAccount(ctx, in.Kind, in.Name)
 	})
 	access.Depart.HandlePointer(g, func(ctx context.Context, in *api.Body[access.Departure]) (*access.Departed, error) {
 		return o.accountsFor(ctx, a).forcing(in.Body.Force).depart(ctx, in.Body)
 	})
-	access.AcceptInvitation.HandlePointer(g, func(ctx context.Context, in *api.Body[access.Acceptance]) (*access.Accepted, error) {
+	access.AcceptInvitation.HandlePointer(g, func(
+		ctx context.Context, in *api.Body[access.Acceptance],
+	) (*access.Accepted, error) {
 		return o.accept(ctx, in.Body)
 	})
-	access.GetPolicy.HandlePointer(g, func(ctx context.Context, _ *api.None) (*access.Policy, error) { return o.Policy(ctx) })
-	access.SetPolicy.HandlePointer(g, func(ctx context.Context, in *api.Body[access.NewPolicy]) (*access.PolicyChange, error) {
+	access.GetPolicy.HandlePointer(g, func(ctx context.Context, _ *api.None) (*access.Policy, error) {
+		return o.Policy(ctx)
+	})
+	access.SetPolicy.HandlePointer(g, func(
+		ctx context.Context, in *api.Body[access.NewPolicy],
+	) (*access.PolicyChange, error) {
 		change, err := o.SetPolicy(ctx, in.Body)
 		if err == nil {
 			rules, _ := policy.Parse([]byte(in.Body.Text)) // SetPolicy has checked it.
@@ -100,22 +112,30 @@ func (o *Access) Register(a *api.API) {
 		}
 		return change, err
 	})
-	access.CheckToken.HandlePointer(g, func(ctx context.Context, in *api.Body[access.TokenQuestion]) (*access.PolicyCheck, error) {
+	access.CheckToken.HandlePointer(g, func(
+		ctx context.Context, in *api.Body[access.TokenQuestion],
+	) (*access.PolicyCheck, error) {
 		return o.checkNamed(ctx, g.API, in.Body.Repository, func(image api.ResolvedName) (*decision, error) {
 			return o.checkToken(ctx, in.Body.Token, image)
 		})
 	})
-	access.CheckPolicy.HandlePointer(g, func(ctx context.Context, in *access.CheckPolicyInput) (*access.PolicyCheck, error) {
+	access.CheckPolicy.HandlePointer(g, func(
+		ctx context.Context, in *access.CheckPolicyInput,
+	) (*access.PolicyCheck, error) {
 		return o.checkNamed(ctx, g.API, in.Repository, func(image api.ResolvedName) (*decision, error) {
 			return o.checkSubject(ctx, in.Subject, image, in.Groups)
 		})
 	})
-	access.EndLogins.HandlePointer(g, func(ctx context.Context, in *access.EndLoginsInput) (*access.LoginsEnded, error) {
+	access.EndLogins.HandlePointer(g, func(
+		ctx context.Context, in *access.EndLoginsInput,
+	) (*access.LoginsEnded, error) {
 		return o.EndLogins(ctx, in.User)
 	})
 	access.CheckUser.HandlePointer(g, func(ctx context.Context, in *access.CheckUserInput) (*access.UserCheck, error) {
 		return o.CheckUser(ctx, in.User)
 	})
-	backups.GetRestore.Handle(g, func(context.Context, *api.None) (backups.RestoreState, error) { return o.restoreState(), nil })
+	backups.GetRestore.Handle(g, func(context.Context, *api.None) (backups.RestoreState, error) {
+		return o.restoreState(), nil
+	})
 	backups.AbandonRestore.Handle(g, o.abandonRestore)
 }

@@ -121,7 +121,8 @@ func (o *Access) disableRobots(ctx context.Context, who policy.Subject, done *ac
 			return nil
 		}
 		for _, name := range enabled {
-			answer, err := quietly.ChangeAccount(ctx, name, access.AccountChange{Kind: access.KindRobot, Disabled: new(true)})
+			answer, err := quietly.ChangeAccount(ctx, name,
+				access.AccountChange{Kind: access.KindRobot, Disabled: new(true)})
 			if err == nil {
 				done.Disabled, done.Warnings = append(done.Disabled, name), append(done.Warnings, answer.Warnings...)
 			} else if failure = err; errors.Is(err, metadata.ErrUnavailable) || ctx.Err() != nil {
@@ -157,7 +158,9 @@ func withRoles(l *access.Leftovers, roles []access.LeftRole) *access.Leftovers {
 
 // deleteWithRights deletes an account with its roles and rules, and tells what it leaves behind. The rights go first, so that an
 // interruption leaves an account, whose removal can be repeated. A robot that removes itself may need its role for that, and goes first.
-func (o *Access) deleteWithRights(ctx context.Context, who policy.Subject, remove func() error, answer *access.AccountAnswer) error {
+func (o *Access) deleteWithRights(
+	ctx context.Context, who policy.Subject, remove func() error, answer *access.AccountAnswer,
+) error {
 	left, err := o.leftovers(ctx, who)
 	if err != nil {
 		return err

@@ -32,7 +32,9 @@ var errNoInvitation = &api.Error{Status: http.StatusNotFound, Code: "invitation_
 	Message: "this invitation is not valid: it may have been used, replaced or revoked, so ask an operator for a new one"}
 
 // invite gives a user an invitation if one is asked for, and puts its link into the answer.
-func (o *Access) invite(ctx context.Context, record *atoll.Account, asked *access.Invite, answer *access.AccountAnswer, setsPassword bool) error {
+func (o *Access) invite(
+	ctx context.Context, record *atoll.Account, asked *access.Invite, answer *access.AccountAnswer, setsPassword bool,
+) error {
 	switch {
 	case asked == nil:
 		return nil

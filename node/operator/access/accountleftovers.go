@@ -74,7 +74,8 @@ func subjectWord(record *atoll.Account) string { return kindWord(record.Kind) + 
 // secretsOf returns the valid secrets of a robot, and none of a user.
 func (q *inquiry) secretsOf(record *atoll.Account) (valid []*atoll.AccountSecret) {
 	for _, secret := range record.Secrets {
-		if kindWord(record.Kind) == access.KindRobot && (secret.ExpiresUnixMs == 0 || q.now.UnixMilli() < secret.ExpiresUnixMs) {
+		if kindWord(record.Kind) == access.KindRobot &&
+			(secret.ExpiresUnixMs == 0 || q.now.UnixMilli() < secret.ExpiresUnixMs) {
 			valid = append(valid, secret)
 		}
 	}
@@ -130,7 +131,9 @@ func (o *Access) addRobots(left *access.Leftovers, q *inquiry) {
 func (o *Access) leftWebhooks(q *inquiry) (hooks []access.LeftWebhook) {
 	for _, hook := range o.Store.LocalWebhooks() {
 		if q.isTheirs(hook.GetAccount()) && (o.team == nil || permissions.ManagesWebhook(o.Store.LocalPolicy(), o.team.who, hook)) {
-			hooks = append(hooks, access.LeftWebhook{Name: hook.GetName(), SetBy: hook.GetAccount(), Paused: hook.GetPaused()})
+			hooks = append(hooks, access.LeftWebhook{
+				Name: hook.GetName(), SetBy: hook.GetAccount(), Paused: hook.GetPaused(),
+			})
 		}
 	}
 	return hooks
@@ -155,7 +158,9 @@ func (o *Access) leftRoles(q *inquiry) (roles []access.LeftRole, _ error) {
 		if own := best.Project.Role(alone); own != atoll.Role_ROLE_UNSPECIFIED && best.Subject != self {
 			roles = append(roles, access.LeftRole{Project: best.Project.Name, Member: self, Role: policy.RoleName(own)})
 		}
-		roles = append(roles, access.LeftRole{Project: best.Project.Name, Member: best.Subject, Role: policy.RoleName(best.Role), WithoutOwner: orphaned})
+		roles = append(roles, access.LeftRole{
+			Project: best.Project.Name, Member: best.Subject, Role: policy.RoleName(best.Role), WithoutOwner: orphaned,
+		})
 	}
 	return roles, nil
 }
@@ -180,7 +185,8 @@ func (o *Access) canLogIn(staying map[string]bool, member string) bool {
 		return stays
 	}
 	kind, name, _ := strings.Cut(member, ":")
-	return kind == "group" && o.outsiders().isFromIssuer(name) || kind == access.KindUser && (o.outsiders().isFromIssuer(name) || o.isInPasswordFile(name))
+	return kind == "group" && o.outsiders().isFromIssuer(name) ||
+		kind == access.KindUser && (o.outsiders().isFromIssuer(name) || o.isInPasswordFile(name))
 }
 
 func (o *Access) isInPasswordFile(name string) bool { return len(o.Htpasswd.Hidden(name)) > 0 }

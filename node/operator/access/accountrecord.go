@@ -77,7 +77,8 @@ func accountOf(record *atoll.Account, now time.Time) access.Account {
 		Name: record.GetName(), Kind: kindWord(record.GetKind()), Groups: slices.Clone(record.GetGroups()), Disabled: record.GetDisabled(),
 		Description: record.GetDescription(), Project: record.GetProject(), Created: time.UnixMilli(record.GetCreatedUnixMs()), Updated: time.UnixMilli(record.GetUpdatedUnixMs()),
 	}
-	account.CreatedBy, account.NoPassword = record.GetCreatedBy(), account.Kind == access.KindUser && len(record.GetPasswordHash()) == 0
+	account.CreatedBy, account.NoPassword = record.GetCreatedBy(), account.Kind == access.KindUser &&
+		len(record.GetPasswordHash()) == 0
 	if until := time.UnixMilli(record.GetInvitation().GetExpiresUnixMs()); now.Before(until) {
 		account.InvitedUntil = &until
 	}
@@ -88,13 +89,17 @@ func accountOf(record *atoll.Account, now time.Time) access.Account {
 		account.Rules = append(account.Rules, access.AccountRule{Repositories: rule.Repositories, Rights: rule.Rights})
 	}
 	for _, secret := range record.GetSecrets() {
-		s := access.AccountSecret{ID: secret.Id, Created: time.UnixMilli(secret.CreatedUnixMs), Description: secret.Description}
+		s := access.AccountSecret{
+			ID: secret.Id, Created: time.UnixMilli(secret.CreatedUnixMs), Description: secret.Description,
+		}
 		if secret.ExpiresUnixMs != 0 {
 			expires := time.UnixMilli(secret.ExpiresUnixMs)
 			s.Expires, s.Expired = &expires, !now.Before(expires)
 		}
 		if account.Kind == access.KindRobot {
-			s.Seen = &access.SecretSeen{By: append([]string{}, secret.SeenBy...), Unknown: !metadata.IsSeenKnown(secret)}
+			s.Seen = &access.SecretSeen{
+				By: append([]string{}, secret.SeenBy...), Unknown: !metadata.IsSeenKnown(secret),
+			}
 		}
 		if len(secret.SeenBy) > 0 {
 			s.MadeBy = secret.SeenBy[0]

@@ -104,7 +104,8 @@ func (o *Access) createAccount(ctx context.Context, made access.NewAccount) (*ac
 			answer.Secret, err = addSecret(record, time.Now(), made.TTL)
 		}
 	default:
-		err = socket.Refusal(fmt.Sprintf("account kind must be %s or %s, not %q", access.KindUser, access.KindRobot, made.Kind))
+		err = socket.Refusal(fmt.Sprintf("account kind must be %s or %s, not %q", access.KindUser, access.KindRobot,
+			made.Kind))
 	}
 	if err == nil {
 		err = o.supply(record, made.Secret, answer)
@@ -151,7 +152,9 @@ func (o *Access) projectOf(ctx context.Context, made access.NewAccount) (string,
 }
 
 // ChangeAccount changes an account.
-func (o *Access) ChangeAccount(ctx context.Context, name string, change access.AccountChange) (*access.AccountAnswer, error) {
+func (o *Access) ChangeAccount(
+	ctx context.Context, name string, change access.AccountChange,
+) (*access.AccountAnswer, error) {
 	if err := o.CheckAudit(); err != nil {
 		return nil, err
 	}
@@ -161,7 +164,9 @@ func (o *Access) ChangeAccount(ctx context.Context, name string, change access.A
 	return answer, err
 }
 
-func (o *Access) changeAccount(ctx context.Context, name string, change access.AccountChange) (*access.AccountAnswer, error) {
+func (o *Access) changeAccount(
+	ctx context.Context, name string, change access.AccountChange,
+) (*access.AccountAnswer, error) {
 	answer, wasDisabled := &access.AccountAnswer{}, false
 	var lockouts []string
 	sent, err := o.accounts().ChangeAccount(ctx, name, func(record *atoll.Account) (err error) {
@@ -206,7 +211,8 @@ func (o *Access) changeAccount(ctx context.Context, name string, change access.A
 	} else if change.Disabled != nil && wasDisabled {
 		answer.Warnings = append(answer.Warnings, o.doubtSeenSecrets(sent)...)
 	}
-	if answer, err = o.answerAccount(ctx, answer, sent); err != nil || change.Disabled == nil || !*change.Disabled || o.quiet {
+	answer, err = o.answerAccount(ctx, answer, sent)
+	if err != nil || change.Disabled == nil || !*change.Disabled || o.quiet {
 		return answer, err
 	}
 	if answer.Leftovers, err = o.leftovers(ctx, metadata.SubjectOf(sent)); err != nil {
@@ -253,7 +259,9 @@ func (o *Access) removeAccount(ctx context.Context, kind, name string) (*access.
 }
 
 // answerAccount completes the answer after record was written as sent.
-func (o *Access) answerAccount(ctx context.Context, answer *access.AccountAnswer, sent *atoll.Account) (*access.AccountAnswer, error) {
+func (o *Access) answerAccount(
+	ctx context.Context, answer *access.AccountAnswer, sent *atoll.Account,
+) (*access.AccountAnswer, error) {
 	shownOnce := answer.Secret != "" || answer.Link != ""
 	record, err := o.Store.Account(ctx, sent.Name)
 	if err != nil {

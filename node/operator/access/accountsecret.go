@@ -59,7 +59,9 @@ func addSecret(record *atoll.Account, now time.Time, ttl time.Duration) (made ac
 }
 
 // appendSecret gives an account another secret.
-func appendSecret(record *atoll.Account, now time.Time, ttl time.Duration, description string) (made access.Secret, err error) {
+func appendSecret(
+	record *atoll.Account, now time.Time, ttl time.Duration, description string,
+) (made access.Secret, err error) {
 	record.Secrets = slices.DeleteFunc(record.Secrets, func(s *atoll.AccountSecret) bool {
 		return s.ExpiresUnixMs != 0 && s.ExpiresUnixMs <= now.UnixMilli()
 	})

@@ -24,7 +24,9 @@ func (o *Access) RegisterOwn(a *api.API) {
 	access.Why.HandlePointer(g, func(ctx context.Context, in *api.Body[access.WhyQuestion]) (*access.WhyAnswer, error) {
 		return o.why(ctx, a, in.Body)
 	})
-	access.CheckOwnPermissions.HandlePointer(g, func(ctx context.Context, in *access.CheckOwnPermissionsInput) (*access.PolicyCheck, error) {
+	access.CheckOwnPermissions.HandlePointer(g, func(
+		ctx context.Context, in *access.CheckOwnPermissionsInput,
+	) (*access.PolicyCheck, error) {
 		return o.checkNamed(ctx, a, in.Repository, func(image api.ResolvedName) (*decision, error) {
 			return o.checkOwn(ctx, a, image)
 		})
@@ -32,21 +34,31 @@ func (o *Access) RegisterOwn(a *api.API) {
 	access.GetMe.Handle(g, func(ctx context.Context, _ *api.None) (access.Me, error) {
 		return me(ctx, a), nil
 	})
-	access.BeginSession.HandlePointer(g, func(ctx context.Context, in *api.Body[access.BeginSessionRequest]) (*access.NewSession, error) {
+	access.BeginSession.HandlePointer(g, func(
+		ctx context.Context, in *api.Body[access.BeginSessionRequest],
+	) (*access.NewSession, error) {
 		if a.Open() {
 			return nil, &api.Error{Status: http.StatusConflict, Code: "no_login", Message: "nobody logs in here (auth.enabled is false): everybody may do everything with images"}
 		}
 		return o.beginSession(ctx, in.Body.Client)
 	})
-	access.ListSessions.Handle(g, func(ctx context.Context, _ *api.None) ([]access.Session, error) { return o.sessions(ctx) })
+	access.ListSessions.Handle(g, func(ctx context.Context, _ *api.None) ([]access.Session, error) {
+		return o.sessions(ctx)
+	})
 	access.EndSession.Handle(g, func(ctx context.Context, in *access.EndSessionInput) (struct{}, error) {
 		return struct{}{}, o.endSession(ctx, in.ID)
 	})
-	access.ChangePassword.Handle(g, func(ctx context.Context, in *api.Body[access.ChangePasswordRequest]) (struct{}, error) {
+	access.ChangePassword.Handle(g, func(
+		ctx context.Context, in *api.Body[access.ChangePasswordRequest],
+	) (struct{}, error) {
 		return struct{}{}, o.changeOwnPassword(ctx, in.Body.Password)
 	})
-	access.ListSecrets.Handle(g, func(ctx context.Context, _ *api.None) ([]access.AccountSecret, error) { return o.ownSecrets(ctx) })
-	access.CreateSecret.HandlePointer(g, func(ctx context.Context, in *api.Body[access.CreateSecretRequest]) (*access.NewSecret, error) {
+	access.ListSecrets.Handle(g, func(ctx context.Context, _ *api.None) ([]access.AccountSecret, error) {
+		return o.ownSecrets(ctx)
+	})
+	access.CreateSecret.HandlePointer(g, func(
+		ctx context.Context, in *api.Body[access.CreateSecretRequest],
+	) (*access.NewSecret, error) {
 		days := time.Duration(in.Body.Days) * 24 * time.Hour
 		return o.createOwnSecret(ctx, in.Body.Description, min(days, cmp.Or(in.Body.TTL, days)))
 	})
@@ -166,7 +178,9 @@ func (o *Access) ownSecrets(ctx context.Context) ([]access.AccountSecret, error)
 	return append([]access.AccountSecret{}, accountOf(record, time.Now()).Secrets...), err
 }
 
-func (o *Access) createOwnSecret(ctx context.Context, description string, ttl time.Duration) (made *access.NewSecret, err error) {
+func (o *Access) createOwnSecret(
+	ctx context.Context, description string, ttl time.Duration,
+) (made *access.NewSecret, err error) {
 	if method := api.CallerOf(ctx).Method; method == login.MethodSecret || method == login.MethodCertificate {
 		return nil, &api.Error{Status: http.StatusForbidden, Code: "password_needed", Message: "log in with your password to make a secret: it would outlast what you have logged in with"}
 	}

@@ -61,7 +61,9 @@ func (o *Access) patternWarningsAmong(ctx context.Context, next *atoll.Policy, a
 }
 
 // doubtOwnRules adds to an answer the patterns among a robot's new rules that match nothing. Both may be nil.
-func (o *Access) doubtOwnRules(ctx context.Context, a *api.API, answer *access.AccountAnswer, rules *[]access.AccountRule) *access.AccountAnswer {
+func (o *Access) doubtOwnRules(
+	ctx context.Context, a *api.API, answer *access.AccountAnswer, rules *[]access.AccountRule,
+) *access.AccountAnswer {
 	if answer != nil && rules != nil {
 		for _, rule := range *rules {
 			answer.Warnings = append(answer.Warnings, a.DoubtPatterns(ctx, o.Store, rule.Repositories...)...)

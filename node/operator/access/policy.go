@@ -110,7 +110,9 @@ func (o *Access) setPolicy(ctx context.Context, next access.NewPolicy) (*access.
 	return change, nil
 }
 
-func (o *Access) checkSubject(ctx context.Context, subject string, image api.ResolvedName, groups []string) (*decision, error) {
+func (o *Access) checkSubject(
+	ctx context.Context, subject string, image api.ResolvedName, groups []string,
+) (*decision, error) {
 	if name, is := policy.GroupOf(subject); is {
 		return o.checkGroup(ctx, name, image, groups)
 	}

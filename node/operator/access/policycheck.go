@@ -59,7 +59,9 @@ func (c *decision) warnOfWithheld(rules *policy.Compiled, who policy.Subject) {
 }
 
 // checkGroup is CheckPolicy for a user who is in a group, and whom nothing names otherwise.
-func (o *Access) checkGroup(ctx context.Context, name string, image api.ResolvedName, more []string) (*decision, error) {
+func (o *Access) checkGroup(
+	ctx context.Context, name string, image api.ResolvedName, more []string,
+) (*decision, error) {
 	who := o.outsiders().subject(policy.GroupPrefix(name))
 	who.Groups = withGroups([]string{name}, more, nil)
 	asked, err := image.Image()
@@ -69,7 +71,10 @@ func (o *Access) checkGroup(ctx context.Context, name string, image api.Resolved
 	if err := o.Store.CatchUp(ctx); err != nil {
 		return nil, err
 	}
-	check := &decision{Subject: "group:" + name, Repository: asked.Repository, Tag: asked.Tag, Groups: who.Groups, Grants: []access.PolicyGrant{}}
+	check := &decision{
+		Subject: "group:" + name, Repository: asked.Repository, Tag: asked.Tag, Groups: who.Groups,
+		Grants: []access.PolicyGrant{},
+	}
 	for _, empty := range o.emptyGroups(ctx, []string{name}) {
 		check.Warnings = append(check.Warnings, o.People().EmptyGroup(empty.name, empty.nearest))
 	}
@@ -90,7 +95,8 @@ func (o *Access) checkOwn(ctx context.Context, a *api.API, image api.ResolvedNam
 	}
 	who, rules := api.CallerOf(ctx), o.Store.LocalPolicy()
 	check := &decision{
-		Subject: who.Subject.String(), Repository: asked.Repository, Tag: asked.Tag, Groups: append([]string{}, who.Subject.Groups...), Grants: []access.PolicyGrant{},
+		Subject: who.Subject.String(), Repository: asked.Repository, Tag: asked.Tag,
+		Groups: append([]string{}, who.Subject.Groups...), Grants: []access.PolicyGrant{},
 	}
 	check.decide(rules, who.Subject)
 	switch {

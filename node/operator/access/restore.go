@@ -120,7 +120,8 @@ func (o *Access) restoreAccount(ctx context.Context, account *atoll.Account, don
 	if err != nil || hasSameLogins(present, account) {
 		return err
 	}
-	untouched := present.GetDescription() == access.MadeByInit && present.GetUpdatedUnixMs() == present.GetCreatedUnixMs()
+	untouched := present.GetDescription() == access.MadeByInit &&
+		present.GetUpdatedUnixMs() == present.GetCreatedUnixMs()
 	if !untouched || present.GetKind() != account.GetKind() {
 		done.Shadowed += account.GetName() + " "
 		return nil

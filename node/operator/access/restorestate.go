@@ -30,7 +30,9 @@ func (o *Access) NoteRestore(ctx context.Context, note RestoreNote) error {
 // restoreState needs no quorum.
 func (o *Access) restoreState() backups.RestoreState {
 	last := o.Store.LocalSettings().GetRestore()
-	state := backups.RestoreState{Unfinished: o.Store.UnfinishedRestore() != nil, Cluster: last.GetClusterId(), LogIndex: last.GetLogIndex()}
+	state := backups.RestoreState{
+		Unfinished: o.Store.UnfinishedRestore() != nil, Cluster: last.GetClusterId(), LogIndex: last.GetLogIndex(),
+	}
 	state.Began = api.OptionalTime(last.GetBeganUnixMs())
 	return state
 }

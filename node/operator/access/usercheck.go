@@ -57,7 +57,9 @@ func (o *Access) CheckUser(ctx context.Context, name string) (*access.UserCheck,
 		if closed := rules.ClosedTo(check.who, match); len(closed) > 0 {
 			check.Warnings = append(check.Warnings, fmt.Sprintf("rule %d for %s does not count in private projects: %s", match.Rule, match.Subject, firstOf(closed)))
 		}
-		check.Rules = append(check.Rules, access.UserRule{Rule: match.Rule, Subject: match.Subject, Repositories: match.Repositories, Rights: match.Rights.String()})
+		check.Rules = append(check.Rules, access.UserRule{
+			Rule: match.Rule, Subject: match.Subject, Repositories: match.Repositories, Rights: match.Rights.String(),
+		})
 	}
 	return &check.UserCheck, nil
 }

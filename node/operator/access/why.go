@@ -66,7 +66,9 @@ func (o *Access) why(ctx context.Context, a *api.API, question access.WhyQuestio
 }
 
 // try has the registry answer a trial of a request for a manifest.
-func (o *Access) try(ctx context.Context, who login.Identity, method, repository, target string, answer *whyTrial) error {
+func (o *Access) try(
+	ctx context.Context, who login.Identity, method, repository, target string, answer *whyTrial,
+) error {
 	request, err := http.NewRequestWithContext(ctx, method, inprocess.URL+"/v2/"+repository+"/manifests/"+target, nil)
 	if err != nil {
 		return err
@@ -116,7 +118,9 @@ func (o *Access) noteWhoseName(ctx context.Context, a *api.API, repository strin
 }
 
 // identityFor returns the login that an account would have, or the caller's without one. It sets the answer's reason if there is none.
-func (o *Access) identityFor(ctx context.Context, a *api.API, account string, image api.ResolvedName, answer *whyTrial) (login.Identity, error) {
+func (o *Access) identityFor(
+	ctx context.Context, a *api.API, account string, image api.ResolvedName, answer *whyTrial,
+) (login.Identity, error) {
 	caller := api.CallerOf(ctx)
 	if err := o.Store.CatchUpForNames(ctx); err != nil {
 		return caller, err

@@ -97,7 +97,8 @@ func (f *filler) loadAdvisories(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	request := vulnerabilities.LoadAdvisories.Request(api.WithBody(vulnerabilities.Load{Source: advisory.Repository + "@" + feed}))
+	load := vulnerabilities.Load{Source: advisory.Repository + "@" + feed}
+	request := vulnerabilities.LoadAdvisories.Request(api.WithBody(load))
 	for loop.Sleep(ctx, loadPause) == nil {
 		var task tasks.Task
 		if err := request.Send(ctx, f.operate, &task); err != nil || task.State == tasks.TaskDone {

@@ -82,7 +82,8 @@ func (k *comparer) compareTimes(ctx context.Context, name string, p *pair) error
 	if len(outdated) == 0 {
 		return nil
 	}
-	plan, err := cli.Do(ctx, k.cluster.Data, retention.PlanRetention, retention.PlanRetentionInput{Repository: name, Entries: maxPlanEntries})
+	plan, err := cli.Do(ctx, k.cluster.Data, retention.PlanRetention,
+		retention.PlanRetentionInput{Repository: name, Entries: maxPlanEntries})
 	if err != nil {
 		return err
 	}

@@ -184,7 +184,9 @@ func previewTags(cmd *cobra.Command, set *ruleSet, text, pattern string) (previe
 	for next := (api.Page{Limit: 1000}); ; {
 		var page *api.List[projects.TagPreview]
 		if set.project == "" {
-			page, err = cli.Run(cmd, retentionapi.PreviewPolicyTags, retentionapi.PreviewPolicyTagsInput{Page: next, Body: retentionapi.DraftPolicy{Text: text, Pattern: pattern}})
+			page, err = cli.Run(cmd, retentionapi.PreviewPolicyTags, retentionapi.PreviewPolicyTagsInput{
+				Page: next, Body: retentionapi.DraftPolicy{Text: text, Pattern: pattern},
+			})
 		} else {
 			page, err = cli.Run(cmd, projects.PreviewTags, projects.PreviewTagsInput{Name: set.project, Page: next, Body: projects.DraftRules{Rules: text}})
 		}

@@ -119,7 +119,9 @@ func findCA(chain []*x509.Certificate, host, fingerprint string) (cluster.Regist
 	roots := x509.NewCertPool()
 	roots.AddCert(chain[at])
 	if _, err := chain[0].Verify(x509.VerifyOptions{DNSName: host, Roots: roots}); err != nil {
-		return cluster.RegistryCA{}, fmt.Errorf("clients would reject the server even with this CA: use a name of registry.tls.issue: %w", err)
+		return cluster.RegistryCA{}, fmt.Errorf(
+			"clients would reject the server even with this CA: use a name of registry.tls.issue: %w", err,
+		)
 	}
 	return cluster.DescribeRegistryCA(chain[at]), nil
 }
