@@ -149,7 +149,7 @@ func Open(cfg Config, cluster Cluster, catalog upkeep.Catalog) (*Store, error) {
 		directReads:   semaphore.NewWeighted(cfg.BufferBytes / directShare),
 	}
 	s.sweeps = upkeep.NewSweeps(cluster.Self(), disks, catalog, cfg.SweepInterval, cfg.SweepGrace, cfg.Logger)
-	s.sweeps.Holders, s.sweeps.Level = s.confirmOn, cfg.Level
+	s.sweeps.Holders = s.confirmOn
 	if cfg.Follow != nil {
 		s.sweeps.Blob = func(ctx context.Context, digest string) ([]*proto.Extent, error) { return cfg.Follow(digest, nil)(ctx) }
 	}

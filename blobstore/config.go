@@ -21,8 +21,6 @@ type Config struct {
 	// MoreDirs are further folders, each on its own disk, which may fail alone.
 	MoreDirs []string
 	Logger   zerolog.Logger
-	// Level returns the cluster's level. If it is nil, the level counts as the newest.
-	Level func() uint32
 	// HistoryBytes returns the size of the blobs that would be evicted for a push. It may be nil.
 	HistoryBytes func() uint64
 	// Follow returns the lookup for the blob with a digest or, without one, for the blob that an extent is part of. It may be nil, and
@@ -41,7 +39,7 @@ type Config struct {
 	MaxExtentBytes int64
 	// SmallBlobBytes is the largest blob that is mirrored instead of being cut into k data shards. At most CellBytes.
 	SmallBlobBytes int
-	// CopiedBlobBytes raises that limit for the first request of a new blob, from level 7 on. A pull of such a blob then reads one file
+	// CopiedBlobBytes raises that limit for the first request of a new blob. A pull of such a blob then reads one file
 	// instead of k, and often asks no other node. It counts only if it is more than CellBytes, and SmallBlobBytes is not 0. At most MaxCellBytes.
 	CopiedBlobBytes int
 	// InlineBlobBytes is the largest blob that a client pushes into the records instead: these are on every node, but

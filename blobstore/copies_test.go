@@ -5,7 +5,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"testing/iotest"
 
@@ -59,19 +58,15 @@ func TestChunksOfALargeBlobAreNotCopied(t *testing.T) {
 	}
 }
 
-func TestCopiesBeginAtTheirLevelAndRewriteNothing(t *testing.T) {
-	var level atomic.Uint32
-	level.Store(copiesLevel - 1)
-	c := startCluster(t, 3, func(cfg *Config) {
+func TestCopiesRewriteNothing(t *testing.T) {
+	before := startCluster(t, 3, func(cfg *Config) {
 		withCopies(cfg)
-		cfg.Level = level.Load
-	})
-	n := c.nodes[0]
-	before := n.push(copiedBytes, 1).extents[0]
-	level.Store(copiesLevel)
+		cfg.CopiedBlobBytes = 0 // as in the releases before 0.7.0
+	}).nodes[0].push(copiedBytes, 1).extents[0]
+	n := startCluster(t, 3, withCopies).nodes[0]
 	after := n.push(copiedBytes, 2).extents[0]
 	if isMirrored(before) || !isMirrored(after) {
-		t.Fatalf("the layout is %v before the level, and %v from then on", before.GetLayout(), after.GetLayout())
+		t.Fatalf("the layout is %v without copies, and %v with them", before.GetLayout(), after.GetLayout())
 	}
 	survey := layout.NewSurvey(n.store.rules(), n.Nodes())
 	for _, extent := range []*proto.Extent{before, after} {

@@ -37,7 +37,6 @@ type heldBytes struct {
 // nodes returns the cluster's data nodes, with what each holds.
 func (s *Store) nodes() []layout.NodeInfo {
 	nodes := s.cluster.Nodes()
-	upgrading := s.cfg.Level != nil && s.cfg.Level() < replacedLevel
 	s.held.mu.Lock()
 	defer s.held.mu.Unlock()
 	if time.Since(s.held.read) >= heldFor {
@@ -50,7 +49,6 @@ func (s *Store) nodes() []layout.NodeInfo {
 	}
 	for i := range nodes {
 		nodes[i].HeldBytes = s.held.byNode[nodes[i].ID].GetBytes()
-		nodes[i].KeepsReplaced = nodes[i].KeepsReplaced || upgrading
 	}
 	return nodes
 }

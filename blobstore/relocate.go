@@ -13,9 +13,6 @@ import (
 // This file lets readers follow extents that repair moves or replaces under them, since the old shards are deleted within seconds.
 // Where the shards on record don't suffice, readers fall back to stand-ins: older or newer files with the same bytes.
 
-// replacedLevel is the level from which replaced shards are deleted that soon.
-const replacedLevel = 5
-
 // Lookup returns the extents that are on record now for a blob, from some extent's first byte on.
 type Lookup = func(context.Context) ([]*proto.Extent, error)
 

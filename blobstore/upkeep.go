@@ -20,7 +20,7 @@ func (s *Store) RepairCluster(ctx context.Context) {
 // repairWork returns what the leader's repairer needs.
 func (s *Store) repairWork() upkeep.RepairWork {
 	return upkeep.RepairWork{
-		Rules: s.cfg.rules(), Nodes: s.nodes, Catalog: s.catalog, Log: s.log, Level: s.cfg.Level,
+		Rules: s.cfg.rules(), Nodes: s.nodes, Catalog: s.catalog, Log: s.log,
 		RebalanceThreshold: s.cfg.RebalanceThreshold, RebalanceMinBytes: s.cfg.RebalanceMinBytes,
 		CarryOut: s.repairOn, Publish: s.repairStatus.Store,
 	}

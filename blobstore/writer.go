@@ -24,8 +24,6 @@ const (
 	minCellBytes = 32 << 10
 	// maxEmptyReads bounds how often in a row a reader may return neither bytes nor an error.
 	maxEmptyReads = 100
-	// copiesLevel is the level from which Config.CopiedBlobBytes counts. A leader of an earlier release would cut such blobs into shards.
-	copiesLevel = 7
 )
 
 // Recorded is what Append passes on for recording: durable extents, and the upload's progress with them.
@@ -184,7 +182,7 @@ func (a *appender) putBack(st *stripe, keep int) {
 // the start of a new blob, since a large one may arrive in small chunks. So many bytes wait in memory, so it is a stripe at most.
 func (a *appender) smallBytes(l layout.Layout) int {
 	cfg := &a.store.cfg
-	copies := cfg.CopiedBlobBytes > cfg.CellBytes && cfg.SmallBlobBytes > 0 && (cfg.Level == nil || cfg.Level() >= copiesLevel)
+	copies := cfg.CopiedBlobBytes > cfg.CellBytes && cfg.SmallBlobBytes > 0
 	startsBlob := a.hasher != nil && a.offset == 0
 	if !copies || !startsBlob || l.Mirrored() {
 		return cfg.SmallBlobBytes

@@ -90,8 +90,6 @@ type Config struct {
 	// CheckRead says why a blob can't be read now, and CheckPush why none can be stored. Only trials ask. They may be nil.
 	CheckRead func(ctx context.Context, digest string) error
 	CheckPush func() error
-	// Level returns the cluster's level. With nil, all nodes are taken to run this release.
-	Level func() uint32
 	// RequirePrimary refuses pushes and deletions at a standby, and in a frozen cluster; nil for never.
 	RequirePrimary func(context.Context) error
 	// Edges knows the edges; nil for none.

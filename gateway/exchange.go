@@ -69,8 +69,6 @@ type exchange struct {
 	begun time.Time
 	// redirected is why a pull was redirected or not, for the log.
 	redirected redirect.Decision
-	// tellsOffset says that the Location of an upload includes its size, see repeat.go.
-	tellsOffset bool
 	// uploadLimit is how many uploads an account may have in progress.
 	uploadLimit int
 	// usage has the policy, by which refusals are explained; nil for none.
@@ -110,7 +108,6 @@ func (g *gateway) newExchange(w http.ResponseWriter, r *http.Request) *exchange 
 
 		methodLabel: "other",
 		restores:    metadata.IsFromBackup(r.Context()),
-		tellsOffset: g.tellsOffsets(),
 		uploadLimit: g.cfg.UploadsPerAccount, usage: g.cfg.Usage,
 	}
 }
@@ -160,9 +157,7 @@ func (x *exchange) replyJSON(status int, mediaType string, value any) error {
 func (x *exchange) setUpload(id string, size uint64) {
 	header := x.w.Header()
 	location := x.origin.Prefix + uploadPath(x.repository, id)
-	if x.tellsOffset {
-		location += "?" + offsetParameter + "=" + strconv.FormatUint(size, 10)
-	}
+	location += "?" + offsetParameter + "=" + strconv.FormatUint(size, 10)
 	header.Set("Location", location)
 	if x.origin.SchemeKnown && x.origin.HostKnown && proxies.ValidHost(x.origin.Host) {
 		// ollama and similar clients take Location for an absolute URL, but prefer this header.

@@ -110,8 +110,6 @@ type Metadata interface {
 
 // Origins tell imports, exports and mirrors what they must know of a repository.
 type Origins interface {
-	// Level says which of these records the cluster can store.
-	Level() uint32
 	LocalPolicy() *policy.Compiled
 	// IsGoneForGood reports whether a manifest has a tombstone.
 	IsGoneForGood(repository, digest string) (bool, error)

@@ -262,12 +262,10 @@ func (g *gateway) noteImport(x *exchange, put *proto.PutManifest) (err error) {
 	if g.isAboutSourceUse(x) {
 		put.SourceUse = headers.SourceUse(x.r.Header)
 	}
-	if g.metadata.Level() < metadata.TagImportLevel || len(put.Tags) != 1 {
+	if len(put.Tags) != 1 {
 		return nil
 	}
-	if g.metadata.Level() >= metadata.TagOriginLevel {
-		put.Origin = headers.TagOrigin(x.r.Header)
-	}
+	put.Origin = headers.TagOrigin(x.r.Header)
 	put.TagImport, err = headers.TagImport(x.r.Header)
 	return err
 }

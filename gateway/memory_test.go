@@ -432,8 +432,6 @@ func (m *memoryMetadata) CatchUp(context.Context) error {
 
 // The methods of Origins describe a cluster without projects, into which nothing was ever imported.
 
-func (*memoryMetadata) Level() uint32 { return metadata.NewestLevel }
-
 func (*memoryMetadata) LocalPolicy() *policy.Compiled { return policy.Compile(policy.Default()) }
 
 func (*memoryMetadata) IsGoneForGood(_, _ string) (bool, error) { return false, nil }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/headers"
 	"github.com/atollregistry/atoll/gateway/push"
-	"github.com/atollregistry/atoll/metadata"
 )
 
 // A client that got no response to a PATCH sends it again. By then all of the chunk may be on record, or its full
@@ -27,17 +26,9 @@ import (
 // one sent to the first Location that is not the first chunk; one repeated there in the PUT. If the first try is still
 // being recorded when the second arrives, the second succeeds if the bytes are equal, and gets 416 if the first was
 // recorded in part.
-//
-// Below metadata.SkippedBytesLevel there is neither a second hash nor a query: nodes of the first release may take the
-// next step, and would not find the digest that scripts append as "?digest=" to a Location with a query.
 
 // offsetParameter is the query parameter of a Location with the upload's size.
 const offsetParameter = "offset"
-
-// tellsOffsets reports whether Locations include the upload's size.
-func (g *gateway) tellsOffsets() bool {
-	return g.metadata.Level() >= metadata.SkippedBytesLevel
-}
 
 // placeChunk checks where in the upload the request's body begins, and skips bytes that the client sends again.
 func (g *gateway) placeChunk(ctx context.Context, x *exchange, p *push.Push) error {
@@ -59,7 +50,7 @@ func (g *gateway) placeChunk(ctx context.Context, x *exchange, p *push.Push) err
 		return nil
 	case from > 0: // a chunk that the upload has already, in whole or in part
 		return g.pushes.Skip(ctx, p, x.body, size-from)
-	case x.r.Method == http.MethodPatch && x.tellsOffset: // the first Location again: the next chunk, or everything anew
+	case x.r.Method == http.MethodPatch: // the first Location again: the next chunk, or everything anew
 		return p.RestartHash()
 	}
 	return nil

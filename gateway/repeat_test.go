@@ -4,9 +4,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"net/netip"
-	"path"
 	"strings"
 	"testing"
 
@@ -182,35 +180,4 @@ func TestUploadLocation(t *testing.T) {
 			t.Errorf("%q: %q, not %q", c.header, got, want)
 		}
 	}
-}
-
-// firstRelease is a cluster that may have nodes of the first release.
-type firstRelease struct{ *memoryMetadata }
-
-func (firstRelease) Level() uint32 { return metadata.OldestLevel }
-
-// TestUploadBesideTheFirstRelease: Locations have no query, since those nodes would not find a digest appended by
-// "?digest=", and uploads no second hash, which they would not read.
-func TestUploadBesideTheFirstRelease(t *testing.T) {
-	cluster := firstRelease{newMemoryMetadata()}
-	handler := New(Config{}, cluster, newMemoryBlobs())
-	ask := func(method, target, body string, status int) string {
-		t.Helper()
-		w := httptest.NewRecorder()
-		handler.ServeHTTP(w, httptest.NewRequest(method, target, strings.NewReader(body)))
-		if w.Code != status {
-			t.Fatalf("%s %s: %d %s, want %d", method, target, w.Code, w.Body, status)
-		}
-		return w.Header().Get("Location")
-	}
-	location := ask(http.MethodPost, "/v2/a/blobs/uploads/", "", http.StatusAccepted)
-	for _, chunk := range []string{"one, ", "two"} {
-		if next := ask(http.MethodPatch, location, chunk, http.StatusAccepted); next != location || strings.Contains(next, "?") {
-			t.Errorf("the upload goes on at %q", next)
-		}
-	}
-	if upload, err := cluster.UploadFrom(t.Context(), "a", path.Base(location), "", 0); err != nil || len(upload.GetHashStates()) != 1 {
-		t.Errorf("the upload is %v: %v", upload, err)
-	}
-	ask(http.MethodPut, location+"?digest="+reference.DigestOf(reference.SHA256, []byte("one, two")), "", http.StatusCreated)
 }

@@ -36,8 +36,6 @@ const (
 	maxAccessBytes = 1536
 	accessBytes    = 64
 	anyBelow       = "**"
-	// Below prefixLevel, a node may not know scopeRepositories, but takes a token with scopesBelowLevel others.
-	prefixLevel, scopesBelowLevel = 6, 64
 )
 
 // parseScopes parses scope parameters, each of which may hold several scopes. Malformed ones are ignored. Names may

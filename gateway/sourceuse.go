@@ -4,13 +4,11 @@ import (
 	"context"
 
 	"github.com/atollregistry/atoll/gateway/headers"
-	"github.com/atollregistry/atoll/metadata"
 )
 
-// isAboutSourceUse reports whether a request is about how an imported image was used at its source, and the cluster
-// can record that.
+// isAboutSourceUse reports whether a request is about how an imported image was used at its source.
 func (g *gateway) isAboutSourceUse(x *exchange) bool {
-	return x.r.Header.Get(headers.Used) != "" && g.metadata.Level() >= metadata.SourceUseLevel
+	return x.r.Header.Get(headers.Used) != ""
 }
 
 // tellSourceUse tells an import which times of a manifest it has brought already.

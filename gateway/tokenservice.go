@@ -186,10 +186,7 @@ func (g *gateway) grant(subject policy.Subject, scopes []scope) (granted []login
 		}
 		granted = append(granted, login.Access{Type: asked.kind, Name: asked.name, Actions: actions})
 	}
-	if granted = mergeAccess(granted); len(granted) <= scopesBelowLevel && g.cfg.Level != nil && g.cfg.Level() < prefixLevel {
-		return granted
-	}
-	return fitAccess(granted)
+	return fitAccess(mergeAccess(granted))
 }
 
 // formatAccess formats granted access as scopes.

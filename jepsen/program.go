@@ -1,11 +1,9 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -48,7 +46,7 @@ func (p *programs) current(ctx context.Context, name string) (string, error) {
 	return path, mutant.Build(ctx, p.root, path, patches)
 }
 
-// of builds the program of a commit, with the fixes that its tests need.
+// of builds the program of a commit.
 func (p *programs) of(ctx context.Context, commit string) (path string, err error) {
 	id, err := p.git(ctx, "rev-parse", "--verify", commit+"^{commit}")
 	if err != nil {
@@ -63,30 +61,24 @@ func (p *programs) of(ctx context.Context, commit string) (path string, err erro
 		return "", err
 	}
 	defer func() { _, _ = p.git(context.WithoutCancel(ctx), "worktree", "remove", "--force", tree) }()
-	mends, err := json.Marshal(mutant.Mends(id))
-	if err != nil {
-		return "", err
-	}
 	builder := filepath.Join(tree, "jepsen", "previous.go")
 	if err := os.WriteFile(builder, []byte(buildPrevious), 0o600); err != nil {
 		return "", err
 	}
 	path = filepath.Join(p.dir, "atoll-"+id[:12])
 	cmd := exec.CommandContext(ctx, "go", "run", builder, path)
-	cmd.Dir, cmd.Stdin = tree, bytes.NewReader(mends)
+	cmd.Dir = tree
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("program of commit %s: %w: %s", id, err, out)
 	}
 	return path, nil
 }
 
-// buildPrevious is a program that builds the tree that contains it, with that tree's own patches for clock and intervals. It
-// reads further patches from standard input.
+// buildPrevious is a program that builds the tree that contains it, with that tree's own patches for clock and intervals.
 const buildPrevious = `package main
 
 import (
 	"context"
-	"encoding/json"
 	"log"
 	"os"
 
@@ -94,13 +86,8 @@ import (
 )
 
 func main() {
-	var patches []mutant.Patch
-	err := json.NewDecoder(os.Stdin).Decode(&patches)
-	if err == nil {
-		patches = append(append(mutant.Clock(), mutant.Tuning()...), patches...)
-		err = mutant.Build(context.Background(), ".", os.Args[1], patches)
-	}
-	if err != nil {
+	patches := append(mutant.Clock(), mutant.Tuning()...)
+	if err := mutant.Build(context.Background(), ".", os.Args[1], patches); err != nil {
 		log.Fatal(err)
 	}
 }

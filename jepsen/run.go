@@ -209,7 +209,7 @@ func (r *run) inCluster(ctx context.Context, place *lab, c *cluster.Cluster) err
 		Client: c.NewClient(), History: r.history, Seed: r.options.seed,
 		Nodes: func() []workload.Node { return targets(c.DataNodes()) },
 		Ready: func() []workload.Node { return targets(c.Ready()) },
-		Log:   r.say, Dir: r.dir, Turn: turns.RLocker(), Upgraded: make(chan struct{}),
+		Log:   r.say, Dir: r.dir, Turn: turns.RLocker(),
 		Operate: func(ctx context.Context, on workload.Node, args ...string) error {
 			turns.RLock()
 			defer turns.RUnlock()
@@ -301,7 +301,6 @@ func (r *run) work(ctx context.Context, env *workload.Env, field *nemesis.Field)
 	defer stop()
 	faults := make([]error, len(r.workloads))
 	var all sync.WaitGroup
-	all.Go(func() { env.WatchLevel(clients) })
 	for i, w := range r.workloads {
 		all.Go(func() { faults[i] = w.Run(clients, env) })
 	}

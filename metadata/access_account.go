@@ -292,7 +292,7 @@ func (s *Store) VisitLocalAccounts(visit func(*proto.Account)) error {
 
 // PutAccount creates an account if previous is nil; otherwise it changes the account if that still equals
 // previous. Name and groups are stored as folded by policy.FoldName; the state machine sets generation and
-// times. Errors: ErrChanged, ErrInvalid, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+// times. Errors: ErrChanged, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutAccount(ctx context.Context, account, previous *proto.Account) error {
 	return s.putAccount(ctx, account, &proto.PutAccount{Previous: previous})
 }

@@ -43,7 +43,7 @@ func (s *Store) ChangeAccount(ctx context.Context, name string, edit func(*proto
 // EditAccount creates, changes or deletes an account for somebody who may do so only by the present policy. decide gets the policy and the
 // account, nil if there is none, and returns what the account is to be, nil to delete it. It must not change what it gets, and is asked
 // again if either has changed before that is in force: the state machine can't decide this itself, since releases may compare names
-// differently. Errors: those of decide, ErrAccountUnknown, ErrChanged, ErrInvalid, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+// differently. Errors: those of decide, ErrAccountUnknown, ErrChanged, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) EditAccount(ctx context.Context, name string, decide func(rules *policy.Compiled, current *proto.Account) (*proto.Account, error)) (next *proto.Account, err error) {
 	err = retryOn(ErrChanged, changeRounds, func() error {
 		current, err := s.Account(ctx, name)

@@ -16,7 +16,7 @@ func teamRobot(name, repositories string) *proto.Account {
 // Whoever decides by the policy or by what an account was is asked again if that changes before the edit is in force.
 func TestEditAccountDecidesAgain(t *testing.T) {
 	t.Parallel()
-	s, log := openStore(t, StoreConfig{})
+	s, log := openEmptyStore(t, StoreConfig{})
 	if _, err := s.EditAccount(t.Context(), "ci", func(*policy.Compiled, *proto.Account) (*proto.Account, error) { return teamRobot("ci", "a"), nil }); !errors.Is(err, ErrLevel) {
 		t.Errorf("at level 1: %v", err)
 	}
@@ -74,7 +74,7 @@ func TestEditAccountDecidesAgain(t *testing.T) {
 //	go test ./metadata -run '^$' -bench OwnRules
 func BenchmarkOwnRules(b *testing.B) {
 	for _, robots := range []int{1, 1000} {
-		s, _ := openStore(b, StoreConfig{})
+		s, _ := openEmptyStore(b, StoreConfig{})
 		raiseTo(b, s, ownRulesLevel)
 		for i := range robots {
 			if err := s.PutAccount(b.Context(), teamRobot(fmt.Sprint("robot-", i), "team/*"), nil); err != nil {

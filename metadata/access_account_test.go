@@ -15,7 +15,7 @@ import (
 // TestAccountNames: accounts are called as people and mailboxes are, and no two differ in their case only.
 func TestAccountNames(t *testing.T) {
 	t.Parallel()
-	s, log := openStore(t, StoreConfig{})
+	s, log := openEmptyStore(t, StoreConfig{})
 	raiseTo(t, s, accountNamesLevel)
 	ctx := t.Context()
 	for _, name := range []string{"Jürgen Groß", "me@example.com", "Ann", "ns+robot", "CORP\\ann", "ns/robot", strings.Repeat("x", nameBytes)} {
@@ -51,7 +51,7 @@ func TestAccountNames(t *testing.T) {
 // state machine as every program of the first release does.
 func TestNamesOfLaterLevels(t *testing.T) {
 	t.Parallel()
-	s, log := openStore(t, StoreConfig{})
+	s, log := openEmptyStore(t, StoreConfig{})
 	policyFor := func(subject string) *proto.Policy {
 		p := immutablePolicy("v*")
 		p.Rules[0].Subjects = []string{subject}

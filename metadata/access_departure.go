@@ -69,7 +69,7 @@ func (s *Store) endWarming(ctx context.Context, whose string, isLeaving func(sub
 	return nil
 }
 
-// RemoveOutsider is DeleteAccount for a user who has none. Errors: ErrInvalid, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+// RemoveOutsider is DeleteAccount for a user who has none. Errors: ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) RemoveOutsider(ctx context.Context, who policy.Subject) error {
 	return s.submit(ctx, &proto.DeleteAccount{Name: strings.TrimPrefix(who.Compared(), "user:"), Outsider: who.Name})
 }

@@ -29,7 +29,7 @@ type EndedLogins struct {
 }
 
 // EndLogins ends all logins of a subject without an account, on all nodes at once, and returns how many sessions were among them.
-// Errors: ErrInvalid, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+// Errors: ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) EndLogins(ctx context.Context, subject string) (sessions int, err error) {
 	_, sum := NewSessionSecret()
 	mark := &proto.Session{Sha256: sum, Subject: endedPrefix + policy.FoldSubject(subject), ExpiresUnixMs: s.cfg.Now().Add(TokenKeyLife).UnixMilli()}
@@ -51,9 +51,6 @@ func (s *Store) EndLogins(ctx context.Context, subject string) (sessions int, er
 
 // LocalEndedLogins tells how the logins of a subject were ended, by what this node knows. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) LocalEndedLogins(subject string) (ended EndedLogins, err error) {
-	if s.Level() < sessionsLevel {
-		return ended, nil
-	}
 	err = s.machine.view(func(v view) error {
 		name, _ := policy.FoldName(strings.TrimPrefix(subject, "user:"))
 		removal, err := v.tombstone(AccountTombstone("user:" + name))

@@ -108,7 +108,7 @@ func (c *commandTx) expireLogins(before int64, limit int) (int, error) {
 	return len(keys), nil
 }
 
-// PutLogin adds or renews the record of a login. Errors: ErrLevel, ErrInvalid if it is too large for the log, ErrUnavailable,
+// PutLogin adds or renews the record of a login. Errors: ErrInvalid if it is too large for the log, ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) PutLogin(ctx context.Context, login *proto.LoginRecord) error {
 	return s.submit(ctx, &proto.PutLogin{Login: login})
@@ -116,9 +116,6 @@ func (s *Store) PutLogin(ctx context.Context, login *proto.LoginRecord) error {
 
 // LocalLogin returns the record of a login from this node's state. Errors: ErrLoginUnknown, ErrCorrupt, ErrClosed.
 func (s *Store) LocalLogin(subject, id string) (*proto.LoginRecord, error) {
-	if s.Level() < loginsLevel {
-		return nil, ErrLoginUnknown
-	}
 	login, err := s.localRecord[*proto.LoginRecord](bucketLogins, keyOf(subject, id))
 	if err != nil {
 		return nil, fmt.Errorf("look up login: %w", err)
@@ -129,12 +126,8 @@ func (s *Store) LocalLogin(subject, id string) (*proto.LoginRecord, error) {
 	return login, nil
 }
 
-// LocalLastLogin returns a subject's newest record from this node's state. Errors: ErrLevel, ErrLoginUnknown, ErrCorrupt, ErrClosed.
+// LocalLastLogin returns a subject's newest record from this node's state. Errors: ErrLoginUnknown, ErrCorrupt, ErrClosed.
 func (s *Store) LocalLastLogin(subject string) (*proto.LoginRecord, error) {
-	if level := s.Level(); level < loginsLevel {
-		return nil, fmt.Errorf("%w: logins are recorded from level %d on, and it has level %d: 'atoll upgrade' shows what it is waiting for",
-			ErrLevel, loginsLevel, level)
-	}
 	logins, err := s.readLocal(func(v view) ([]*proto.LoginRecord, error) { return v.loginsOf(subject) })
 	if err != nil {
 		return nil, fmt.Errorf("look up last login: %w", err)

@@ -92,17 +92,10 @@ func IsSeenKnown(secret *proto.AccountSecret) bool {
 	return len(secret.GetSeenBy()) > 0 && !secret.GetSeenByOthers()
 }
 
-// RestoreAccount creates an account of a backup, with its origin if the level allows that. Its invitation stays behind, since that may
+// RestoreAccount creates an account of a backup, with its origin. Its invitation stays behind, since that may
 // have been used after the backup was made. Errors: those of PutAccount.
 func (s *Store) RestoreAccount(ctx context.Context, account *proto.Account) error {
 	account = pb.CloneOf(account)
 	account.Invitation = nil
-	if s.Level() >= AccountOriginLevel {
-		return s.AsRestore().PutAccount(ctx, account, nil)
-	}
-	account.CreatedBy = ""
-	for _, secret := range account.GetSecrets() {
-		secret.SeenBy, secret.SeenByOthers = nil, false
-	}
-	return s.PutAccount(ctx, account, nil)
+	return s.AsRestore().PutAccount(ctx, account, nil)
 }

@@ -17,7 +17,7 @@ func robotWithSecret(name string) *proto.Account {
 
 func TestOriginOfAccounts(t *testing.T) {
 	t.Parallel()
-	s, _ := openStore(t, StoreConfig{})
+	s, _ := openEmptyStore(t, StoreConfig{})
 	add := func(by string, account *proto.Account) {
 		t.Helper()
 		noError(t, s.PutAccount(WithAccount(t.Context(), by), account, nil))
@@ -42,8 +42,6 @@ func TestOriginOfAccounts(t *testing.T) {
 	if err := s.PutAccount(t.Context(), newer, nil); !errors.Is(err, ErrLevel) {
 		t.Errorf("an origin at level 2: %v", err)
 	}
-	noError(t, s.RestoreAccount(t.Context(), newer))
-	want("newer", "by , [] false")
 
 	raiseTo(t, s, AccountOriginLevel)
 	newer.Name = "first" // What a proposer says of the origin does not count.
@@ -94,7 +92,7 @@ func TestOriginOfAccounts(t *testing.T) {
 func TestAccountUse(t *testing.T) {
 	t.Parallel()
 	now := time.UnixMilli(1_800_000_000_000)
-	s, _ := openStore(t, StoreConfig{Now: func() time.Time { return now }})
+	s, _ := openEmptyStore(t, StoreConfig{Now: func() time.Time { return now }})
 	flush := func(commands uint64, used time.Time) {
 		t.Helper()
 		before, _ := s.machine.Applied()
@@ -108,7 +106,6 @@ func TestAccountUse(t *testing.T) {
 	}
 	raiseTo(t, s, 2)
 	noError(t, s.PutAccount(t.Context(), robotWithSecret("ci"), nil))
-	s.NoteAccountUse("ci")
 	flush(0, time.Time{})
 
 	raiseTo(t, s, AccountOriginLevel)

@@ -163,14 +163,14 @@ func (c *commandTx) expireSessions(before int64, limit int) (int, error) {
 }
 
 // PutSession records a session: see NewSessionSecret for its hash. The state machine sets when it began. Errors: ErrInvalid,
-// ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+// ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutSession(ctx context.Context, session *proto.Session) error {
 	return s.submit(ctx, &proto.PutSession{Session: session})
 }
 
 // LocalSession returns the session with this secret, by what this node knows. Errors: ErrSessionUnknown, ErrCorrupt, ErrClosed.
 func (s *Store) LocalSession(secret string, now time.Time) (*proto.Session, error) {
-	if !IsSessionSecret(secret) || s.Level() < sessionsLevel {
+	if !IsSessionSecret(secret) {
 		return nil, ErrSessionUnknown
 	}
 	session, err := s.localRecord[*proto.Session](bucketSessions, hashSession(secret))
@@ -185,9 +185,6 @@ func (s *Store) LocalSession(secret string, now time.Time) (*proto.Session, erro
 
 // Sessions returns a subject's sessions, oldest first. Error: ErrUnavailable.
 func (s *Store) Sessions(ctx context.Context, subject string) (sessions []*proto.Session, err error) {
-	if s.Level() < sessionsLevel {
-		return nil, nil
-	}
 	err = s.read(ctx, func(v view) error {
 		sums, err := v.sessionsOf(subject)
 		if err != nil {

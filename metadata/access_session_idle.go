@@ -27,12 +27,10 @@ func renewedExpiry(session *proto.Session, nowUnixMs int64) int64 {
 	return min(nowUnixMs+session.GetIdleMs(), session.GetLatestUnixMs())
 }
 
-// PutIdleSession is PutSession for one that also ends if it is not used for a time. Below level 6, it ends then even if it is used.
+// PutIdleSession is PutSession for one that also ends if it is not used for a time.
 func (s *Store) PutIdleSession(ctx context.Context, session *proto.Session, idle time.Duration) error {
-	if s.Level() >= idleSessionsLevel {
-		session.IdleMs = idle.Milliseconds()
-		session.LatestUnixMs = session.GetExpiresUnixMs()
-	}
+	session.IdleMs = idle.Milliseconds()
+	session.LatestUnixMs = session.GetExpiresUnixMs()
 	session.ExpiresUnixMs = min(session.GetExpiresUnixMs(), s.cfg.Now().Add(idle).UnixMilli())
 	return s.PutSession(ctx, session)
 }

@@ -18,7 +18,7 @@ func (c *sessionClock) advance(d time.Duration) { c.Time = c.Add(d) }
 func openSessions(t *testing.T) (*Store, *sessionClock) {
 	t.Helper()
 	clock := &sessionClock{time.Unix(1_800_000_000, 0)}
-	store, _ := openStore(t, StoreConfig{Now: clock.now})
+	store, _ := openEmptyStore(t, StoreConfig{Now: clock.now})
 	if err := store.InitCluster(t.Context(), "the-cluster"); err != nil {
 		t.Fatal(err)
 	}

@@ -27,13 +27,9 @@ const (
 
 // SuppliedSecret returns the record to keep of a secret that a robot is given. Its errors say what is wrong, without quoting the secret.
 func (s *Store) SuppliedSecret(secret string, now time.Time) (*proto.AccountSecret, error) {
-	if !IsRobotSecret(secret) { // That of another cluster works at every level.
+	if !IsRobotSecret(secret) {
 		if err := checkSuppliedSecret(secret); err != nil {
 			return nil, err
-		}
-		if level := s.Level(); level < suppliedSecretsLevel {
-			return nil, fmt.Errorf("%w: a secret that atoll has not made needs level %d, and the cluster has level %d: 'atoll upgrade' shows what it is waiting for",
-				ErrLevel, suppliedSecretsLevel, level)
 		}
 	}
 	sum := sha256.Sum256([]byte(secret))

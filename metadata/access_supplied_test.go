@@ -52,14 +52,11 @@ func TestSuppliedSecretIsCheckedAsARobots(t *testing.T) {
 }
 
 func TestPrecheckKnowsTheLevel(t *testing.T) {
-	s, _ := openStore(t, StoreConfig{})
+	s, _ := openEmptyStore(t, StoreConfig{})
 	project := &proto.Command{Body: &proto.Command_PutProject{PutProject: &proto.PutProject{Project: &proto.Project{Name: "web"}}}}
-	own, _ := NewRobotSecret(time.Now(), 0)
 	for _, want := range []error{ErrLevel, nil} {
-		_, foreignErr := s.SuppliedSecret("q8ZrT2vLx0KdW5nHs7YbE3mCj9UaP4fG", time.Now())
-		_, ownErr := s.SuppliedSecret(own, time.Now())
-		if err := s.Precheck(project); !errors.Is(err, want) || !errors.Is(foreignErr, want) || ownErr != nil {
-			t.Errorf("at level %d, a project gives %v, a foreign secret %v, and one of ours %v", s.Level(), err, foreignErr, ownErr)
+		if err := s.Precheck(project); !errors.Is(err, want) {
+			t.Errorf("at level %d, a project gives %v", s.Level(), err)
 		}
 		raiseTo(t, s, ProjectsLevel)
 	}

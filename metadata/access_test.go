@@ -328,9 +328,9 @@ func TestTokenKeysFollowOneAnother(t *testing.T) {
 }
 
 func TestOnlyNewClustersSparePrivateProjects(t *testing.T) {
-	founded, _ := openStore(t, StoreConfig{})
+	founded, _ := openEmptyStore(t, StoreConfig{})
 	noError(t, founded.InitCluster(t.Context(), "the-cluster"))
-	upgraded, _ := openStore(t, StoreConfig{})
+	upgraded, _ := openEmptyStore(t, StoreConfig{})
 	raiseTo(t, upgraded, sparePrivateLevel-1)
 	if err := upgraded.PutPolicy(t.Context(), 0, policy.Initial()); !errors.Is(err, ErrLevel) {
 		t.Errorf("below the level: %v", err)

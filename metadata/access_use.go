@@ -70,9 +70,7 @@ func (g *gatheredUses) forget(done map[string]int64) {
 
 // NoteAccountUse notes in memory that a request has come from an account, by its name as it is stored.
 func (s *Store) NoteAccountUse(name string) {
-	if s.Level() >= AccountOriginLevel {
-		s.uses.add(name, s.cfg.Now().UnixMilli())
-	}
+	s.uses.add(name, s.cfg.Now().UnixMilli())
 }
 
 // isNewUse reports whether a use is worth writing down.
@@ -101,7 +99,7 @@ func (s *Store) FlushAccountUse(ctx context.Context) error {
 	return nil
 }
 
-// RecordAccountUse moves the last use of accounts forward. Errors: ErrLevel, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
+// RecordAccountUse moves the last use of accounts forward. Errors: ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) RecordAccountUse(ctx context.Context, batch *proto.RecordAccountUse) error {
 	if s.forwardsUse() {
 		return s.forwardUse(ctx, &proto.SiteUse{Accounts: batch})
@@ -125,18 +123,12 @@ func (s *Store) LocalLastUse(account *proto.Account) (time.Time, error) {
 
 // recordedUse returns Unix milliseconds, or 0.
 func (s *Store) recordedUse(name string) (int64, error) {
-	if s.Level() < AccountOriginLevel {
-		return 0, nil
-	}
 	use, err := s.localRecord[*proto.AccountUse](bucketAccountUse, keyOf(name))
 	return use.GetUsedUnixMs(), err
 }
 
 // defineAccountUse adds all uses to a backup's definitions, in batches.
 func (s *Store) defineAccountUse(define defineFunc) error {
-	if s.Level() < AccountOriginLevel {
-		return nil
-	}
 	return s.machine.view(func(v view) error {
 		uses, err := v.recordsIn[*proto.AccountUse](bucketAccountUse, span{})
 		for batch := range slices.Chunk(uses, accountUseBatch) {

@@ -185,13 +185,13 @@ func (s *Store) LocalAdvisories() (*proto.Advisories, error) {
 	return s.readLocal(view.advisories)
 }
 
-// ActivateFeed makes a feed the active one, or none. Errors: ErrChanged, ErrManifestUnknown, ErrInvalid, ErrLevel, ErrUnavailable,
+// ActivateFeed makes a feed the active one, or none. Errors: ErrChanged, ErrManifestUnknown, ErrInvalid, ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) ActivateFeed(ctx context.Context, activate *proto.ActivateFeed) error {
 	return s.submit(ctx, activate)
 }
 
-// NoteFeedRefresh records how a scheduled refresh has ended. Errors: ErrInvalid, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+// NoteFeedRefresh records how a scheduled refresh has ended. Errors: ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) NoteFeedRefresh(ctx context.Context, refresh *proto.AdvisoryRefresh) error {
 	return s.submit(ctx, &proto.NoteFeedRefresh{Refresh: refresh})
 }

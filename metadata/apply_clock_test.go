@@ -19,7 +19,7 @@ func TestClockThatIsBehindCollectsNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if dropped, err := leader.Expire(t.Context()); err != nil || dropped > 0 {
+	if dropped, err := expireWithUntagged(t.Context(), leader); err != nil || dropped > 0 {
 		t.Errorf("%d records were dropped (%v)", dropped, err)
 	}
 	if _, err := behind.Upload(t.Context(), "app", upload.GetId(), ""); err != nil {
@@ -32,7 +32,7 @@ func TestClockThatIsBehindCollectsNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	now = now.Add(11 * time.Hour)
-	if _, err := leader.Expire(t.Context()); err != nil {
+	if _, err := expireWithUntagged(t.Context(), leader); err != nil {
 		t.Fatal(err)
 	}
 	if err := behind.PutManifest(t.Context(), &proto.PutManifest{Repository: "app", Manifest: imageOf("image", layer)}); err != nil {
@@ -46,10 +46,10 @@ func TestClockThatIsBehindCollectsNothing(t *testing.T) {
 func TestClockThatIsAhead(t *testing.T) {
 	const days = 3 * 24 * time.Hour
 	now := time.UnixMilli(10_000_000_000)
-	leader, log := openStore(t, StoreConfig{Now: func() time.Time { return now }, UntaggedAge: 24 * time.Hour})
+	leader, log := openEmptyStore(t, StoreConfig{Now: func() time.Time { return now }, UntaggedAge: 24 * time.Hour})
 	raiseTo(t, leader, clockLevel)
 	joinNodes(t, leader, "n1")
-	ahead := NewStore(log.machine, log, StoreConfig{Now: func() time.Time { return now.Add(days) }})
+	ahead := storeOfAnyRelease(log.machine, log, StoreConfig{Now: func() time.Time { return now.Add(days) }})
 	pushBlob(t, ahead, "app", "layer", "n1")
 	if err := ahead.PutManifest(t.Context(), &proto.PutManifest{Repository: "app", Manifest: manifestOf("untagged")}); err != nil {
 		t.Fatal(err)
@@ -77,12 +77,12 @@ func TestClockThatIsAhead(t *testing.T) {
 	if err := leader.Checkpoint(t.Context(), 3, reports); err != nil || clock() != now.UnixMilli() {
 		t.Errorf("the state's clock says %d, not %d: %v", clock(), now.UnixMilli(), err)
 	}
-	if dropped, err := leader.Expire(t.Context()); err != nil || dropped > 0 {
+	if dropped, err := expireWithUntagged(t.Context(), leader); err != nil || dropped > 0 {
 		t.Errorf("%d records were dropped at once (%v)", dropped, err)
 	}
 	checkInvariants(t, log.machine)
 	now = now.Add(25 * time.Hour)
-	if _, err := leader.Expire(t.Context()); err != nil {
+	if _, err := expireWithUntagged(t.Context(), leader); err != nil {
 		t.Fatal(err)
 	}
 	for _, b := range []bucket{bucketLinks, bucketManifests, bucketUploads} {
@@ -128,7 +128,7 @@ func TestClockOfLeaderThatIsAhead(t *testing.T) {
 		dropped int
 	}{{200 * time.Hour, false, 0}, {71 * time.Hour, true, 0}, {97 * time.Hour, true, 1}} {
 		now, known = time.UnixMilli(10_000_000_000).Add(step.later), step.known
-		if dropped, err := s.Expire(t.Context()); err != nil || dropped != step.dropped {
+		if dropped, err := expireWithUntagged(t.Context(), s); err != nil || dropped != step.dropped {
 			t.Errorf("%s later, known %v: %d records were dropped, not %d: %v", step.later, step.known, dropped, step.dropped, err)
 		}
 	}

@@ -40,7 +40,7 @@ func TestDispatchAllocatesNothing(t *testing.T) {
 }
 
 func TestSubmitRefusesWhatIsNoCommand(t *testing.T) {
-	s, log := openStore(t, StoreConfig{})
+	s, log := openEmptyStore(t, StoreConfig{})
 	raiseTo(t, s, NewestLevel)
 	before := log.last
 	if err := s.submit(t.Context(), &proto.Mirror{Name: "west"}); !errors.Is(err, ErrUnknownCommand) || log.last != before {

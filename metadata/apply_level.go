@@ -21,8 +21,6 @@ const (
 	OldestLevel uint32 = state.OldestLevel
 	// NewestLevel is the newest level that this program knows.
 	NewestLevel uint32 = 8
-	// HoldLevel is the level from which the settings say whether an operator holds back the next one.
-	HoldLevel uint32 = 2
 	// PrivacyLevel is the level from which upstreams, mirrors and rules say what they keep private.
 	PrivacyLevel = 8
 )
@@ -240,7 +238,7 @@ var fieldLevels = map[protoreflect.FullName]uint32{
 	"atoll.v1.Command.account":                changesLevel,
 	"atoll.v1.Expire.changes_before_unix_ms":  changesLevel,
 	"atoll.v1.Expire.sessions_before_unix_ms": sessionsLevel,
-	"atoll.v1.Settings.upgrade_held":          HoldLevel,
+	"atoll.v1.Settings.upgrade_held":          2,
 	"atoll.v1.Command.from_primary":           StandbyLevel,
 	"atoll.v1.DeletedManifest.stranded":       StandbyLevel,
 	"atoll.v1.Project.stranded":               StandbyLevel,

@@ -37,7 +37,7 @@ func raiseTo(t testing.TB, s *Store, level uint32) {
 
 // TestStateKeepsItsLevel takes a state through a restart, a snapshot and a backup, before and after its level is raised.
 func TestStateKeepsItsLevel(t *testing.T) {
-	s, log := openStore(t, StoreConfig{})
+	s, log := openEmptyStore(t, StoreConfig{})
 	joinNodes(t, s, "n1")
 	for level := OldestLevel; level <= NewestLevel; level++ {
 		raiseTo(t, s, level)
@@ -62,7 +62,7 @@ func TestStateKeepsItsLevel(t *testing.T) {
 			t.Fatal(err)
 		}
 		log.machine = openMachine(t, log.machine.cfg.Dir)
-		s = NewStore(log.machine, log, StoreConfig{})
+		s = storeOfAnyRelease(log.machine, log, StoreConfig{})
 		_, hash := log.machine.StateHash()
 		if _, archived := archive.machine.StateHash(); s.Level() != level || archive.Level() != level || !bytes.Equal(archived, hash) {
 			t.Errorf("level %d is %d after a restart and %d in a backup; hashes %x, %x", level, s.Level(), archive.Level(), hash, archived)
@@ -75,7 +75,7 @@ func TestStateKeepsItsLevel(t *testing.T) {
 
 // TestNewerLevelIsRefused: a program that does not know a level says so, and leaves the state alone.
 func TestNewerLevelIsRefused(t *testing.T) {
-	s, log := openStore(t, StoreConfig{})
+	s, log := openEmptyStore(t, StoreConfig{})
 	raiseTo(t, s, NewestLevel)
 	dir := copyState(t, log.machine, nil)
 	db, err := bolt.Open(filepath.Join(dir, stateFile), 0o600, nil)
@@ -113,7 +113,7 @@ func (l *commandLog) Propose(ctx context.Context, data []byte) (result []byte, l
 
 // TestNothingIsSentTooEarly: what a program of an older release does not know gets into the log only when none runs any more.
 func TestNothingIsSentTooEarly(t *testing.T) {
-	_, local := openStore(t, StoreConfig{})
+	_, local := openEmptyStore(t, StoreConfig{})
 	log := &commandLog{localLog: local}
 	s := NewStore(local.machine, log, StoreConfig{})
 	ctx := WithAccount(t.Context(), "user:alice")
@@ -133,7 +133,7 @@ func TestNothingIsSentTooEarly(t *testing.T) {
 
 // TestChangesAreBounded: the front is dropped as new ones come, so that no more than maxChanges are on record.
 func TestChangesAreBounded(t *testing.T) {
-	s, log := openStore(t, StoreConfig{})
+	s, log := openEmptyStore(t, StoreConfig{})
 	raiseTo(t, s, changesLevel)
 	tag := func(name string) {
 		t.Helper()
@@ -222,7 +222,7 @@ func TestFieldsHaveLevels(t *testing.T) {
 
 // TestLevel3IsRefusedAtLevel2: what 0.2.0 does not know does not get into the log before level 3.
 func TestLevel3IsRefusedAtLevel2(t *testing.T) {
-	s, log := openStore(t, StoreConfig{})
+	s, log := openEmptyStore(t, StoreConfig{})
 	joinNodes(t, s, "n1")
 	raiseTo(t, s, 2)
 	ctx := t.Context()

@@ -318,7 +318,7 @@ func (s *Store) Want(ctx context.Context, repository, reference string) error {
 }
 
 // BeginAwaiting prepares the list of a backup, before NoteRestore. It returns true if an earlier run of that restore has written all of
-// it. Errors: ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+// it. Errors: ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) BeginAwaiting(ctx context.Context, backup string, resume bool) (whole bool, _ error) {
 	list, err := s.readCurrent(ctx, func(v view) (*proto.AwaitedName, error) { return v.awaitedListOf(s.Level()) })
 	if err != nil {
@@ -355,13 +355,13 @@ func (s *Store) ClearAwaited(ctx context.Context) error {
 }
 
 // Awaited returns at most MaxAwaitedAtOnce entries of a kind, after a name. For rules the repository is empty. AwaitedWanted has those
-// of all repositories. Errors: ErrLevel, ErrUnavailable.
+// of all repositories. Error: ErrUnavailable.
 func (s *Store) Awaited(ctx context.Context, kind, repository, after string) (names []*proto.AwaitedName, _ error) {
 	within := span{Prefix: keyOf(kind, repository, ""), After: []byte(after)}
 	if kind == AwaitedWanted {
 		within = span{Prefix: keyOf(kind, "")}
 	}
-	err := s.read(ctx, atLevel(AwaitedLevel, func(v view) error {
+	err := s.read(ctx, func(v view) error {
 		if counts, err := v.Has(bucketAwaited, keyOf(AwaitedRepository, repository, "")); err != nil || !counts && repository != "" {
 			return err
 		}
@@ -371,6 +371,6 @@ func (s *Store) Awaited(ctx context.Context, kind, repository, after string) (na
 			}
 			return nil
 		})
-	}))
+	})
 	return names, err
 }

@@ -169,7 +169,7 @@ func (a *Archive) EachHistory(ctx context.Context, visit func(repository string,
 
 // DeletedImage returns a manifest from history, or nil unless it is there and can be restored.
 func (a *Archive) DeletedImage(repository, digest string) (image *ArchivedImage, err error) {
-	err = a.machine.view(atLevel(historyLevel, func(v view) error {
+	err = a.machine.view(func(v view) error {
 		deleted, err := v.deleted(repository, digest)
 		if err != nil || deleted == nil {
 			return err
@@ -194,6 +194,6 @@ func (a *Archive) DeletedImage(repository, digest string) (image *ArchivedImage,
 		content, _, err := v.Value(bucketManifestContents, keyOf(repository, digest))
 		manifest.Content = bytes.Clone(content)
 		return errors.Join(err, a.addActivity(v, image.Record))
-	}))
+	})
 	return image, err
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -20,78 +19,15 @@ func init() {
 
 // Import adds a part that an Archive has exported. Errors: ErrLevel, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) Import(ctx context.Context, part *proto.Import) error {
-	if s.Level() < InventoryLevel {
-		leaveOutInventory(part)
-	}
-	if s.Level() < TagOriginLevel { // The rest of times and history must not fail for these.
-		for _, change := range part.GetChanges() {
-			change.OldTag, change.Project, change.Details, change.InPrivateProject = nil, "", nil, false
-		}
-		for _, record := range part.GetRecords() {
-			if target := record.GetTarget(); target != nil {
-				target.Earlier = nil
-			}
-			if activity := record.GetActivity(); activity != nil {
-				activity.SourcePushedUnixMs = 0
-			}
-		}
-	}
 	part.Changes = slices.DeleteFunc(part.Changes, func(change *proto.Change) bool { // Lower levels lack what these are about.
 		return fieldLevels[actionName(change.GetAction())] > s.Level()
 	})
-	if s.Level() < SightingsLevel {
-		for _, record := range part.GetRecords() {
-			if activity := record.GetActivity(); activity != nil {
-				activity.Pullers = nil
-			}
-		}
-	}
-	if s.Level() < sharesLevel {
-		leaveOutShares(part)
-	}
-	if s.Level() < daysLevel {
-		part.Days, part.DaysSinceUnixMs = nil, 0
-	}
 	for {
 		result, err := s.AsRestore().propose(ctx, &proto.Command{Body: &proto.Command_Import{Import: part}})
-		if name := settingOfLevel3(part.GetSettings()); errors.Is(err, ErrLevel) && name != "" {
-			// After ErrLevel the restore would go on, without this setting and without any history.
-			return fmt.Errorf("%w: the backup has the setting %s, which requires level 3: "+
-				"finish the cluster's upgrade first; 'atoll upgrade' shows what it is waiting for", ErrInvalid, name)
-		}
-		if errors.Is(err, ErrLevel) && part.GetSettings().GetStaleAsAnonymous() {
-			return fmt.Errorf("%w: the backup has the setting auth.stale-as-anonymous, which requires level 4: "+
-				"finish the cluster's upgrade first; 'atoll upgrade' shows what it is waiting for", ErrInvalid)
-		}
-		if errors.Is(err, ErrLevel) && part.GetSettings().GetSealed() != nil {
-			return fmt.Errorf("%w: the backup has sealed the setting advisories.source, which requires level 7: "+
-				"finish the cluster's upgrade first; 'atoll upgrade' shows what it is waiting for", ErrInvalid)
-		}
-		if errors.Is(err, ErrLevel) && len(part.GetDescriptions()) > 0 {
-			return fmt.Errorf("%w: the backup has descriptions of repositories, which require level 3: "+
-				"finish the cluster's upgrade first; 'atoll upgrade' shows what it is waiting for", ErrInvalid)
-		}
 		if err != nil || !result.GetUnfinished() {
 			return err
 		}
 	}
-}
-
-// settingOfLevel3 names a setting that is set, and that lower levels lack; empty for none.
-func settingOfLevel3(s *proto.Settings) string {
-	switch {
-	case s.GetRedundancy() != proto.Redundancy_REDUNDANCY_UNSPECIFIED:
-		return "redundancy"
-	case s.GetAdvisoriesSource() != "" || len(s.GetAdvisoriesEcosystems()) > 0 || s != nil && cmp.Or(s.AdvisoriesEveryMs, s.AdvisoriesMaxAgeMs) != nil:
-		return "advisories.*"
-	case s.GetPublicProjectsForbidden():
-		return "projects.public"
-	case s.GetSelfService():
-		return "projects.self-service"
-	case s.GetSelfServiceQuotaBytes() > 0:
-		return "projects.default-quota"
-	}
-	return ""
 }
 
 func (c *commandTx) importPart(part *proto.Import) error {

@@ -43,16 +43,13 @@ func (s *Store) NoteRestore(ctx context.Context, cluster string, logIndex uint64
 	// Records are dated by the state's clock, which is never behind the time of a command.
 	now := s.commandTime().UnixMilli()
 	err := s.ChangeSettings(ctx, func(settings *proto.Settings) {
-		next := &proto.Restore{ClusterId: cluster, LogIndex: logIndex, Complete: complete}
-		if s.Level() >= restoreHoldLevel {
-			next.BeganUnixMs = now
-		}
+		next := &proto.Restore{ClusterId: cluster, LogIndex: logIndex, Complete: complete, BeganUnixMs: now}
 		if last := settings.GetRestore(); last.GetBeganUnixMs() != 0 && !last.GetComplete() {
 			next.BeganUnixMs = min(now, last.GetBeganUnixMs())
 		}
 		settings.Restore = next
 	})
-	if err != nil || !complete || s.Level() < AwaitedLevel {
+	if err != nil || !complete {
 		return err
 	}
 	return s.ClearAwaited(ctx)

@@ -39,13 +39,13 @@ func (c *commandTx) dropLinksOf(repository string, manifest *proto.Manifest) err
 }
 
 func (s *Store) needsConfirming(last int64) bool {
-	return s.Level() >= historyLevel && s.cfg.Now().UnixMilli()-last > confirmEvery.Milliseconds()
+	return s.cfg.Now().UnixMilli()-last > confirmEvery.Milliseconds()
 }
 
 // isUnconfirmed reports whether a manifest needs confirming, since retention rules or the deletion of an index may take it.
 func (s *Store) isUnconfirmed(v view, repository, digest string) (bool, error) {
 	listed, err := v.isKeptForIndex(repository, digest)
-	if err != nil || s.Level() < historyLevel || !listed && !s.LocalPolicy().Retention(repository).Any() {
+	if err != nil || !listed && !s.LocalPolicy().Retention(repository).Any() {
 		return false, err
 	}
 	activity, err := v.activity(repository, digest)

@@ -20,7 +20,7 @@ type clockSite struct {
 func openClockSite(t *testing.T, level uint32) *clockSite {
 	s := &clockSite{t: t, now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)}
 	const age = 10 * time.Minute
-	s.Store, _ = openStore(t, StoreConfig{
+	s.Store, _ = openEmptyStore(t, StoreConfig{
 		KeepsTime: true, Now: func() time.Time { return s.now },
 		UploadTTL: age, BlobGrace: age, UntaggedAge: age, ChangeAge: age, HistoryAge: age,
 	})
@@ -52,7 +52,7 @@ func (s *clockSite) push(tag string) {
 }
 
 func (s *clockSite) expire() int {
-	dropped, err := s.ExpireAll(s.t.Context())
+	dropped, err := expireWithUntagged(s.t.Context(), s.Store)
 	s.must(err)
 	return dropped
 }

@@ -85,9 +85,6 @@ func (s *Store) commandTime() time.Time {
 
 // correctedClock returns the time to which a checkpoint may set the state's clock back; 0 for none.
 func (s *Store) correctedClock(members int, reports []CheckpointReport) (int64, error) {
-	if s.Level() < clockLevel {
-		return 0, nil
-	}
 	if most, vouched := mostClocks(members, reports, math.MaxInt64); vouched {
 		return most.UnixMilli(), nil
 	}
@@ -139,8 +136,8 @@ func (s *Store) isLikelyCorrection(v view, most time.Time, trusted bool) (bool, 
 		fits := most.UnixMilli() < o.GetUntilUnixMs() || length <= setback+rebootTime.Milliseconds()
 		return o.GetFromUnixMs() <= most.UnixMilli() && isLongEnough && fits
 	})
-	if undoesJump || s.Level() < outagesLevel {
-		return undoesJump || trusted, nil
+	if undoesJump {
+		return true, nil
 	}
 	hasLasted := s.setback.observe(most) >= unexplainedAfter
 	if hasLasted && (trusted || setback <= lostTime.Milliseconds()) {

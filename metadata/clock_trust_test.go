@@ -28,20 +28,18 @@ func TestClockOfCommands(t *testing.T) {
 func TestClockGoesBack(t *testing.T) {
 	const month = 30 * wholeDay
 	for name, test := range map[string]struct {
-		level                              uint32
 		jump, served, back, running, lasts time.Duration
 		want                               bool
 	}{
-		"a jump is undone":          {4, month, 25 * time.Hour, month, settledAfter, 0, true},
-		"below the level":           {3, month, time.Minute, month, settledAfter, 0, true},
-		"right after a boot":        {4, month, time.Minute, month, time.Minute, 0, false},
-		"on the first day":          {4, 0, time.Hour, month, settledAfter, 0, true},
-		"NTP may be late":           {4, 0, 25 * time.Hour, month, settledAfter, 0, false},
-		"wrong since the founding":  {4, 0, 25 * time.Hour, month, time.Hour, unexplainedAfter, true},
-		"the time is probably lost": {4, 0, 25 * time.Hour, 60 * month, time.Hour, time.Hour, false},
-		"but nobody has set it":     {4, 0, 25 * time.Hour, 60 * month, trustedAfter, unexplainedAfter, true},
+		"a jump is undone":          {month, 25 * time.Hour, month, settledAfter, 0, true},
+		"right after a boot":        {month, time.Minute, month, time.Minute, 0, false},
+		"on the first day":          {0, time.Hour, month, settledAfter, 0, true},
+		"NTP may be late":           {0, 25 * time.Hour, month, settledAfter, 0, false},
+		"wrong since the founding":  {0, 25 * time.Hour, month, time.Hour, unexplainedAfter, true},
+		"the time is probably lost": {0, 25 * time.Hour, 60 * month, time.Hour, time.Hour, false},
+		"but nobody has set it":     {0, 25 * time.Hour, 60 * month, trustedAfter, unexplainedAfter, true},
 	} {
-		s := openClockSite(t, test.level)
+		s := openClockSite(t, ServedLevel)
 		s.now = s.now.Add(test.jump)
 		s.serve(test.served)
 		s.now = s.now.Add(-test.back)

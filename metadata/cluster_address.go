@@ -60,14 +60,8 @@ func (s *Store) LocalFloatingAddresses() (*proto.FloatingAddresses, error) {
 	return s.readLocal(view.floatingAddresses)
 }
 
-// PutFloatingAddresses replaces the record whose revision next has. Errors: ErrChanged, ErrInvalid, ErrLevel, ErrUnavailable,
+// PutFloatingAddresses replaces the record whose revision next has. Errors: ErrChanged, ErrInvalid, ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) PutFloatingAddresses(ctx context.Context, next *proto.FloatingAddresses) error {
 	return s.submit(ctx, &proto.PutFloatingAddresses{Next: next})
-}
-
-// CheckFloatingAddresses returns ErrLevel if the cluster can't have any yet.
-func (s *Store) CheckFloatingAddresses() error {
-	body := &proto.Command_PutFloatingAddresses{PutFloatingAddresses: &proto.PutFloatingAddresses{}}
-	return checkLevel(&proto.Command{Body: body}, s.Level())
 }

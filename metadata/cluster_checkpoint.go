@@ -54,7 +54,7 @@ func (s *Store) Checkpoint(ctx context.Context, members int, reports []Checkpoin
 	checkpoint := &proto.Checkpoint{PreviousIndex: previous.LogIndex, PreviousHash: previous.Hash}
 	var err error
 	checkpoint.ClockUnixMs, err = s.correctedClock(members, reports)
-	if err == nil && s.Level() >= outagesLevel {
+	if err == nil {
 		checkpoint.Outages, err = s.readLocal(func(v view) (Outages, error) { return v.outagesIn(state.LocalBucket) })
 	}
 	if err == nil {

@@ -27,7 +27,7 @@ func (c *commandTx) setLostWrites(command *proto.SetLostWrites) error {
 	return c.put(bucketNodes, keyOf(command.GetId()), node)
 }
 
-// SetLostWrites records whether a node has acknowledged writes that the cluster has lost. Errors: ErrLevel,
+// SetLostWrites records whether a node has acknowledged writes that the cluster has lost. Errors:
 // ErrNodeUnknown, ErrNodeRemoved, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) SetLostWrites(ctx context.Context, id string, lost bool) error {
 	return s.submit(ctx, &proto.SetLostWrites{Id: id, Lost: lost})

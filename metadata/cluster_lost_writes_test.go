@@ -9,7 +9,7 @@ import (
 // TestLostWrites: only SetLostWrites changes the mark, which keeps the time of the first finding.
 func TestLostWrites(t *testing.T) {
 	t.Parallel()
-	s, log := openStore(t, StoreConfig{})
+	s, log := openEmptyStore(t, StoreConfig{})
 	joinNodes(t, s, "n1", "n2")
 	raiseTo(t, s, 3)
 	ctx := t.Context()

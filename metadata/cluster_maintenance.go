@@ -44,7 +44,7 @@ func (c *commandTx) recordMaintenance() error {
 	return c.recordAction(proto.ChangeAction_CHANGE_ACTION_NODE_CHANGED, node.GetName())
 }
 
-// SetMaintenance puts a node into maintenance for so long from now on; 0 ends it. Errors: ErrLevel, ErrNodeUnknown, ErrNodeRemoved,
+// SetMaintenance puts a node into maintenance for so long from now on; 0 ends it. Errors: ErrNodeUnknown, ErrNodeRemoved,
 // ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) SetMaintenance(ctx context.Context, id string, lasts time.Duration) error {
 	return s.submit(ctx, &proto.SetMaintenance{Id: id, DurationMs: lasts.Milliseconds()})

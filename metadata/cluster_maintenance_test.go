@@ -10,7 +10,7 @@ import (
 func TestMaintenance(t *testing.T) {
 	t.Parallel()
 	now := time.UnixMilli(1_000_000_000)
-	s, log := openStore(t, StoreConfig{Now: func() time.Time { return now }})
+	s, log := openEmptyStore(t, StoreConfig{Now: func() time.Time { return now }})
 	joinNodes(t, s, "n1", "n2")
 	ctx := t.Context()
 	raiseTo(t, s, maintenanceLevel-1)

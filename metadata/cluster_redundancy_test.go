@@ -1,14 +1,12 @@
 package metadata
 
 import (
-	"errors"
-	"strings"
 	"testing"
 
 	"github.com/atollregistry/atoll/proto"
 )
 
-// A restore must not go on without the setting, and does not override what the operator has chosen for the new cluster.
+// A restore brings the setting back, but does not override what the operator has chosen for the new cluster.
 func TestRedundancyIsImported(t *testing.T) {
 	t.Parallel()
 	s, _ := openStore(t, StoreConfig{})
@@ -16,11 +14,6 @@ func TestRedundancyIsImported(t *testing.T) {
 	restore := func(redundancy proto.Redundancy) error {
 		return s.Import(t.Context(), &proto.Import{Settings: &proto.Settings{Redundancy: redundancy}})
 	}
-	raiseTo(t, s, 2)
-	if err := restore(proto.Redundancy_REDUNDANCY_ZONE); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), "requires level 3") {
-		t.Errorf("at level 2: %v", err)
-	}
-	raiseTo(t, s, 3)
 	noError(t, restore(proto.Redundancy_REDUNDANCY_ZONE))
 	noError(t, restore(proto.Redundancy_REDUNDANCY_NODE))
 	if got := s.LocalSettings().GetRedundancy(); got != proto.Redundancy_REDUNDANCY_ZONE {

@@ -8,7 +8,7 @@ import (
 
 // The leader changes settings too, as when it ends a re-encoding. That must not fail an operator's command.
 func TestSettingsChangedAtTheSameTime(t *testing.T) {
-	s, _ := openStore(t, StoreConfig{})
+	s, _ := openEmptyStore(t, StoreConfig{})
 	raiseTo(t, s, NewestLevel)
 	noError(t, s.ChangeSettings(t.Context(), func(settings *proto.Settings) {
 		if !settings.GetRebalancePaused() {

@@ -120,13 +120,8 @@ func (v view) timeline() (timeline Timeline, err error) {
 // LocalTimeline returns a copy of the timeline, without asking other nodes. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) LocalTimeline() (Timeline, error) { return s.readLocal(view.timeline) }
 
-// PutTimeline changes the timeline whose revision the basis has. Errors: ErrChanged, ErrInvalid, ErrLevel, ErrUnavailable,
+// PutTimeline changes the timeline whose revision the basis has. Errors: ErrChanged, ErrInvalid, ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) PutTimeline(ctx context.Context, change *proto.PutTimeline) error {
 	return s.submit(ctx, change)
-}
-
-// CheckTimeline returns ErrLevel if the cluster can't have one yet.
-func (s *Store) CheckTimeline() error {
-	return checkLevel(&proto.Command{Body: &proto.Command_PutTimeline{PutTimeline: &proto.PutTimeline{}}}, s.Level())
 }

@@ -10,7 +10,7 @@ import (
 
 func TestTimelineIsBounded(t *testing.T) {
 	t.Parallel()
-	s, _ := openStore(t, StoreConfig{})
+	s, _ := openEmptyStore(t, StoreConfig{})
 	joinNodes(t, s, "n1")
 	put := func(entries ...*proto.TimelineEntry) error {
 		stored, err := s.LocalTimeline()

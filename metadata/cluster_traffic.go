@@ -42,15 +42,12 @@ func (v view) traffic() (*proto.TrafficDay, error) {
 	return v.recordOrEmpty[*proto.TrafficDay](bucketCluster, []byte(keyTraffic))
 }
 
-// LocalTraffic returns what the cluster has served, without asking other nodes. Errors: ErrLevel, ErrCorrupt, ErrClosed.
+// LocalTraffic returns what the cluster has served, without asking other nodes. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) LocalTraffic() (*proto.TrafficDay, error) {
-	if err := checkLevel(&proto.Command{Body: &proto.Command_AddTraffic{AddTraffic: &proto.AddTraffic{}}}, s.Level()); err != nil {
-		return nil, err
-	}
 	return s.readLocal(view.traffic)
 }
 
-// AddTraffic records the periods that are not on record yet. Errors: ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+// AddTraffic records the periods that are not on record yet. Errors: ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) AddTraffic(ctx context.Context, periods []*proto.TrafficPeriod) error {
 	return s.submit(ctx, &proto.AddTraffic{Periods: periods})
 }

@@ -50,7 +50,7 @@ func TestChangeThatIsCutShortIsNoRefusal(t *testing.T) {
 			return err
 		}},
 	} {
-		k := openKeeper(t, freezeLevel)
+		k := openKeeper(t, ServedLevel)
 		k.signed("app", "v1")
 		for n := range test.tags {
 			k.image("app", "tagged", fmt.Sprint("t", n))

@@ -91,15 +91,12 @@ func (e *ListedError) Error() string {
 	return "the index " + name + " lists this image, and would break without it: delete the index first"
 }
 
-// PlanDeletion changes nothing. Errors: ErrInvalid, ErrLevel, ErrUnavailable.
+// PlanDeletion changes nothing. Errors: ErrInvalid, ErrUnavailable.
 func (s *Store) PlanDeletion(ctx context.Context, query DeletionQuery) (*DeletionPlan, error) {
 	return s.planDeletion(ctx, planner{DeletionQuery: query})
 }
 
 func (s *Store) planDeletion(ctx context.Context, p planner) (*DeletionPlan, error) {
-	if p.Forever && s.Level() < historyLevel {
-		return nil, ErrLevel
-	}
 	return s.readCurrent(ctx, func(v view) (*DeletionPlan, error) {
 		p.view, p.store, p.plan = v, s, &DeletionPlan{named: map[string]*proto.Target{}}
 		return p.plan, p.run()
@@ -261,7 +258,7 @@ func (p *planner) admit(reference string) (err error) {
 			return deletedErr
 		}
 		// A script may name an index and then its platforms, which have gone with it. What was deleted alone may have left members.
-		isInHistory = deleted != nil && (p.Forever || p.store.Level() >= familyLevel)
+		isInHistory = deleted != nil
 		_, err = judge.checkManifestDeletion(&proto.DeleteManifest{Repository: p.Repository, Digest: reference, Precondition: p.precondition})
 	} else {
 		isInHistory = len(p.plan.earlier[reference]) > 0
@@ -319,7 +316,7 @@ func (p *planner) addMembers() error {
 			p.plan.earlier[tag] = append(p.plan.earlier[tag], target.GetDigest())
 		}
 	}
-	if !p.Forever && (p.store.Level() < familyLevel || !slices.ContainsFunc(p.plan.References, isDigest)) {
+	if !p.Forever && !slices.ContainsFunc(p.plan.References, isDigest) {
 		return p.addAlone()
 	}
 	reader, err := p.store.newFamilyReader(p.view, p.Repository)
@@ -486,7 +483,7 @@ func (s *Store) PlanRepositoryDeletion(ctx context.Context, repository string, f
 		if plan.Tags, plan.MoreTags, err = v.Suffixes(bucketTags, span{Prefix: keyOf(repository, "")}, maxListedTags); err != nil {
 			return nil, err
 		}
-		if forever && s.Level() >= historyLevel {
+		if forever {
 			if hasHistory, err := v.HasPrefix(bucketDeleted, keyOf(repository, "")); err != nil || hasHistory {
 				return plan, err
 			}

@@ -258,7 +258,7 @@ func (p *pruning) run(ctx context.Context, targets []*proto.Target) error {
 
 // sift tells the targets that can go now from the others.
 func (p *pruning) sift(ctx context.Context, targets []*proto.Target) (ready, others []*proto.Target, err error) {
-	err = p.store.read(ctx, atLevel(historyLevel, func(v view) error {
+	err = p.store.read(ctx, func(v view) error {
 		judge := pruneJudge{v, p.command, p.store.LocalPolicy(), p.store.cfg.Now().UnixMilli()}
 		for _, target := range targets {
 			switch goes, err := judge.goes(target); {
@@ -271,7 +271,7 @@ func (p *pruning) sift(ctx context.Context, targets []*proto.Target) (ready, oth
 			}
 		}
 		return nil
-	}))
+	})
 	return ready, others, err
 }
 

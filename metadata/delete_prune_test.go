@@ -44,7 +44,7 @@ func TestRetireSpares(t *testing.T) {
 		"paused":    {between: func(k *keeper) { k.set(func(s *proto.Settings) { s.RetentionPaused = true }) }, left: 7, err: ErrRetentionPaused},
 	} {
 		t.Run(name, func(t *testing.T) {
-			k := openKeeper(t, historyLevel)
+			k := openKeeper(t, ServedLevel)
 			all := k.signed("app", "v1")
 			k.setPolicy(rule + c.policy)
 			inventory := k.inventory("app")
@@ -59,7 +59,7 @@ func TestRetireSpares(t *testing.T) {
 
 func TestRetireWaitsForTheIndex(t *testing.T) {
 	t.Parallel()
-	k := openKeeper(t, historyLevel)
+	k := openKeeper(t, ServedLevel)
 	k.setPolicy(`retention: [{repositories: [app], untagged-after: 1d}]`)
 	all := append(k.signed("app", "v1"), k.image("app", "first platform"))
 	for _, left := range []int{1, 0} {
@@ -72,7 +72,7 @@ func TestRetireWaitsForTheIndex(t *testing.T) {
 
 func TestPruneChecksInTheLog(t *testing.T) {
 	t.Parallel()
-	k := openKeeper(t, historyLevel)
+	k := openKeeper(t, ServedLevel)
 	all := k.signed("app", "v1")
 	p := pruning{store: k.Store, command: &proto.Prune{Repository: "app", Basis: &k.inventory("app").basis}, pacer: loop.NewPacer(0)}
 	noError(t, p.propose(t.Context(), []*proto.Target{{Digest: digestOf("index")}, {Digest: digestOf("amd64")}, {Digest: digestOf("sbom")}}))
@@ -81,7 +81,7 @@ func TestPruneChecksInTheLog(t *testing.T) {
 
 func TestPlanSaysWhatItFrees(t *testing.T) {
 	t.Parallel()
-	k := openKeeper(t, historyLevel)
+	k := openKeeper(t, ServedLevel)
 	all := k.signed("app", "v1")
 	k.image("other", "amd64")
 	own := attachment.Tags(digestOf("mirrored"))[0]
@@ -95,7 +95,7 @@ func TestPlanSaysWhatItFrees(t *testing.T) {
 
 func TestUntaggedImagesOfNewClustersGo(t *testing.T) {
 	t.Parallel()
-	expect(t, "age after an upgrade", openKeeper(t, historyLevel).Ages().Untagged, 0)
+	expect(t, "age after an upgrade", openKeeper(t, ServedLevel).Ages().Untagged, 0)
 	k, ctx := openKeeper(t, OldestLevel), t.Context()
 	_, err := k.propose(ctx, &proto.Command{Body: &proto.Command_InitCluster{InitCluster: &proto.InitCluster{ClusterId: "new", Level: historyLevel}}})
 	noError(t, err)
@@ -120,7 +120,7 @@ func TestUntaggedImagesOfNewClustersGo(t *testing.T) {
 // images that go. A client pushes and reads meanwhile, and before.
 func BenchmarkRetention(b *testing.B) {
 	const images, runs, daily = 100_000, 4, 1000
-	k, ctx := openKeeper(b, historyLevel), b.Context()
+	k, ctx := openKeeper(b, ServedLevel), b.Context()
 	for n := range images {
 		k.image("ci/app", fmt.Sprint(n), fmt.Sprintf("%06d", n))
 	}

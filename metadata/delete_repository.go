@@ -149,7 +149,7 @@ func (c *commandTx) deleteAnyLink(repository, digest string) error {
 
 // DeleteRepository deletes a repository with everything in it, in several commands if it is large; what is pushed there meanwhile
 // may go as well. With an immutable tag it deletes nothing; if one is pushed while it is under way, it stops there. Errors:
-// ErrTagImmutable, ErrRepositoryUnknown, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+// ErrTagImmutable, ErrRepositoryUnknown, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) DeleteRepository(ctx context.Context, repository string) error {
 	return s.deleteRepository(ctx, repository, false)
 }

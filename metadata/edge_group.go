@@ -197,7 +197,7 @@ func (s *Store) EditEdgeGroup(ctx context.Context, name string, edit func(*proto
 }
 
 // PutEdgeGroup replaces the group that has the record's revision, or adds it if that is 0. Errors: ErrChanged, ErrInvalid,
-// ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+// ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutEdgeGroup(ctx context.Context, group *proto.EdgeGroup) error {
 	return s.submit(ctx, &proto.PutEdgeGroup{Group: group})
 }

@@ -35,9 +35,7 @@ func (s *Store) RotateEdgeKey(group *proto.EdgeGroup) {
 
 func (s *Store) setEdgeKey(group *proto.EdgeGroup) {
 	group.Seed = newSeed()
-	if s.Level() >= edgeKeysLevel {
-		group.KeyCreatedUnixMs = s.cfg.Now().UnixMilli()
-	}
+	group.KeyCreatedUnixMs = s.cfg.Now().UnixMilli()
 }
 
 func checkRetiredEdgeKeys(g *proto.EdgeGroup) error {

@@ -2,7 +2,6 @@ package metadata
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"math"
 	"time"
@@ -40,7 +39,7 @@ func (s *Store) ChangesAfter(after ChangePlace, limit int) (changes []RecordedCh
 
 // ChangesAfter returns at most limit changes after a place, oldest first, as far as this node has applied them. Nothing
 // else comes before the place to; more says that changes follow it already. What the policy and accounts were when a
-// change was made, this node knows. Errors: ErrChangesDropped, ErrLevel.
+// change was made, this node knows. Error: ErrChangesDropped.
 func (f Feed) ChangesAfter(after ChangePlace, limit int) (changes []RecordedChange, to ChangePlace, more bool, err error) {
 	end := f.store.NewestPlace()
 	err = f.store.machine.view(func(v view) error {
@@ -67,9 +66,6 @@ func (f Feed) ChangesAfter(after ChangePlace, limit int) (changes []RecordedChan
 
 // changesBetween returns at most limit changes after one place and not after another, and whether there are more.
 func (v view) changesBetween(after, end ChangePlace, limit int) (changes []RecordedChange, more bool, err error) {
-	if level, err := v.Level(); err != nil || level < changesLevel {
-		return nil, false, cmp.Or(err, ErrLevel)
-	}
 	err = v.Scan(bucketChanges, span{After: after.key()}, func(key, value []byte) error {
 		found, err := recordedChange(key, value)
 		if err != nil {
@@ -121,12 +117,12 @@ type FeedBounds struct {
 // FeedBounds returns those of the feed for all projects.
 func (s *Store) FeedBounds() (bounds FeedBounds, err error) { return s.FeedFor("").Bounds() }
 
-// Bounds returns the bounds in this node's state. Error: ErrLevel.
+// Bounds returns the bounds in this node's state.
 func (f Feed) Bounds() (bounds FeedBounds, err error) {
-	err = f.store.machine.view(atLevel(changesLevel, func(v view) error {
+	err = f.store.machine.view(func(v view) error {
 		bounds, err = f.bounds(v)
 		return err
-	}))
+	})
 	return bounds, err
 }
 
@@ -149,9 +145,6 @@ func (v view) droppedChanges() (ChangePlace, error) {
 
 // ChangesOnRecord returns how many changes are on record, and the time of the oldest.
 func (s *Store) ChangesOnRecord() (count uint64, oldest time.Time, err error) {
-	if s.Level() < changesLevel {
-		return 0, time.Time{}, nil
-	}
 	err = s.machine.view(func(v view) error {
 		last, lastErr := v.lastSerial()
 		gone, goneErr := v.changesGone()

@@ -158,7 +158,7 @@ func testFeed(t *testing.T, random *rand.Rand) (seen, overtaken int) {
 	var stores []*Store
 	for range 3 {
 		log.machines = append(log.machines, openMachine(t, t.TempDir()))
-		stores = append(stores, NewStore(log.machines[len(log.machines)-1], log, StoreConfig{Now: func() time.Time { return now }, ChangeAge: time.Minute}))
+		stores = append(stores, storeOfAnyRelease(log.machines[len(log.machines)-1], log, StoreConfig{Now: func() time.Time { return now }, ChangeAge: time.Minute}))
 	}
 	joinNodes(t, stores[0], "n1")
 	model := &feedModel{tags: map[string]map[string]string{}, manifests: map[string]map[string]bool{}}
@@ -197,9 +197,6 @@ func testFeed(t *testing.T, random *rand.Rand) (seen, overtaken int) {
 	}
 	for range 20 {
 		change()
-	}
-	if _, _, _, err := stores[0].ChangesAfter(ChangePlace{}, 1); !errors.Is(err, ErrLevel) {
-		t.Errorf("the feed of the first release: %v", err)
 	}
 	raiseTo(t, stores[0], NewestLevel)
 	model.recording = true
@@ -259,7 +256,7 @@ func testFeed(t *testing.T, random *rand.Rand) (seen, overtaken int) {
 // TestFeedKnowsWhatIsGone: a reader is told that it has missed something only if it has.
 func TestFeedKnowsWhatIsGone(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
-	s, _ := openStore(t, StoreConfig{Now: func() time.Time { return now }, ChangeAge: time.Minute})
+	s, _ := openEmptyStore(t, StoreConfig{Now: func() time.Time { return now }, ChangeAge: time.Minute})
 	raiseTo(t, s, NewestLevel)
 	before := s.NewestPlace()
 	if err := s.PutManifest(t.Context(), &proto.PutManifest{Repository: "app", Tags: []string{"v1"}, Manifest: manifestOf("m")}); err != nil {
@@ -285,7 +282,7 @@ func TestFeedKnowsWhatIsGone(t *testing.T) {
 
 // TestBellWakesWaiters: whoever waits learns of the next change, and of no others.
 func TestBellWakesWaiters(t *testing.T) {
-	s, _ := openStore(t, StoreConfig{})
+	s, _ := openEmptyStore(t, StoreConfig{})
 	raiseTo(t, s, NewestLevel)
 	more := s.MoreChanges()
 	joinNodes(t, s, "n1")

@@ -141,7 +141,7 @@ func (s *Store) EvictFloods(ctx context.Context) {
 	for loop.Poll(ctx, floodInterval) == nil {
 		count, _, countErr := s.ChangesOnRecord()
 		feed, feedErr := s.FeedBounds()
-		if cmp.Or(countErr, feedErr) != nil || s.Level() < sharesLevel || count <= uint64(bounds.from) || feed.LastSerial < nextSerial {
+		if cmp.Or(countErr, feedErr) != nil || count <= uint64(bounds.from) || feed.LastSerial < nextSerial {
 			continue
 		}
 		evicted, err := s.evictFlood(ctx, bounds)

@@ -12,7 +12,7 @@ import (
 func TestAFloodEvictsItsOwnChanges(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
-	s, log := openStore(t, StoreConfig{HistoryAge: 24 * time.Hour, Now: func() time.Time { return now }})
+	s, log := openEmptyStore(t, StoreConfig{HistoryAge: 24 * time.Hour, Now: func() time.Time { return now }})
 	raiseTo(t, s, sharesLevel)
 	early := now.Add(90 * time.Second)
 	var tags []string
@@ -66,7 +66,7 @@ func TestAFloodEvictsItsOwnChanges(t *testing.T) {
 		return err
 	}))
 
-	restored, _ := openStore(t, StoreConfig{})
+	restored, _ := openEmptyStore(t, StoreConfig{})
 	raiseTo(t, restored, sharesLevel)
 	newest, err := s.Trail(t.Context(), TrailQuery{Limit: 1})
 	noError(t, err)

@@ -23,9 +23,9 @@ func recordedChange(key, value []byte) (found RecordedChange, err error) {
 }
 
 // NewestChanges returns at most limit events from before a place, newest first: of a tag, or of a whole repository, or
-// of all; by one account unless that is empty. The zero place stands for the end. Errors: ErrLevel, ErrUnavailable.
+// of all; by one account unless that is empty. The zero place stands for the end. Error: ErrUnavailable.
 func (s *Store) NewestChanges(ctx context.Context, repository, tag, account string, before ChangePlace, limit int) (changes []RecordedChange, err error) {
-	err = s.readNamed(ctx, atLevel(changesLevel, func(v view) error {
+	err = s.readNamed(ctx, func(v view) error {
 		dropped, err := v.droppedChanges()
 		if err != nil {
 			return err
@@ -38,7 +38,7 @@ func (s *Store) NewestChanges(ctx context.Context, repository, tag, account stri
 		err = named.read()
 		changes = named.found
 		return err
-	}))
+	})
 	return changes, err
 }
 

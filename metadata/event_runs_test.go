@@ -16,7 +16,7 @@ func TestChangesAreFoundByName(t *testing.T) {
 	seed := rand.Uint64()
 	t.Log("seed", seed)
 	random, now := rand.New(rand.NewPCG(seed, 0)), time.UnixMilli(1_000_000)
-	s, log := openStore(t, StoreConfig{Now: func() time.Time { return now }, ChangeAge: 50 * time.Second})
+	s, log := openEmptyStore(t, StoreConfig{Now: func() time.Time { return now }, ChangeAge: 50 * time.Second})
 	raiseTo(t, s, NewestLevel)
 	for i := range 100 {
 		now = now.Add(time.Second)

@@ -98,15 +98,15 @@ type TrailQuery struct {
 	Limit  int
 }
 
-// Trail returns changes, newest first; fewer than the limit are the last. Errors: ErrLevel, ErrUnavailable.
+// Trail returns changes, newest first; fewer than the limit are the last. Error: ErrUnavailable.
 func (s *Store) Trail(ctx context.Context, query TrailQuery) ([]RecordedChange, error) {
 	named := namedChanges{
 		repository: query.Repository, tag: query.Tag, account: query.Account, project: query.Project, before: query.Before, limit: pageLimit(query.Limit),
 		ends: func(c RecordedChange) bool { return c.GetTimeUnixMs() < query.Since.UnixMilli() },
 	}
-	err := s.readNamed(ctx, atLevel(historyLevel, func(v view) error {
+	err := s.readNamed(ctx, func(v view) error {
 		named.view = v
 		return named.read()
-	}))
+	})
 	return named.found, err
 }

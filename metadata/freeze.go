@@ -88,7 +88,7 @@ func (s *Store) holdForFreeze(command *proto.Expire, now time.Time) {
 	}
 }
 
-// SetFreeze freezes the cluster, or ends that if the reason is empty. Errors: ErrStandby, ErrLevel, ErrInvalid, ErrUnavailable,
+// SetFreeze freezes the cluster, or ends that if the reason is empty. Errors: ErrStandby, ErrInvalid, ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) SetFreeze(ctx context.Context, reason string) error {
 	return s.submit(ctx, &proto.SetFreeze{Reason: reason})

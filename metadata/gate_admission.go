@@ -132,9 +132,6 @@ func (c *commandTx) dropAdmission(repository, digest string) error {
 // manifest only until enough is true.
 func (s *Store) LocalCase(repository, digest string, enough func(*gate.Case) bool) (*gate.Case, error) {
 	c := &gate.Case{Repository: repository, Digest: digest, Signer: s.LocalSigner, Rulings: s.LocalRulings(), Now: s.cfg.Now()}
-	if s.Level() < GatesLevel {
-		return c, nil
-	}
 	return c, s.machine.view(func(v view) error {
 		c.Admission = &proto.Admission{}
 		if _, err := v.Record(bucketAdmissions, keyOf(repository, digest), c.Admission); err != nil {
@@ -178,7 +175,7 @@ func (v view) addInherited(c *gate.Case, enough func(*gate.Case) bool) error {
 // It reads the record of changes, so it also knows those who pushed before there was a gate.
 func (s *Store) LocalFirstPusher(repository string, manifest *proto.Manifest) (account string, _ error) {
 	pushed := manifest.GetCreatedUnixMs()
-	if s.Level() < GatesLevel || s.cfg.Now().Sub(time.UnixMilli(pushed)) >= pusherTime {
+	if s.cfg.Now().Sub(time.UnixMilli(pushed)) >= pusherTime {
 		return "", nil
 	}
 	named := namedChanges{
@@ -199,13 +196,13 @@ func (s *Store) LocalFirstPusher(repository string, manifest *proto.Manifest) (a
 	return named.found[0].GetAccount(), nil
 }
 
-// Admit adds facts to the admissions of an image and its parts. Errors: ErrManifestUnknown, ErrInvalid, ErrLevel, ErrUnavailable,
+// Admit adds facts to the admissions of an image and its parts. Errors: ErrManifestUnknown, ErrInvalid, ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) Admit(ctx context.Context, facts []*proto.Admission) error {
 	return s.submit(ctx, &proto.Admit{Admissions: facts})
 }
 
-// NoteExemptRead records that an account reads a manifest which a gate refuses, unless that is on record. Errors: ErrLevel,
+// NoteExemptRead records that an account reads a manifest which a gate refuses, unless that is on record. Errors:
 // ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) NoteExemptRead(ctx context.Context, c *gate.Case, account string, byRight bool) error {
 	if !lacksExemptRead(c.Admission, account, byRight) {
@@ -218,9 +215,6 @@ func (s *Store) NoteExemptRead(ctx context.Context, c *gate.Case, account string
 
 // defineAdmissions adds the admissions to a backup's definitions, in batches.
 func (s *Store) defineAdmissions(define defineFunc) error {
-	if s.Level() < GatesLevel {
-		return nil
-	}
 	batch, size := &proto.Admit{}, 0
 	flush := func() {
 		if size > 0 {

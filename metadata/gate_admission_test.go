@@ -13,7 +13,7 @@ import (
 func TestFirstPusherLastsAnHour(t *testing.T) {
 	t.Parallel()
 	now := time.UnixMilli(1_000_000)
-	s, _ := openStore(t, StoreConfig{Now: func() time.Time { return now }})
+	s, _ := openEmptyStore(t, StoreConfig{Now: func() time.Time { return now }})
 	raiseTo(t, s, GatesLevel)
 	for _, push := range []struct{ account, content string }{{"robot:ci", "m"}, {"robot:other", "m"}, {"robot:other", "n"}} {
 		if err := s.PutManifest(WithAccount(t.Context(), push.account), putOf("app", push.content, push.content)); err != nil {
@@ -36,7 +36,7 @@ func TestFirstPusherLastsAnHour(t *testing.T) {
 // Anything may be committed between a verdict and its Admit.
 func TestALateAdmit(t *testing.T) {
 	t.Parallel()
-	s, _ := openStore(t, StoreConfig{})
+	s, _ := openEmptyStore(t, StoreConfig{})
 	raiseTo(t, s, GatesLevel)
 	ctx, digest, signer := t.Context(), digestOf("m"), &proto.Signer{Name: "release", Key: "stolen"}
 	admit := func() error {

@@ -105,10 +105,10 @@ func (q LayerSearch) each(layer string, visit func(v view, repository string, ma
 // here. A set is empty if its platform has none. A layer of the base that is taken for an own one only makes fewer images match.
 func (q LayerSearch) OwnLayers(digest string) (sets []*proto.LayerSet, unknown int, err error) {
 	var platforms []*proto.Manifest
-	err = q.Store.machine.view(atLevel(SightingsLevel, func(v view) error {
+	err = q.Store.machine.view(func(v view) error {
 		platforms, unknown, err = v.platformsOf(q.Repository, digest)
 		return err
-	}))
+	})
 	for _, platform := range platforms {
 		own := slices.DeleteFunc(gate.LayersOf(platform), func(layer string) (inBase bool) {
 			_, searchErr := q.each(layer, func(v view, repository string, other *proto.Manifest) (bool, error) {

@@ -204,12 +204,12 @@ func (m *Machine) publishRulings(v view) error {
 // LocalRulings returns the bans and exceptions, without asking other nodes. It is never nil.
 func (s *Store) LocalRulings() *gate.Rulings { return s.machine.rulings.Load() }
 
-// PutRuling adds a ban or an exception. Errors: ErrChanged if its id is taken, ErrInvalid, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+// PutRuling adds a ban or an exception. Errors: ErrChanged if its id is taken, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutRuling(ctx context.Context, ruling *proto.Ruling) error {
 	return s.submit(ctx, &proto.PutRuling{Ruling: ruling})
 }
 
-// DeleteRuling removes a ban or an exception. Errors: ErrChanged if it is gone, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+// DeleteRuling removes a ban or an exception. Errors: ErrChanged if it is gone, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) DeleteRuling(ctx context.Context, id string) error {
 	return s.submit(ctx, &proto.DeleteRuling{Id: id})
 }

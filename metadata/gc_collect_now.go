@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -91,7 +90,7 @@ func (s *Store) spareFrom(spare time.Duration) (int64, error) {
 }
 
 // CollectNow drops the blobs that neither a manifest nor history refers to, without their grace, and has their shards deleted
-// at once. It spares those that were pushed, mounted or asked for by RetainBlob within spare. Errors: ErrLevel,
+// at once. It spares those that were pushed, mounted or asked for by RetainBlob within spare. Errors:
 // ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) CollectNow(ctx context.Context, spare time.Duration) (done Collected, err error) {
 	from, err := s.spareFrom(spare)
@@ -113,11 +112,11 @@ func (s *Store) CollectNow(ctx context.Context, spare time.Duration) (done Colle
 	return done, err
 }
 
-// FreedNow returns the Bytes that CollectNow would free. Errors: ErrLevel, ErrUnavailable.
+// FreedNow returns the Bytes that CollectNow would free. Error: ErrUnavailable.
 func (s *Store) FreedNow(ctx context.Context, spare time.Duration) (freed uint64, err error) {
 	from, err := s.spareFrom(spare)
-	if err != nil || s.Level() < historyLevel {
-		return 0, cmp.Or(err, ErrLevel)
+	if err != nil {
+		return 0, err
 	}
 	freed, _, err = s.unreferencedBytes(ctx, from)
 	return freed, err

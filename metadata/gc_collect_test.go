@@ -131,7 +131,7 @@ func TestRetainedManifest(t *testing.T) {
 		expected int
 	}{{2 * time.Hour, 0}, {time.Millisecond, 1}} {
 		now = now.Add(step.after)
-		if dropped, err := s.Expire(t.Context()); err != nil || dropped != step.expected {
+		if dropped, err := expireWithUntagged(t.Context(), s); err != nil || dropped != step.expected {
 			t.Errorf("dropped %d, not %d (%v)", dropped, step.expected, err)
 		}
 	}

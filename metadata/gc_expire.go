@@ -247,9 +247,8 @@ func (s *Store) ExpireAll(ctx context.Context) (dropped int, err error) {
 
 // collect drops expired records with at most so many commands, and logs them.
 func (s *Store) collect(ctx context.Context, command *proto.Expire, rounds int) (dropped int, err error) {
-	if s.Level() >= RunningLevel { // Retention deletes untagged images, since it knows which are wanted.
-		command.ManifestsBeforeUnixMs = 0
-	}
+	// Retention deletes untagged images, since it knows which are wanted.
+	command.ManifestsBeforeUnixMs = 0
 	s.machine.collected.take() // Other nodes log what they asked for.
 	dropped, err = s.expireBefore(ctx, command, rounds)
 	if dropped > 0 {
@@ -300,20 +299,12 @@ func (s *Store) expireNow() *proto.Expire {
 	if ages.Untagged > 0 {
 		command.ManifestsBeforeUnixMs = min(outages.Cutoff(now, ages.Untagged).UnixMilli(), s.heldFrom())
 	}
-	if s.Level() >= changesLevel {
-		command.ChangesBeforeUnixMs = outages.Cutoff(now, max(ages.Events, ages.History, ages.Trail)).UnixMilli()
-	}
-	if s.Level() >= historyLevel {
-		command.HistoryBeforeUnixMs = outages.Cutoff(now, ages.History).UnixMilli()
-		command.EventsBeforeUnixMs = outages.Cutoff(now, ages.Events).UnixMilli()
-	}
-	if s.Level() >= daysLevel {
-		shown := now.Sub(time.UnixMilli(firstDay(now.UnixMilli())))
-		command.DaysBeforeUnixMs = dayOf(outages.Cutoff(now, shown).UnixMilli())
-	}
-	if s.Level() >= sessionsLevel {
-		command.SessionsBeforeUnixMs = now.UnixMilli() // What grants access ends by the calendar.
-	}
+	command.ChangesBeforeUnixMs = outages.Cutoff(now, max(ages.Events, ages.History, ages.Trail)).UnixMilli()
+	command.HistoryBeforeUnixMs = outages.Cutoff(now, ages.History).UnixMilli()
+	command.EventsBeforeUnixMs = outages.Cutoff(now, ages.Events).UnixMilli()
+	shown := now.Sub(time.UnixMilli(firstDay(now.UnixMilli())))
+	command.DaysBeforeUnixMs = dayOf(outages.Cutoff(now, shown).UnixMilli())
+	command.SessionsBeforeUnixMs = now.UnixMilli() // What grants access ends by the calendar.
 	s.holdForSites(command)
 	s.holdForFreeze(command, now)
 	return command

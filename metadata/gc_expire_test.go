@@ -64,7 +64,7 @@ func TestExpireAllPassesOverReferrers(t *testing.T) {
 	if dropped, err := s.expireBefore(t.Context(), s.expireNow(), 2); err != nil || dropped != 0 {
 		t.Fatalf("dropped %d manifests before the referrers were passed over (%v)", dropped, err)
 	}
-	if dropped, err := s.ExpireAll(t.Context()); err != nil || dropped != 1 {
+	if dropped, err := expireWithUntagged(t.Context(), s); err != nil || dropped != 1 {
 		t.Errorf("dropped %d manifests, not the stray one behind the referrers (%v)", dropped, err)
 	}
 	checkInvariants(t, log.machine)

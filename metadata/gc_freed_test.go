@@ -77,7 +77,7 @@ func TestFreed(t *testing.T) {
 		before = stored()
 		for range 4 { // the index, the image, its layer
 			now = now.Add(3 * time.Hour)
-			_, err := s.ExpireAll(t.Context())
+			_, err := expireWithUntagged(t.Context(), s)
 			must(err)
 		}
 		if gone := before - stored(); gone != later {

@@ -154,7 +154,7 @@ func (v view) garbageBlob(digest string) (name string, bytes uint64, err error) 
 
 // UntaggedRule returns the age at which retention lets untagged images go where no rule is about them. It is 0 while they must stay.
 func (s *Store) UntaggedRule() time.Duration {
-	if s.Level() < RunningLevel || s.expireNow().GetManifestsBeforeUnixMs() == 0 || s.UnfinishedRestore() != nil {
+	if s.expireNow().GetManifestsBeforeUnixMs() == 0 || s.UnfinishedRestore() != nil {
 		return 0
 	}
 	return s.Ages().Untagged

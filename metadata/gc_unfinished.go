@@ -81,11 +81,8 @@ func (s *Store) dropAbandoned(ctx context.Context, scope string) error {
 }
 
 // UnfinishedBytes returns how much of the usage of a scope, and of each scope below it, is held only by pushes that have no
-// manifest yet. Scopes without such layers are left out. It reads this node's state. Error: ErrLevel.
+// manifest yet. Scopes without such layers are left out. It reads this node's state.
 func (s *Store) UnfinishedBytes(ctx context.Context, scope string) (map[string]uint64, error) {
-	if s.Level() < historyLevel {
-		return nil, ErrLevel
-	}
 	type counted struct {
 		scope policy.Scope
 		blob  string

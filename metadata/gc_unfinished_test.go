@@ -21,7 +21,7 @@ func (k *keeper) refusal(repository, layer string) *QuotaError {
 
 func TestAbandonedLayersGiveWayToPushes(t *testing.T) {
 	t.Parallel()
-	k, ctx := openKeeper(t, unfinishedLevel), t.Context()
+	k, ctx := openKeeper(t, ServedLevel), t.Context()
 	k.setPolicy(`quotas: [{repositories: ["team/**"], bytes: 4500}]`)
 	deleted := k.image("team/app", "deleted")
 	noError(t, k.DeleteManifest(ctx, "team/app", deleted, nil))
@@ -45,7 +45,7 @@ func TestAbandonedLayersGiveWayToPushes(t *testing.T) {
 
 func TestAdviceOfAQuota(t *testing.T) {
 	t.Parallel()
-	k := openKeeper(t, unfinishedLevel)
+	k := openKeeper(t, ServedLevel)
 	advises := func(full *QuotaError, words string) {
 		t.Helper()
 		if text := full.Error() + ": " + full.Advice(); !strings.Contains(text, words) {
@@ -77,20 +77,19 @@ func TestUnfinishedRestoreHoldsCollectionBack(t *testing.T) {
 		"complete":  func(k *keeper) error { return k.NoteRestore(t.Context(), "old", 7, true) },
 		"abandoned": func(k *keeper) error { return k.AbandonRestore(t.Context()) },
 	} {
-		k, ctx := openKeeper(t, restoreHoldLevel), t.Context()
+		k, ctx := openKeeper(t, ServedLevel), t.Context()
 		k.set(func(s *proto.Settings) { s.CollectUntaggedMs = new(day.Milliseconds()) })
 		expectError(t, "abandon nothing", k.AbandonRestore(ctx), ErrNoRestore)
 		noError(t, errors.Join(k.NoteRestore(ctx, "old", 7, false), k.layer("app", "layer of first")))
-		untagged := k.image("app", "second")
 		k.pass(3 * day)
 		noError(t, k.NoteRestore(ctx, "old", 7, false)) // It is resumed.
 		k.pass(3 * day)
 		_, err := k.CollectNow(ctx, 0)
 		noError(t, err)
-		expect(t, ending+": kept", k.stores("first") && k.pullable("app", untagged) == 1, true)
+		expect(t, ending+": kept", k.stores("first") && k.UntaggedRule() == 0, true)
 		noError(t, end(k))
 		k.pass(time.Minute)
-		expect(t, ending+": kept afterwards", k.stores("first") || k.pullable("app", untagged) == 1, false)
+		expect(t, ending+": kept afterwards", k.stores("first") || k.UntaggedRule() == 0, false)
 	}
 
 	k := openKeeper(t, historyLevel)

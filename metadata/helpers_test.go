@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/rs/zerolog"
+	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/metadata/internal/state"
@@ -100,11 +101,51 @@ func (l *localLog) Propose(_ context.Context, command []byte) ([]byte, uint64, e
 
 func (l *localLog) ReadIndex(context.Context) error { return nil }
 
-// openStore returns a store on a cluster of one node.
+// openStore returns a store on a cluster of one node, at the lowest level that is served.
 func openStore(t testing.TB, cfg StoreConfig) (*Store, *localLog) {
 	t.Helper()
+	s, log := openEmptyStore(t, cfg)
+	raiseTo(t, s, ServedLevel)
+	return s, log
+}
+
+// openEmptyStore returns a store whose log is empty, and so has the oldest level.
+func openEmptyStore(t testing.TB, cfg StoreConfig) (*Store, *localLog) {
+	t.Helper()
 	log := &localLog{machine: openMachine(t, t.TempDir())}
-	return NewStore(log.machine, log, cfg), log
+	return storeOfAnyRelease(log.machine, log, cfg), log
+}
+
+// storeOfAnyRelease is NewStore for tests of what older releases have stored. Below ServedLevel it leaves out the fields
+// that today's Store adds by itself, and that the release of that level did not know.
+func storeOfAnyRelease(m *Machine, log Log, cfg StoreConfig) *Store {
+	s := NewStore(m, log, cfg)
+	s.checkLevel = func(command *proto.Command, level uint32) error {
+		leaveOut := func(message pb.Message, names ...protoreflect.Name) {
+			for _, name := range names {
+				field := message.ProtoReflect().Descriptor().Fields().ByName(name)
+				if fieldLevels[field.FullName()] > level && message.ProtoReflect().Has(field) {
+					message.ProtoReflect().Clear(field)
+				}
+			}
+		}
+		leaveOut(command, "makes_room")
+		leaveOut(command.GetExtendUpload().GetBegin(), "rest_limit_ms")
+		leaveOut(command.GetCheckpoint(), "outages")
+		leaveOut(command.GetRestoreTag(), "earlier")
+		leaveOut(command.GetExpire(), "days_before_unix_ms", "changes_before_unix_ms", "events_before_unix_ms",
+			"history_before_unix_ms", "sessions_before_unix_ms")
+		for _, pull := range command.GetCountPulls().GetPulls() {
+			leaveOut(pull, "accounts")
+		}
+		return checkLevel(command, level)
+	}
+	return s
+}
+
+// expireWithUntagged is ExpireAll as the releases below RunningLevel have done it, whose logs Apply still replays.
+func expireWithUntagged(ctx context.Context, s *Store) (int, error) {
+	return s.expireBefore(ctx, s.expireNow(), math.MaxInt)
 }
 
 // joinNodes makes nodes of the given ids members.

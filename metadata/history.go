@@ -370,7 +370,7 @@ func (s *Store) DeleteHistory(ctx context.Context, repository string) error {
 }
 
 // GiveWay drops a scope's history, oldest first, until the scope has so many bytes fewer or no history. The blobs go after
-// the grace, or with CollectNow. Errors: ErrLevel, ErrCounting, ErrUnavailable, ErrOutcomeUnknown.
+// the grace, or with CollectNow. Errors: ErrCounting, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) GiveWay(ctx context.Context, scope string, bytes uint64) (released uint64, err error) {
 	usage, err := s.Usage(ctx, scope)
 	if err != nil || usage.GetHistoryBytes() == 0 {
@@ -388,9 +388,9 @@ type DeletedImage struct {
 }
 
 // DeletedImages returns at most limit manifests from a repository's history, after the given digest in byte order, and
-// whether there are more. Errors: ErrLevel, ErrUnavailable.
+// whether there are more. Error: ErrUnavailable.
 func (s *Store) DeletedImages(ctx context.Context, repository, after string, limit int) (images []DeletedImage, more bool, err error) {
-	err = s.readNamed(ctx, atLevel(historyLevel, func(v view) error {
+	err = s.readNamed(ctx, func(v view) error {
 		return v.Scan(bucketDeleted, span{Prefix: keyOf(repository, ""), After: []byte(after)}, func(key, value []byte) error {
 			if more = len(images) == pageLimit(limit); more {
 				return errStop
@@ -400,6 +400,6 @@ func (s *Store) DeletedImages(ctx context.Context, repository, after string, lim
 			images = append(images, DeletedImage{deleted.GetManifest(), time.UnixMilli(deleted.GetSinceUnixMs())})
 			return err
 		})
-	}))
+	})
 	return images, more, err
 }

@@ -20,9 +20,9 @@ type Belonging struct {
 	Manifest *proto.Manifest
 }
 
-// LocalBelonging returns what a manifest belongs to. Error: ErrLevel.
+// LocalBelonging returns what a manifest belongs to.
 func (s *Store) LocalBelonging(repository, digest string) (b Belonging, err error) {
-	err = s.machine.view(atLevel(historyLevel, func(v view) error {
+	err = s.machine.view(func(v view) error {
 		for _, parents := range []bucket{bucketManifestParents, bucketDeletedParents} {
 			if b.Listed, err = v.HasPrefix(parents, keyOf(repository, digest, "")); err != nil || b.Listed {
 				return err
@@ -31,7 +31,7 @@ func (s *Store) LocalBelonging(repository, digest string) (b Belonging, err erro
 		b.Manifest, _, err = v.anyManifest(repository, digest)
 		b.Subject = b.Manifest.GetSubject()
 		return err
-	}))
+	})
 	return b, err
 }
 
@@ -45,9 +45,9 @@ type Fate struct {
 	RepositoryRestorable bool
 }
 
-// LocalFate returns what has become of a tag and an image. Each may be empty. Error: ErrLevel.
+// LocalFate returns what has become of a tag and an image. Each may be empty.
 func (s *Store) LocalFate(repository, tag, digest string) (fate Fate, err error) {
-	err = s.machine.view(atLevel(historyLevel, func(v view) error {
+	err = s.machine.view(func(v view) error {
 		var current proto.Tag
 		_, tagErr := v.Record(bucketTags, keyOf(repository, tag), &current)
 		there, thereErr := v.Has(bucketManifestAges, keyOf(repository, digest))
@@ -56,14 +56,14 @@ func (s *Store) LocalFate(repository, tag, digest string) (fate Fate, err error)
 		kept, keptErr := v.HasPrefix(bucketDeleted, keyOf(repository, ""))
 		fate = Fate{current.GetDigest(), there, restorable, !exists && kept}
 		return errors.Join(tagErr, thereErr, restorableErr, existsErr, keptErr)
-	}))
+	})
 	return fate, err
 }
 
 // LocalRestorable returns the digest of the image that a restore of a missing tag or digest would bring; empty if there is none.
 func (s *Store) LocalRestorable(repository, reference string) string {
 	digest, restorable := reference, false
-	_ = s.machine.view(atLevel(historyLevel, func(v view) error { // After any error, nothing is known to be restorable.
+	_ = s.machine.view(func(v view) error { // After any error, nothing is known to be restorable.
 		used, err := v.scopeUsage(policy.Scope{Name: repository})
 		if used.GetBytes() > 0 && !isDigest(reference) {
 			_, digest, err = s.earlierDigest(v, repository, reference, time.Time{})
@@ -72,7 +72,7 @@ func (s *Store) LocalRestorable(repository, reference string) string {
 			restorable, err = v.isRestorable(repository, digest, map[string]bool{})
 		}
 		return err
-	}))
+	})
 	if !restorable {
 		return ""
 	}

@@ -238,7 +238,7 @@ type TagRestore struct {
 
 // RestoreTag points a tag at an earlier image, and returns its digest. If the image was deleted, it comes back with all that
 // belongs to it. Errors: ErrNotInHistory, ErrPrecondition, also if the tag moves while its history is read,
-// ErrTagImmutable, ErrQuota, ErrCached, ErrLevel, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
+// ErrTagImmutable, ErrQuota, ErrCached, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) RestoreTag(ctx context.Context, wanted TagRestore) (digest string, err error) {
 	command, err := s.restoreCommand(ctx, wanted)
 	if err != nil {
@@ -266,7 +266,7 @@ func (s *Store) RestoreTag(ctx context.Context, wanted TagRestore) (digest strin
 // restoreCommand looks up in a tag's history what the command needs to know.
 func (s *Store) restoreCommand(ctx context.Context, wanted TagRestore) (*proto.RestoreTag, error) {
 	command := &proto.RestoreTag{Repository: wanted.Repository, Tag: wanted.Tag, Digest: wanted.Digest, Precondition: wanted.Precondition}
-	return command, s.read(ctx, atLevel(historyLevel, func(v view) (err error) {
+	return command, s.read(ctx, func(v view) (err error) {
 		if err := s.checkNotCached(wanted.Repository); err != nil {
 			return err
 		}
@@ -274,11 +274,11 @@ func (s *Store) restoreCommand(ctx context.Context, wanted TagRestore) (*proto.R
 			command.Seen = new(string)
 			*command.Seen, command.Digest, err = s.earlierDigest(v, wanted.Repository, wanted.Tag, wanted.At)
 		}
-		if err == nil && wanted.Tag != "" && s.Level() >= TagOriginLevel {
+		if err == nil && wanted.Tag != "" {
 			command.Earlier, err = s.earlierRecord(v, wanted.Repository, wanted.Tag, command.GetDigest())
 		}
 		return err
-	}))
+	})
 }
 
 // lostMembers returns the tags and manifests of an image that have gone with it, with another image or with the repository, or that
@@ -358,7 +358,7 @@ func (s *Store) restoreMissing(ctx context.Context, repository string, targets [
 }
 
 // RestoreRepository brings back what went when a repository was last deleted, with the times of its pushes. What was pushed
-// since stays. It takes several commands, and can be repeated. Errors: ErrNotInHistory, ErrQuota, ErrCached, ErrLevel,
+// since stays. It takes several commands, and can be repeated. Errors: ErrNotInHistory, ErrQuota, ErrCached,
 // ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) RestoreRepository(ctx context.Context, repository string) (Restored, error) {
 	targets, err := s.lastDeletion(ctx, repository)

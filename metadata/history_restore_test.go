@@ -37,7 +37,7 @@ func TestOverwrittenTagIsKeptFor30Days(t *testing.T) {
 
 func TestRestoreTag(t *testing.T) {
 	t.Parallel()
-	k := openKeeper(t, historyLevel)
+	k := openKeeper(t, ServedLevel)
 	before := k.now()
 	first := k.image("app", "first", "v1")
 	for n := range 12 {
@@ -55,7 +55,7 @@ func TestRestoreTag(t *testing.T) {
 
 func TestRestoreIsWholeOrNothing(t *testing.T) {
 	t.Parallel()
-	k, ctx := openKeeper(t, historyLevel), t.Context()
+	k, ctx := openKeeper(t, ServedLevel), t.Context()
 	all := k.signed("app", "v1")
 	retire := func() {
 		_, err := k.Retire(ctx, k.inventory("app"), all, RetireOptions{Now: true})
@@ -79,7 +79,7 @@ func TestRestoreIsWholeOrNothing(t *testing.T) {
 
 func TestRestoreRepository(t *testing.T) {
 	t.Parallel()
-	k, ctx := openKeeper(t, historyLevel), t.Context()
+	k, ctx := openKeeper(t, ServedLevel), t.Context()
 	earlier := k.image("app", "of an earlier life", "old")
 	noError(t, k.DeleteRepository(ctx, "app"))
 	all, pushed := k.signed("app", "v1"), k.now()
@@ -101,7 +101,7 @@ func TestDeleteForever(t *testing.T) {
 	t.Parallel()
 	for _, reference := range []string{"v1", digestOf("index"), ""} {
 		for _, deletedBefore := range []bool{false, true} {
-			k, ctx := openKeeper(t, historyLevel), t.Context()
+			k, ctx := openKeeper(t, ServedLevel), t.Context()
 			k.image("app", "earlier", "v1")
 			all := k.signed("app", "v1")
 			k.image("app/other", "amd64", "v1")
@@ -124,7 +124,7 @@ func TestDeleteForever(t *testing.T) {
 
 func TestTrailOutlastsEvents(t *testing.T) {
 	t.Parallel()
-	k, ctx := openKeeper(t, historyLevel), t.Context()
+	k, ctx := openKeeper(t, ServedLevel), t.Context()
 	k.image("app", "image", "v1")
 	noError(t, k.DeleteTag(WithAccount(ctx, "user:ann"), "app", "v1", nil))
 	putTags(t, k.local, 0, runChanges)
@@ -168,7 +168,7 @@ func (k *keeper) index(name string, parts ...string) string {
 
 func TestHistoryGivesWayByWholeImages(t *testing.T) {
 	t.Parallel()
-	k, ctx := openKeeper(t, historyLevel), t.Context()
+	k, ctx := openKeeper(t, ServedLevel), t.Context()
 	for name := range strings.SplitSeq("abcdef", "") {
 		k.index(name, name+" amd64", name+" arm64", "shared")
 	}
@@ -181,7 +181,7 @@ func TestHistoryGivesWayByWholeImages(t *testing.T) {
 
 func TestDeleteForeverGoesOnAndSparesOtherHistory(t *testing.T) {
 	t.Parallel()
-	k, ctx := openKeeper(t, historyLevel), t.Context()
+	k, ctx := openKeeper(t, ServedLevel), t.Context()
 	other, leaky := k.index("other", "shared"), k.index("leaky", "shared", "secret")
 	noError(t, k.DeleteManifest(ctx, "app", other, nil))
 	noError(t, k.deleteManifest(ctx, "app", leaky, nil, true)) // the first step of a call that was cut off
@@ -193,7 +193,7 @@ func TestDeleteForeverGoesOnAndSparesOtherHistory(t *testing.T) {
 
 func TestTagDeletedForeverSparesHistoryOfOtherTags(t *testing.T) {
 	t.Parallel()
-	k, ctx := openKeeper(t, historyLevel), t.Context()
+	k, ctx := openKeeper(t, ServedLevel), t.Context()
 	good := k.image("app", "good", "latest", "pr-7")
 	k.image("app", "wrong", "latest")
 	noError(t, k.DeleteForever(ctx, "app", "pr-7", nil))
@@ -204,7 +204,7 @@ func TestTagDeletedForeverSparesHistoryOfOtherTags(t *testing.T) {
 
 func TestLargeRestoreTakesSeveralCommands(t *testing.T) {
 	t.Parallel()
-	k := openKeeper(t, historyLevel)
+	k := openKeeper(t, ServedLevel)
 	index := manifestOf("index")
 	for n := range 24 {
 		part := manifestOf(fmt.Sprint(n))

@@ -28,9 +28,9 @@ func init() {
 }
 
 // TagHistory returns at most limit changes of a tag from before a place, newest first. The zero place stands for the end.
-// Errors: ErrLevel, ErrUnavailable.
+// Error: ErrUnavailable.
 func (s *Store) TagHistory(ctx context.Context, repository, tag string, before ChangePlace, limit int) (history []TagChange, err error) {
-	err = s.readNamed(ctx, atLevel(historyLevel, func(v view) error {
+	err = s.readNamed(ctx, func(v view) error {
 		changes, err := s.tagChanges(v, repository, tag, before, pageLimit(limit))
 		known := map[string]bool{}
 		for _, change := range changes {
@@ -39,7 +39,7 @@ func (s *Store) TagHistory(ctx context.Context, repository, tag string, before C
 			history, err = append(history, TagChange{change, from, to}), cmp.Or(err, fromErr, toErr)
 		}
 		return err
-	}))
+	})
 	return history, err
 }
 

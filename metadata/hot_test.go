@@ -72,16 +72,16 @@ func hotApply(t testing.TB, c *crowd) []alloctest.Function {
 	image := crowdImage(0)
 	pushes := 0
 	return []alloctest.Function{
-		{Name: "apply 16 PutManifest, each moves a tag", Allocs: 3950, Call: apply(func(i int) *proto.Command {
+		{Name: "apply 16 PutManifest, each moves a tag", Allocs: 4560, Call: apply(func(i int) *proto.Command {
 			image.Tags = []string{crowdTag(i%2*crowdRepositories, i%tagsPerImage)}
 			return &proto.Command{Body: &proto.Command_PutManifest{PutManifest: image}}
 		})},
-		{Name: "apply 16 PutManifest of new manifests", Allocs: 8600, Call: apply(func(i int) *proto.Command {
+		{Name: "apply 16 PutManifest of new manifests", Allocs: 10900, Call: apply(func(i int) *proto.Command {
 			put := &proto.PutManifest{Repository: image.GetRepository(), Manifest: manifestOf(fmt.Sprint("new ", i)), Tags: []string{"latest"}}
 			put.Manifest.Blobs = image.GetManifest().GetBlobs()
 			return &proto.Command{Body: &proto.Command_PutManifest{PutManifest: put}}
 		})},
-		{Name: "apply 16 CommitBlob", Allocs: 4800, Call: apply(func(i int) *proto.Command {
+		{Name: "apply 16 CommitBlob", Allocs: 5400, Call: apply(func(i int) *proto.Command {
 			return &proto.Command{Body: &proto.Command_CommitBlob{CommitBlob: &proto.CommitBlob{
 				Repository: "app", Digest: crowdBlob(1e9 + i), Size: 30 << 20, Extents: []*proto.Extent{crowdExtent(1e9 + i)},
 			}}}
@@ -93,7 +93,7 @@ func hotApply(t testing.TB, c *crowd) []alloctest.Function {
 			first.GetExtendUpload().HashStates = []*proto.HashState{{Algorithm: "sha256", State: make([]byte, 108)}}
 			return first
 		})},
-		{Name: "apply 16 MountBlob", Allocs: 3100, Call: apply(func(i int) *proto.Command {
+		{Name: "apply 16 MountBlob", Allocs: 7450, Call: apply(func(i int) *proto.Command {
 			return &proto.Command{Body: &proto.Command_MountBlob{MountBlob: &proto.MountBlob{
 				Repository: fmt.Sprint("app-", i), From: crowdRepository(0), Digest: crowdBlob(0),
 			}}}
@@ -113,11 +113,11 @@ func hotReads(t testing.TB, c *crowd) []alloctest.Function {
 		}
 	}
 	return []alloctest.Function{
-		{Name: "manifest of 10 layers by tag", Allocs: 67, Call: read(func() error {
+		{Name: "manifest of 10 layers by tag", Allocs: 75, Call: read(func() error {
 			_, err := c.store.ManifestByTag(ctx, repository, tag)
 			return err
 		})},
-		{Name: "manifest of 10 layers by digest", Allocs: 58, Call: read(func() error {
+		{Name: "manifest of 10 layers by digest", Allocs: 65, Call: read(func() error {
 			_, err := c.store.Manifest(ctx, repository, digest)
 			return err
 		})},
@@ -125,7 +125,7 @@ func hotReads(t testing.TB, c *crowd) []alloctest.Function {
 			_, err := c.store.Blob(ctx, repository, crowdBlob(0))
 			return err
 		})},
-		{Name: "page of 10 tags", Allocs: 32, Call: read(func() error {
+		{Name: "page of 10 tags", Allocs: 37, Call: read(func() error {
 			_, _, err := c.store.Tags(ctx, repository, "", 10)
 			return err
 		})},

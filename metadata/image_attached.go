@@ -96,7 +96,7 @@ func (v view) isAnywhere(digest string) (bool, error) {
 // noteExtended names in a push the lists of signatures that it adds to, since Apply does not parse content. This node's state
 // may be behind, so it asks for a read index. Lists that are stored as blobs have no content here: the caller compares those.
 func (s *Store) noteExtended(ctx context.Context, put *proto.PutManifest) error {
-	if s.Level() < attachmentLevel || !s.LocalPolicy().HasImmutableAround(put.GetRepository()) {
+	if !s.LocalPolicy().HasImmutableAround(put.GetRepository()) {
 		put.Extends = nil
 		return nil
 	}

@@ -44,7 +44,7 @@ func TestSignaturesInAnotherRepositoryStay(t *testing.T) {
 
 func TestImmutableTagProtectsSignaturesElsewhere(t *testing.T) {
 	t.Parallel()
-	k, ctx := openKeeper(t, attachmentLevel), t.Context()
+	k, ctx := openKeeper(t, ServedLevel), t.Context()
 	image, signature, sbom := manifestOf("image"), manifestOf("signature"), manifestOf("sbom")
 	sbom.Subject = image.GetDigest()
 	tag := attachment.Tags(image.GetDigest())[1]
@@ -94,7 +94,7 @@ func TestImmutableTagProtectsSignatures(t *testing.T) {
 		noError(t, k.DeleteManifest(ctx, "app", list("ann").GetDigest(), nil)) // the list that was extended
 	}
 
-	k := openKeeper(t, historyLevel)
+	k := openKeeper(t, ServedLevel)
 	k.signed("app", "v1")
 	k.setPolicy(`immutable: [{repositories: [app], tags: [v1]}]`)
 	noError(t, errors.Join(k.DeleteTag(t.Context(), "app", attachment.Tags(digestOf("index"))[1], nil), k.DeleteManifest(t.Context(), "app", digestOf("sbom"), nil)))

@@ -84,7 +84,7 @@ type Inventory struct {
 	basis proto.RetentionBasis
 }
 
-// Inventory reads a repository, a page in each transaction. An unknown one is empty. Errors: ErrLevel, ErrUnavailable.
+// Inventory reads a repository, a page in each transaction. An unknown one is empty. Error: ErrUnavailable.
 func (s *Store) Inventory(ctx context.Context, repository string) (*Inventory, error) {
 	return s.inventory(ctx, repository, 0)
 }
@@ -102,7 +102,7 @@ func (s *Store) inventory(ctx context.Context, repository string, restFactor int
 	in := &Inventory{Repository: repository, Now: now}
 	var counting int64
 	var feeds []string // Rules don't see them, so that no plan lists them.
-	err := s.read(ctx, atLevel(historyLevel, func(v view) (err error) {
+	err := s.read(ctx, func(v view) (err error) {
 		if feeds, err = v.feedsInUse(repository); err != nil {
 			return err
 		}
@@ -114,7 +114,7 @@ func (s *Store) inventory(ctx context.Context, repository string, restFactor int
 		}
 		in.CountingSince = timeOf(counting)
 		return in.begin(v)
-	}))
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -207,10 +207,10 @@ func (v view) imageFacts(repository string, m *proto.Manifest, countingSince int
 }
 
 // UntaggedImages returns at most limit manifests that no tag, index or subject keeps, after a digest in byte order, and where
-// the next page begins; empty at the end. A page may be short. Errors: ErrRepositoryUnknown, ErrLevel, ErrUnavailable.
+// the next page begins; empty at the end. A page may be short. Errors: ErrRepositoryUnknown, ErrUnavailable.
 func (s *Store) UntaggedImages(ctx context.Context, repository, after string, limit int) (images []ImageFacts, next string, err error) {
 	limit = max(1, pageLimit(limit))
-	err = s.readNamed(ctx, atLevel(historyLevel, func(v view) error {
+	err = s.readNamed(ctx, func(v view) error {
 		if err := v.notFound(repository, nil); err != nil {
 			return err
 		}
@@ -240,7 +240,7 @@ func (s *Store) UntaggedImages(ctx context.Context, repository, after string, li
 			images = append(images, facts)
 			return err
 		})
-	}))
+	})
 	return images, next, err
 }
 
@@ -258,7 +258,7 @@ func (s *Store) FreesAtMost(ctx context.Context, inventory *Inventory, reference
 func (s *Store) frees(ctx context.Context, inventory *Inventory, references []string, sizeOf func(view, string, string, map[string]bool) (uint64, error)) (freed uint64, err error) {
 	going, seen := setOf(references), map[string]bool{}
 	for some := range slices.Chunk(slices.Sorted(maps.Keys(going)), pageRecords) {
-		err := s.read(ctx, atLevel(historyLevel, func(v view) error {
+		err := s.read(ctx, func(v view) error {
 			for _, digest := range some {
 				var manifest proto.Manifest
 				if _, err := v.Record(bucketManifests, keyOf(inventory.Repository, digest), &manifest); err != nil {
@@ -277,7 +277,7 @@ func (s *Store) frees(ctx context.Context, inventory *Inventory, references []st
 				}
 			}
 			return nil
-		}))
+		})
 		if err != nil {
 			return 0, err
 		}

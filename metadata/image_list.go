@@ -13,9 +13,9 @@ type ListedManifest struct {
 	Tags     map[string]*proto.Tag
 }
 
-// ListManifests returns a page of all manifests of a repository, by digest. Errors: ErrLevel, ErrUnavailable.
+// ListManifests returns a page of all manifests of a repository, by digest. Error: ErrUnavailable.
 func (s *Store) ListManifests(ctx context.Context, repository, after string, limit int) (page []ListedManifest, more bool, err error) {
-	err = s.readNamed(ctx, atLevel(historyLevel, func(v view) error {
+	err = s.readNamed(ctx, func(v view) error {
 		return v.Scan(bucketManifests, span{Prefix: keyOf(repository, ""), After: []byte(after)}, func(digest, _ []byte) error {
 			if more = len(page) == pageLimit(limit); more {
 				return errStop
@@ -24,7 +24,7 @@ func (s *Store) ListManifests(ctx context.Context, repository, after string, lim
 			page = append(page, listed)
 			return err
 		})
-	}))
+	})
 	return page, more, err
 }
 

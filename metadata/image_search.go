@@ -29,14 +29,13 @@ type DigestMatch struct {
 }
 
 // FindDigest returns at most limit manifests whose digest, or that of one of their blobs, begins with a text, in the repositories
-// that may be looked into. It looks at no more than looks manifests and as many links. A manifest's own digest is found from
-// level 2 on. Error: ErrUnavailable.
+// that may be looked into. It looks at no more than looks manifests and as many links.
+// Error: ErrUnavailable.
 func (s *Store) FindDigest(ctx context.Context, prefix string, may func(repository string) bool, looks, limit int) (matches []DigestMatch, err error) {
 	var manifests, links []string
-	indexed := s.Level() >= digestSearchLevel
 	err = s.readNamed(ctx, func(v view) (err error) {
 		links, _, err = v.Suffixes(bucketRepositoriesByBlob, span{Prefix: []byte(prefix)}, looks)
-		if err == nil && indexed {
+		if err == nil {
 			manifests, _, err = v.Suffixes(bucketRepositoriesByManifest, span{Prefix: []byte(prefix)}, looks)
 		}
 		return err
@@ -71,11 +70,8 @@ func (s *Store) FindDigest(ctx context.Context, prefix string, may func(reposito
 // TagMatch is a tag that was found by its name.
 type TagMatch struct{ Repository, Tag string }
 
-// FindTag is FindDigest for tags that begin with a text. Below level 2 it finds none.
+// FindTag is FindDigest for tags that begin with a text.
 func (s *Store) FindTag(ctx context.Context, prefix string, may func(repository string) bool, looks, limit int) (matches []TagMatch, err error) {
-	if s.Level() < tagTimesLevel {
-		return nil, nil
-	}
 	var keys []string
 	err = s.readNamed(ctx, func(v view) (err error) {
 		keys, _, err = v.Suffixes(bucketRepositoriesByTag, span{Prefix: []byte(prefix)}, looks)

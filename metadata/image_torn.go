@@ -106,7 +106,7 @@ func (s *Store) lostParts(v view, repository string, index *proto.Manifest, arri
 	if absent, err = v.missingOf(bucketManifestAges, repository, index.GetManifests()); err != nil || len(absent) == 0 {
 		return nil, nil, err
 	}
-	if s.Level() < historyLevel || s.LocalPolicy().Cached(repository) {
+	if s.LocalPolicy().Cached(repository) {
 		return absent, nil, nil
 	}
 	pushBegan := arrived - confirmedFor.Milliseconds()
@@ -215,9 +215,6 @@ type TornImage struct {
 
 // LocalTornImages returns the first indexes that are torn and broken, about as many as limit. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) LocalTornImages(limit int) ([]TornImage, error) {
-	if s.Level() < familyLevel {
-		return nil, nil
-	}
 	var torn []TornImage
 	err := s.machine.view(func(v view) error {
 		return v.Scan(bucketListedDeleted, span{}, func(key, _ []byte) error {

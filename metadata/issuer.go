@@ -139,7 +139,7 @@ func (s *Store) LocalIssuerOf(name string) *proto.Issuer {
 // IssuersChanged returns a channel that is closed when LocalIssuers may have changed.
 func (s *Store) IssuersChanged() <-chan struct{} { return issuerTable.changed(s.machine).Next() }
 
-// PutIssuer adds an issuer if its revision is 0, and else replaces that revision. Errors: ErrChanged, ErrInvalid, ErrLevel,
+// PutIssuer adds an issuer if its revision is 0, and else replaces that revision. Errors: ErrChanged, ErrInvalid,
 // ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutIssuer(ctx context.Context, issuer *proto.Issuer) error {
 	return s.submit(ctx, &proto.PutIssuer{Issuer: issuer})

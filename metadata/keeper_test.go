@@ -38,7 +38,7 @@ type keeper struct {
 func openKeeper(t testing.TB, level uint32) *keeper {
 	t.Helper()
 	k := &keeper{t: t, sessionClock: sessionClock{time.Unix(1_800_000_000, 0)}, indexes: map[string]string{}}
-	k.Store, k.local = openStore(t, StoreConfig{Now: k.now, HistoryAge: DefaultHistoryAge, TrailAge: DefaultTrailAge, LocalReadAfter: time.Minute})
+	k.Store, k.local = openEmptyStore(t, StoreConfig{Now: k.now, HistoryAge: DefaultHistoryAge, TrailAge: DefaultTrailAge, LocalReadAfter: time.Minute})
 	joinNodes(t, k.Store, "n1", "n2")
 	raiseTo(t, k.Store, level)
 	t.Cleanup(func() { checkInvariants(t, k.machine) })
@@ -106,6 +106,11 @@ func (k *keeper) pullable(repository string, references ...string) (count int) {
 func (k *keeper) pass(d time.Duration) {
 	k.t.Helper()
 	k.advance(d)
+	if k.Level() < RunningLevel {
+		_, err := expireWithUntagged(k.t.Context(), k.Store)
+		noError(k.t, err)
+		return
+	}
 	_, err := k.ExpireAll(k.t.Context())
 	noError(k.t, err)
 }

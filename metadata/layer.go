@@ -43,14 +43,7 @@ func HasInventory(s *proto.Settings) bool {
 	return s.GetInventoryByDefault()
 }
 
-// leaveOutInventory makes a part of a backup fit for a level that reads no layers.
-func leaveOutInventory(part *proto.Import) {
-	if settings := part.GetSettings(); settings != nil {
-		settings.Inventory, settings.InventoryByDefault = nil, false
-	}
-}
-
-// layer returns a layer's state, or nil if it has none. The level must have layers.
+// layer returns a layer's state, or nil if it has none.
 func (v view) layer(digest string) (*proto.LayerState, error) {
 	return v.findRecord[*proto.LayerState](bucketLayers, keyOf(digest))
 }
@@ -182,29 +175,21 @@ func (c *commandTx) replaceInList(digest string, id []byte, next []*proto.Extent
 }
 
 // PutLayerState replaces the revision of a layer's state that it names. Errors: ErrChanged, also if the layer is gone,
-// ErrHolderUnknown, ErrInvalid, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+// ErrHolderUnknown, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutLayerState(ctx context.Context, put *proto.PutLayerState) error {
 	return s.submit(ctx, put)
 }
 
-// RetryLayers has at most MaxRetriedLayers layers read anew, and returns how many of them it knows. Errors: ErrInvalid, ErrLevel,
+// RetryLayers has at most MaxRetriedLayers layers read anew, and returns how many of them it knows. Errors: ErrInvalid,
 // ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) RetryLayers(ctx context.Context, digests []string) (int, error) {
 	result, err := s.propose(ctx, &proto.Command{Body: &proto.Command_RetryLayers{RetryLayers: &proto.RetryLayers{Digests: digests}}})
 	return int(result.GetRenewed()), err
 }
 
-// viewLayers reads this node's state, unless its level has no layers.
-func (s *Store) viewLayers(read func(view) error) error {
-	if s.Level() < InventoryLevel {
-		return nil
-	}
-	return s.machine.view(read)
-}
-
 // LocalLayer returns a layer's state on this node, or nil, and the extents of its list.
 func (s *Store) LocalLayer(digest string) (state *proto.LayerState, extents []*proto.Extent, err error) {
-	err = s.viewLayers(func(v view) error {
+	err = s.machine.view(func(v view) error {
 		if state, err = v.layer(digest); err == nil {
 			extents, err = v.extents(state.GetList().GetExtentIds())
 		}
@@ -216,7 +201,7 @@ func (s *Store) LocalLayer(digest string) (state *proto.LayerState, extents []*p
 // LocalLostLists returns the layers whose lists have too few shards left, among some degraded extents, and the extent to go on after;
 // nil at the end.
 func (s *Store) LocalLostLists(after []byte) (digests []string, next []byte, err error) {
-	err = s.viewLayers(func(v view) error {
+	err = s.machine.view(func(v view) error {
 		ids, more, err := v.Suffixes(bucketDegraded, span{After: after}, MaxRetriedLayers)
 		if err != nil {
 			return err
@@ -243,7 +228,7 @@ func (s *Store) LocalLostLists(after []byte) (digests []string, next []byte, err
 // the digest to go on after; empty at the end.
 func (s *Store) LocalOutdatedLayers(version uint32, after string) (layers []QueuedLayer, next string, err error) {
 	const page = 500
-	err = s.viewLayers(func(v view) error {
+	err = s.machine.view(func(v view) error {
 		digests, more, err := v.Suffixes(bucketLayers, span{After: []byte(after)}, page)
 		if err != nil {
 			return err

@@ -40,7 +40,7 @@ func (c *commandTx) putLayerStates(command *proto.PutLayerStates) error {
 }
 
 // PutLayerStates is PutLayerState for at most MaxBatchedLayers layers. It skips those that have changed or are gone. Errors:
-// ErrHolderUnknown, ErrInvalid, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+// ErrHolderUnknown, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutLayerStates(ctx context.Context, puts []*proto.PutLayerState) error {
 	return s.submit(ctx, &proto.PutLayerStates{States: puts})
 }

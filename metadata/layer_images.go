@@ -43,17 +43,16 @@ type ImageLayer struct {
 
 // layerStates reads the states of layers, and remembers them.
 type layerStates struct {
-	exist bool
 	known map[string]*proto.LayerState
 }
 
-func (s *Store) newLayerStates() *layerStates {
-	return &layerStates{exist: s.Level() >= InventoryLevel, known: map[string]*proto.LayerState{}}
+func newLayerStates() *layerStates {
+	return &layerStates{known: map[string]*proto.LayerState{}}
 }
 
 func (l *layerStates) of(v view, digest string) (state *proto.LayerState, err error) {
 	state, known := l.known[digest]
-	if known || !l.exist {
+	if known {
 		return state, nil
 	}
 	if len(l.known) == maxSharedLayers {
@@ -78,10 +77,8 @@ func (l *layerStates) image(v view, repository string, manifest *proto.Manifest)
 			return image, err
 		}
 	}
-	if l.exist {
-		image.Place, err = v.lastUse(repository, manifest.GetDigest())
-		image.Pulled = timeOf(image.Place.PulledUnixMs)
-	}
+	image.Place, err = v.lastUse(repository, manifest.GetDigest())
+	image.Pulled = timeOf(image.Place.PulledUnixMs)
 	if err == nil {
 		image.Running, err = v.runs(repository, manifest.GetDigest())
 	}
@@ -112,7 +109,7 @@ func (v view) lastUse(repository, digest string) (ImagePlace, error) {
 // LocalLayeredImage returns a manifest from this node's state, with its bytes unless they are in a blob. Errors: ErrManifestUnknown,
 // ErrRepositoryUnknown.
 func (s *Store) LocalLayeredImage(repository, digest string) (image LayeredImage, err error) {
-	states := s.newLayerStates()
+	states := newLayerStates()
 	return s.readLocal(func(v view) (LayeredImage, error) {
 		manifest, err := v.manifest(repository, digest)
 		if err != nil {
@@ -125,7 +122,7 @@ func (s *Store) LocalLayeredImage(repository, digest string) (image LayeredImage
 // EachLayeredImage visits the images of some repositories in this node's state, without their bytes. It leaves out all manifests
 // that are no images. The state may change meanwhile.
 func (s *Store) EachLayeredImage(ctx context.Context, repositories []string, visit func(LayeredImage)) error {
-	states, page := s.newLayerStates(), []LayeredImage(nil)
+	states, page := newLayerStates(), []LayeredImage(nil)
 	for _, repository := range repositories {
 		keys := span{Prefix: keyOf(repository, "")}
 		for more := true; more; {
@@ -150,7 +147,7 @@ func (s *Store) EachLayeredImage(ctx context.Context, repositories []string, vis
 
 // LocalLayeredImages is EachLayeredImage for the page of a repository that follows a digest. next is empty at the end.
 func (s *Store) LocalLayeredImages(repository, after string) (images []LayeredImage, next string, err error) {
-	states := s.newLayerStates()
+	states := newLayerStates()
 	var last []byte
 	err = s.machine.view(func(v view) error {
 		images, last, err = states.page(v, repository, span{Prefix: keyOf(repository, ""), After: []byte(after)}, nil)

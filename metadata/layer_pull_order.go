@@ -48,9 +48,6 @@ func (c *commandTx) sortOldPull(repository, reference string) error {
 
 // HasPullOrder reports whether this node's state has all that LocalImagesByPull needs.
 func (s *Store) HasPullOrder() (bool, error) {
-	if s.Level() < pullOrderLevel {
-		return false, nil
-	}
 	pending, err := s.readLocal(func(v view) (bool, error) { return v.Has(bucketCluster, []byte(keyPullOrder)) })
 	return !pending, err
 }
@@ -83,12 +80,12 @@ type ImageSlice struct {
 }
 
 // LocalImagesByPull returns the images that follow a place in this node's state, first those that run, and then those that were
-// pulled last. The repositories must be sorted. Error: ErrLevel.
+// pulled last. The repositories must be sorted.
 func (s *Store) LocalImagesByPull(ctx context.Context, repositories []string, after ImagePlace) (slice ImageSlice, _ error) {
 	if after.PulledUnixMs == 0 {
 		return s.neverPulled(repositories, after)
 	}
-	states := s.newLayerStates()
+	states := newLayerStates()
 	if after.PulledUnixMs == runningPlace {
 		running, err := states.running(s, repositories, after)
 		if err != nil || running.Next != nil {
@@ -97,10 +94,10 @@ func (s *Store) LocalImagesByPull(ctx context.Context, repositories []string, af
 		after = ImagePlace{PulledUnixMs: runningPlace - 1}
 	}
 	for slice.Next == nil { // All pulls so far were in other repositories.
-		err := s.machine.view(atLevel(pullOrderLevel, func(v view) (err error) {
+		err := s.machine.view(func(v view) (err error) {
 			slice, after, err = states.pulled(v, repositories, after)
 			return err
-		}))
+		})
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return ImageSlice{}, err
 		}

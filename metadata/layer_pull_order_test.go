@@ -18,7 +18,6 @@ func TestOlderPullsGetTheirOrder(t *testing.T) {
 	}
 	pull("once")
 	pull("twice")
-	expectOrder(false)
 	noError(t, s.RaiseLevel(t.Context(), pullOrderLevel, nil))
 	pull("twice")
 	expectOrder(false)

@@ -175,7 +175,7 @@ func (c *commandTx) queueOldLayers(*proto.QueueOldLayers) error {
 	return c.PutValue(bucketCluster, []byte(keyOldLayers), []byte(keys[len(keys)-1]))
 }
 
-// QueueOldLayers queues the layers of some more images, while LayerCounts.CatchingUp is set. Errors: ErrLevel, ErrUnavailable,
+// QueueOldLayers queues the layers of some more images, while LayerCounts.CatchingUp is set. Errors: ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) QueueOldLayers(ctx context.Context) error {
 	return s.submit(ctx, &proto.QueueOldLayers{})
@@ -190,7 +190,7 @@ type LayerCounts struct {
 
 // LocalLayerCounts counts the layers in this node's state.
 func (s *Store) LocalLayerCounts() (counts LayerCounts, err error) {
-	err = s.viewLayers(func(v view) error {
+	err = s.machine.view(func(v view) error {
 		for phase, count := range map[proto.LayerPhase]*uint64{
 			proto.LayerPhase_LAYER_PHASE_WAITING: &counts.Waiting, proto.LayerPhase_LAYER_PHASE_READING: &counts.Reading,
 			proto.LayerPhase_LAYER_PHASE_EXAMINED: &counts.Examined, proto.LayerPhase_LAYER_PHASE_NOT_EXAMINED: &counts.NotExamined,
@@ -218,7 +218,7 @@ func (s *Store) LocalLayerQueue(queue LayerQueue, after *QueuedLayer, limit int)
 	if after != nil {
 		keys.After = timeKey(after.State.GetTimeUnixMs(), after.Digest)
 	}
-	err = s.viewLayers(func(v view) error {
+	err = s.machine.view(func(v view) error {
 		rests, _, err := v.Suffixes(bucketLayerQueue, keys, limit)
 		if err != nil {
 			return err
@@ -240,7 +240,7 @@ func (s *Store) LocalLayerQueue(queue LayerQueue, after *QueuedLayer, limit int)
 
 // LocalQueuedDigests returns the first layers of a queue in this node's state, without reading their states.
 func (s *Store) LocalQueuedDigests(queue LayerQueue, limit int) (digests []string, err error) {
-	err = s.viewLayers(func(v view) error {
+	err = s.machine.view(func(v view) error {
 		digests, err = v.olderThan(bucketLayerQueue, string(queue), math.MaxInt64, limit)
 		return err
 	})

@@ -12,7 +12,7 @@ import (
 
 // The invariants, which are checked after each test, cover the queue, the counters and the owners of extents.
 func TestLayerStates(t *testing.T) {
-	s, _ := openStore(t, StoreConfig{})
+	s, _ := openEmptyStore(t, StoreConfig{})
 	ctx := t.Context()
 	must := func(err error) {
 		t.Helper()
@@ -86,7 +86,7 @@ func TestLayerStates(t *testing.T) {
 
 func TestRequestsForAnIndexKeepItsPlatformsInUse(t *testing.T) {
 	t.Parallel()
-	k := openKeeper(t, InventoryLevel)
+	k := openKeeper(t, ServedLevel)
 	index := k.index("index", "used", "other")
 	k.CountPull("", "app", "", digestOf("used"))
 	noError(t, k.FlushPulls(t.Context()))

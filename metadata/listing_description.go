@@ -159,7 +159,7 @@ func (a *Archive) ExportDescriptions(ctx context.Context, send func(*proto.Impor
 }
 
 // DescribeRepository sets a repository's description, its README, or both. nil leaves one as it is, and an empty text removes it. Errors:
-// ErrRepositoryUnknown, ErrInvalid, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+// ErrRepositoryUnknown, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) DescribeRepository(ctx context.Context, repository string, text, readme *string) error {
 	if !isName(repository) {
 		return ErrRepositoryUnknown
@@ -182,9 +182,6 @@ func (s *Store) Description(ctx context.Context, repository string) (*proto.Desc
 	description := &proto.Description{}
 	return description, s.readNamed(ctx, func(v view) error {
 		if err := v.notFound(repository, nil); err != nil {
-			return err
-		}
-		if level, err := v.Level(); err != nil || level < listingsLevel {
 			return err
 		}
 		_, err := v.Record(bucketDescriptions, keyOf(repository), description)

@@ -72,7 +72,7 @@ func (c *commandTx) putSummaries(command *proto.PutSummaries) error {
 
 // Summarize works through the queue once, by this node's state. Errors: ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) Summarize(ctx context.Context) error {
-	for after := ""; s.Level() >= listingsLevel; {
+	for after := ""; ; {
 		queued, err := s.queued(after, summariesAtOnce)
 		if err != nil || len(queued) == 0 {
 			return err
@@ -97,7 +97,6 @@ func (s *Store) Summarize(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
 }
 
 // queued returns at most limit repositories of the queue, after the given one.
@@ -115,10 +114,8 @@ func (s *Store) summary(repository string, left *int) (*proto.Summary, error) {
 	summary := &proto.Summary{Repository: repository}
 	var main MainImage
 	err := s.machine.view(func(v view) (err error) {
-		if level, err := v.Level(); err == nil && level >= listingsLevel {
-			if summary.LogIndex, err = v.Number(bucketListingOrders, string(queueKey(repository))); err != nil {
-				return err
-			}
+		if summary.LogIndex, err = v.Number(bucketListingOrders, string(queueKey(repository))); err != nil {
+			return err
 		}
 		main, summary.PushedUnixMs, err = v.mainImage(repository)
 		return err

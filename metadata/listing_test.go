@@ -57,7 +57,7 @@ const (
 // Whichever way a page is found, the pages together are what sorting and filtering all repositories gives.
 func TestPagesOfRepositoriesAreSortedAndComplete(t *testing.T) {
 	t.Parallel()
-	k, random := openKeeper(t, listingsLevel), rand.New(rand.NewPCG(3, 4))
+	k, random := openKeeper(t, ServedLevel), rand.New(rand.NewPCG(3, 4))
 	var names []string
 	pushed := map[string]uint64{}
 	for i, n := range random.Perm(150) {
@@ -109,7 +109,7 @@ func TestPagesOfRepositoriesAreSortedAndComplete(t *testing.T) {
 
 func TestTheMainImageDescribesItsRepository(t *testing.T) {
 	t.Parallel()
-	k := openKeeper(t, listingsLevel)
+	k := openKeeper(t, ServedLevel)
 	want := func(kind, description string) {
 		t.Helper()
 		for range 2 { // before the leader has come to it, and after
@@ -148,7 +148,7 @@ func TestTheMainImageDescribesItsRepository(t *testing.T) {
 
 func TestADescriptionGoesAndComesBackWithItsRepository(t *testing.T) {
 	t.Parallel()
-	k, ctx := openKeeper(t, listingsLevel), t.Context()
+	k, ctx := openKeeper(t, ServedLevel), t.Context()
 	want := func(readme string, waiting bool) {
 		t.Helper()
 		got, _ := k.Description(ctx, "app") // It is empty while the repository is gone.
@@ -182,7 +182,7 @@ func TestADescriptionGoesAndComesBackWithItsRepository(t *testing.T) {
 
 func TestBadDescriptionsAreRefused(t *testing.T) {
 	t.Parallel()
-	k := openKeeper(t, listingsLevel)
+	k := openKeeper(t, ServedLevel)
 	k.image("app", "one", "1")
 	for _, bad := range [][2]string{{"two\nlines", ""}, {"\xff", ""}, {"", "\xff"}, {strings.Repeat("x", maxLineBytes+1), ""}, {"", strings.Repeat("x", maxCommandBytes)}} {
 		if err := k.DescribeRepository(t.Context(), "app", &bad[0], &bad[1]); !errors.Is(err, ErrInvalid) {
@@ -228,7 +228,7 @@ func TestListingsOfAnUpgradedCluster(t *testing.T) {
 
 func TestPartsOfTagsAreFound(t *testing.T) {
 	t.Parallel()
-	k := openKeeper(t, listingsLevel)
+	k := openKeeper(t, ServedLevel)
 	k.signed("app", "main-9FCEB02")
 	k.image("app", "other", "v1.0.0-9fceb02", "v2.0.0")
 	k.image("lib", "other", "9fceb02")
@@ -259,7 +259,7 @@ func TestPartsOfTagsAreFound(t *testing.T) {
 // Listings cost a push the same few records, however many layers it has.
 func TestListingsAddLittleToAPush(t *testing.T) {
 	t.Parallel()
-	k := openKeeper(t, listingsLevel)
+	k := openKeeper(t, ServedLevel)
 	k.image("app", "one", "1")
 	before := dump(t, k.machine, string(bucketListings), string(bucketListingOrders))
 	noError(t, k.layer("app", "another layer"))

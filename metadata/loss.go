@@ -171,7 +171,7 @@ func (c *commandTx) noteRefill(digest string) (refills bool, err error) {
 	return true, c.put(bucketLosses, keyOf(digest), loss)
 }
 
-// ReviewLosses brings the Loss of each blob up to date. Errors: ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+// ReviewLosses brings the Loss of each blob up to date. Errors: ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) ReviewLosses(ctx context.Context, digests []string) error {
 	for some := range slices.Chunk(digests, maxReviewed) {
 		if err := s.submit(ctx, &proto.ReviewLosses{Digests: some}); err != nil {
@@ -186,7 +186,7 @@ func (s *Store) NoteUnreadable(ctx context.Context, digest string, unreadable bo
 	return s.submit(ctx, &proto.ReviewLosses{Digests: []string{digest}, Unreadable: &unreadable})
 }
 
-// NoteFailedRefill records what was tried for a lost blob. With announce, its images get their events, once. Errors: ErrLevel,
+// NoteFailedRefill records what was tried for a lost blob. With announce, its images get their events, once. Errors:
 // ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) NoteFailedRefill(ctx context.Context, digest string, tried []*proto.TriedSource, announce bool) error {
 	return s.submit(ctx, &proto.NoteFailedRefill{Digest: digest, Tried: tried[:min(len(tried), maxTried)], Announce: announce})
@@ -194,9 +194,6 @@ func (s *Store) NoteFailedRefill(ctx context.Context, digest string, tried []*pr
 
 // LocalLosses returns up to limit losses after a digest, from this node's state. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) LocalLosses(after string, limit int) (losses []*proto.Loss, err error) {
-	if s.Level() < LossLevel {
-		return nil, nil
-	}
 	err = s.machine.view(func(v view) error {
 		return v.scanRecords(bucketLosses, span{After: []byte(after)}, func(_ []byte, loss *proto.Loss) error {
 			if len(losses) == limit {
@@ -211,16 +208,13 @@ func (s *Store) LocalLosses(after string, limit int) (losses []*proto.Loss, err 
 
 // AllLocalLosses returns all losses in this node's state, sorted by digest. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) AllLocalLosses() (losses []*proto.Loss, err error) {
-	if s.Level() < LossLevel {
-		return nil, nil
-	}
 	err = s.visitRecords(bucketLosses, func(_ string, loss *proto.Loss) { losses = append(losses, loss) })
 	return losses, err
 }
 
 // LocalLoss returns a blob's Loss in this node's state; nil if it has none. Errors: ErrCorrupt, ErrClosed.
 func (s *Store) LocalLoss(digest string) (*proto.Loss, error) {
-	if s.Level() < LossLevel || !isName(digest) {
+	if !isName(digest) {
 		return nil, nil
 	}
 	return s.localRecord[*proto.Loss](bucketLosses, keyOf(digest))

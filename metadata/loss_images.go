@@ -145,7 +145,7 @@ func DescribeTried(tried []*proto.TriedSource) (lines []string) {
 func (s *Store) IsBroken(repository string, manifest *proto.Manifest) (bool, error) {
 	return s.holdsWithDisksBack(func(v view, lacksDisk map[string]bool) (bool, error) {
 		lacks, err := v.lacksShards(s.LocalNodes())
-		if err == nil && !lacks && s.Level() >= familyLevel {
+		if err == nil && !lacks {
 			lacks, err = v.HasPrefix(bucketListedDeleted, keyOf(repository, ""))
 		}
 		if err != nil || !lacks {

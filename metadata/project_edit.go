@@ -24,10 +24,10 @@ func (s *Store) VisitLocalProjects(visit func(*proto.Project)) error {
 
 // LocalHasImagesIn reports whether this node's state has repositories with this first element, or history of such.
 func (s *Store) LocalHasImagesIn(project string) (found bool, err error) {
-	err = s.machine.view(atLevel(historyLevel, func(v view) error {
+	err = s.machine.view(func(v view) error {
 		found, err = v.hasImagesIn(project)
 		return err
-	}))
+	})
 	return found, err
 }
 
@@ -44,7 +44,7 @@ const projectRounds = 50
 
 // EditProject creates, changes or deletes a project. decide gets the policy with all projects, and a copy of this one, nil if there is
 // none. It is asked again if either has changed before its decision is in force. Errors: those of decide, ErrChanged, ErrInvalid,
-// ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+// ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) EditProject(ctx context.Context, name string, decide func(rules *policy.Compiled, current *proto.Project) (ProjectEdit, error)) error {
 	return retryOn(ErrChanged, projectRounds, func() error { return s.editProject(ctx, name, decide) })
 }
@@ -52,9 +52,6 @@ func (s *Store) EditProject(ctx context.Context, name string, decide func(rules 
 func (s *Store) editProject(ctx context.Context, name string, decide func(*policy.Compiled, *proto.Project) (ProjectEdit, error)) error {
 	if err := s.CatchUp(ctx); err != nil {
 		return err
-	}
-	if level := s.Level(); level < ProjectsLevel {
-		return fmt.Errorf("%w: projects need level %d, and the cluster has level %d: 'atoll upgrade' shows what it is waiting for", ErrLevel, ProjectsLevel, level)
 	}
 	rules := s.LocalPolicy()
 	current, err := s.LocalProject(name)
@@ -82,7 +79,7 @@ func (s *Store) editProject(ctx context.Context, name string, decide func(*polic
 }
 
 // RestoreProject adds a project from another state, with its creator and times. Errors: ErrChanged if there is one of that name, or
-// ErrInvalid if a user has created that one; ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+// ErrInvalid if a user has created that one; ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) RestoreProject(ctx context.Context, p *proto.Project) error {
 	p = pb.CloneOf(p)
 	p.Revision = 0

@@ -69,7 +69,7 @@ func (l ProjectLimit) Text(settings *proto.Settings) string {
 // LimitNotes tells the operators of a cluster from before the limits that its projects have none, until they have decided.
 func (s *Store) LimitNotes() []string {
 	settings := s.LocalSettings()
-	if s.Level() < sharesLevel || settings.GetLimitedByDefault() || s.LocalPolicy().Projects().Len() == 0 {
+	if settings.GetLimitedByDefault() || s.LocalPolicy().Projects().Len() == 0 {
 		return nil
 	}
 	var commands strings.Builder
@@ -83,19 +83,6 @@ func (s *Store) LimitNotes() []string {
 	}
 	return []string{"one project can flood the metadata, since this cluster is older than the limits on that: run" + commands.String() +
 		" or set 0 for no limit. Nothing that is stored is affected (docs/limits.md#how-teams-share-a-node)"}
-}
-
-// leaveOutShares makes a part of a backup fit a cluster below sharesLevel. The status asks for limits after its upgrade.
-func leaveOutShares(part *proto.Import) {
-	for _, change := range part.GetChanges() {
-		change.EvictedUntilUnixMs = 0
-	}
-	if settings := part.GetSettings(); settings != nil {
-		settings.LimitedByDefault = false
-		for _, limit := range ProjectLimits() {
-			*limit.In(settings) = nil
-		}
-	}
 }
 
 // LimitError is the refusal by a ProjectLimit: an ErrQuota or an ErrTooManyChanges. Its text is for the client.

@@ -1,7 +1,6 @@
 package metadata
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -13,7 +12,7 @@ import (
 
 func TestUpgradedClusterIsToldOfLimits(t *testing.T) {
 	t.Parallel()
-	s, _ := openStore(t, StoreConfig{})
+	s, _ := openEmptyStore(t, StoreConfig{})
 	raiseTo(t, s, sharesLevel-1)
 	noError(t, s.submit(t.Context(), &proto.PutProject{Project: &proto.Project{Name: "ci"}}))
 	decide := func(settings *proto.Settings) {
@@ -21,10 +20,7 @@ func TestUpgradedClusterIsToldOfLimits(t *testing.T) {
 			*limit.In(settings) = &proto.ProjectLimit{}
 		}
 	}
-	if err := s.ChangeSettings(t.Context(), decide); !errors.Is(err, ErrLevel) || s.LimitNotes() != nil {
-		t.Fatalf("below the level: %v, %q", err, s.LimitNotes())
-	}
-	raiseTo(t, s, sharesLevel)
+	raiseTo(t, s, ServedLevel)
 	if notes := fmt.Sprint(s.LimitNotes()); tagLimit.Of(s.LocalSettings(), "ci") != 0 || !strings.Contains(notes, "settings set projects.max-tags 250000") {
 		t.Errorf("after the upgrade: %s", notes)
 	}

@@ -27,6 +27,3 @@ func (c *commandTx) reserve(limit int) int {
 
 // ProjectReserve returns how many records a project can have whatever the others have, given the limit for one project.
 func (s *Store) ProjectReserve(limit int) int { return projectReserve(s.Level(), limit) }
-
-// CountsBansApart reports whether bans have limits of their own, which exceptions don't use up.
-func (s *Store) CountsBansApart() bool { return s.Level() >= reservesLevel }

@@ -14,7 +14,7 @@ import (
 // openWithProjects returns a store at a level that has private projects of these names, which lea owns.
 func openWithProjects(t *testing.T, names ...string) (*Store, *localLog) {
 	t.Helper()
-	s, log := openStore(t, StoreConfig{})
+	s, log := openEmptyStore(t, StoreConfig{})
 	err := errors.Join(s.RaiseLevel(t.Context(), 2, nil), s.RaiseLevel(t.Context(), ProjectsLevel, nil))
 	for _, name := range names {
 		err = errors.Join(err, s.RestoreProject(t.Context(), &proto.Project{Name: name, Members: []*proto.Member{{Subject: "user:lea", Role: proto.Role_ROLE_OWNER}}}))
@@ -74,22 +74,6 @@ func TestLimitsOfWebhooks(t *testing.T) {
 	fill("pay-2+", MaxWebhooksPerProject, "project pay-2 has 20")
 	if n := len(s.LocalWebhooksOf("pay")); n != MaxWebhooksPerProject {
 		t.Errorf("pay has %d webhooks", n)
-	}
-}
-
-// A backup of level 3 whose projects are gone still fits a cluster of level 2, with its trail. Its settings of projects don't.
-func TestImportBelowProjects(t *testing.T) {
-	s, _ := openStore(t, StoreConfig{})
-	err := errors.Join(s.RaiseLevel(t.Context(), 2, nil), s.Import(t.Context(), &proto.Import{Changes: []*proto.Change{
-		{Serial: 1, Action: proto.ChangeAction_CHANGE_ACTION_PROJECT_DELETED, Subject: "pay", Project: "pay"},
-		{Serial: 2, Action: proto.ChangeAction_CHANGE_ACTION_ACCOUNT_CHANGED, Subject: "ann", Details: []string{"disabled"}},
-	}}))
-	if trail, trailErr := s.Trail(t.Context(), TrailQuery{Limit: 9}); errors.Join(err, trailErr) != nil || len(trail) != 1 || trail[0].GetSubject() != "ann" {
-		t.Errorf("the trail is %v: %v, %v", trail, err, trailErr)
-	}
-	err = s.Import(t.Context(), &proto.Import{Settings: &proto.Settings{PublicProjectsForbidden: true}})
-	if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), "projects.public") {
-		t.Errorf("a setting of projects: %v", err)
 	}
 }
 

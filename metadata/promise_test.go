@@ -147,7 +147,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	}
 	for i := range promiseNodes {
 		n := &promiseNode{w: w, machine: openMachine(t, t.TempDir()), skew: time.Duration(i-1) * promiseSkew}
-		n.store = NewStore(n.machine, n, StoreConfig{
+		n.store = storeOfAnyRelease(n.machine, n, StoreConfig{
 			Now: n.clock, BlobGrace: promiseGrace, UntaggedAge: promiseGrace, FinishedTTL: promiseGrace, UploadTTL: promiseGrace,
 		})
 		w.nodes = append(w.nodes, n)
@@ -212,7 +212,7 @@ func (w *world) step(n *promiseNode) {
 		w.deleted[manifest] = true
 		w.answered(n.store.DeleteManifest(w.t.Context(), manifest.repository, manifest.digest, nil), ErrManifestUnknown, ErrRepositoryUnknown)
 	case 10:
-		_, err := n.store.Expire(w.t.Context())
+		_, err := expireWithUntagged(w.t.Context(), n.store)
 		w.answered(err)
 	case 11:
 		w.send(n, &proto.Command{Body: &proto.Command_Expire{Expire: n.store.expireNow()}})
@@ -384,12 +384,12 @@ func (w *world) end() {
 		for _, repository := range []string{"r0", "r1"} {
 			w.answered(n.store.DeleteTag(w.t.Context(), repository, "latest", nil), ErrTagUnknown, ErrRepositoryUnknown)
 		}
-		if _, err := n.store.Expire(w.t.Context()); err != nil {
+		if _, err := expireWithUntagged(w.t.Context(), n.store); err != nil {
 			w.t.Fatal(err)
 		}
 	}
 	w.now = w.now.Add(2 * promiseGrace)
-	if _, err := n.store.Expire(w.t.Context()); err != nil {
+	if _, err := expireWithUntagged(w.t.Context(), n.store); err != nil {
 		w.t.Fatal(err)
 	}
 	for _, node := range w.nodes {

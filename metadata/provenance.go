@@ -79,7 +79,7 @@ func provenanceCommands(records []*proto.Provenance) (commands []*proto.PutProve
 	return commands
 }
 
-// PutProvenance replaces records, and removes those without parts. Errors: ErrInvalid, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+// PutProvenance replaces records, and removes those without parts. Errors: ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutProvenance(ctx context.Context, records []*proto.Provenance) error {
 	for _, command := range provenanceCommands(records) {
 		if err := s.submit(ctx, command); err != nil {
@@ -91,9 +91,6 @@ func (s *Store) PutProvenance(ctx context.Context, records []*proto.Provenance) 
 
 // LocalProvenance returns the records of all sources, without asking other nodes.
 func (s *Store) LocalProvenance() ([]*proto.Provenance, error) {
-	if s.Level() < provenanceLevel {
-		return nil, nil
-	}
 	return s.readLocal(func(v view) ([]*proto.Provenance, error) {
 		return v.recordsIn[*proto.Provenance](bucketProvenance, span{})
 	})

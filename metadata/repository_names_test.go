@@ -18,7 +18,7 @@ import (
 
 func openLevel2(t *testing.T) *Store {
 	t.Helper()
-	s, _ := openStore(t, StoreConfig{})
+	s, _ := openEmptyStore(t, StoreConfig{})
 	if err := s.InitCluster(t.Context(), "the-cluster"); err != nil {
 		t.Fatal(err)
 	}
@@ -144,7 +144,7 @@ func TestDeleteLargeRepository(t *testing.T) {
 // TestNewestTags goes through tags by time, page by page, beside repositories whose names begin alike.
 func TestNewestTags(t *testing.T) {
 	clock := time.UnixMilli(1000)
-	s, _ := openStore(t, StoreConfig{Now: func() time.Time { return clock }})
+	s, _ := openEmptyStore(t, StoreConfig{Now: func() time.Time { return clock }})
 	if _, _, err := s.TagPage(t.Context(), "app", TagPage{Newest: true, Limit: 1}); !errors.Is(err, ErrLevel) {
 		t.Errorf("before level 2: %v", err)
 	}

@@ -24,7 +24,7 @@ const (
 func (s *Store) LocalRunning(prefix string, after *proto.RunningImage, wanted func(repository string) bool) iter.Seq2[*proto.RunningImage, error] {
 	return func(yield func(*proto.RunningImage, error) bool) {
 		rest := span{Prefix: []byte(prefix), After: bytes.TrimPrefix(runningKey(after), []byte(prefix))}
-		for s.Level() >= RunningLevel {
+		for {
 			var page []*proto.RunningImage
 			err := s.machine.view(func(v view) error {
 				return v.scanRecords(bucketRunning, rest, func(_ []byte, image *proto.RunningImage) error {
@@ -57,7 +57,7 @@ func (s *Store) LocalReportedNames(repository, reference string, earlier bool) (
 	return s.readLocal(func(v view) ([]string, error) {
 		current, err := v.digestOf(repository, reference)
 		digests := []string{current}
-		if err == nil && earlier && s.Level() >= RunningLevel {
+		if err == nil && earlier {
 			err = s.eachTagChange(v, repository, reference, func(change RecordedChange) bool {
 				digests = append(digests, change.GetOldDigest())
 				return true
@@ -105,9 +105,9 @@ func (s *Store) LocalHoldsTag(repository, tag string) (bool, error) {
 }
 
 // LocalManifestsOf returns the manifests of a repository and its history that a tag, a digest or an engine's ID of an image stands for.
-// Most engines take the digest of the config for that ID. Error: ErrLevel.
+// Most engines take the digest of the config for that ID.
 func (s *Store) LocalManifestsOf(repository, name string) (digests []string, err error) {
-	err = s.machine.view(atLevel(RunningLevel, func(v view) error {
+	err = s.machine.view(func(v view) error {
 		digest, err := v.digestOf(repository, name)
 		if err != nil || digest == "" {
 			return err
@@ -122,7 +122,7 @@ func (s *Store) LocalManifestsOf(repository, name string) (digests []string, err
 			digests = deleted
 		}
 		return cmp.Or(liveErr, err)
-	}))
+	})
 	return digests, err
 }
 

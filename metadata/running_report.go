@@ -173,11 +173,8 @@ func (s *Store) eachListed(ctx context.Context, reporter string, visit func(*pro
 
 // ReportRunning replaces a reporter, which is nil if it is new, and its list. That has each image once. It returns how many images have
 // come and gone. Removals are last, so a call that is cut off holds all that it held before, or all that runs now. Errors: ErrChanged,
-// ErrInvalid, ErrLevel, ErrStandby, ErrUnavailable, ErrOutcomeUnknown.
+// ErrInvalid, ErrStandby, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) ReportRunning(ctx context.Context, old, next *proto.Reporter, list []*proto.RunningImage) (added, removed int, err error) {
-	if s.Level() < RunningLevel {
-		return 0, 0, ErrLevel
-	}
 	byName := func(a, b *proto.RunningImage) int {
 		return cmp.Or(strings.Compare(a.GetRepository(), b.GetRepository()), strings.Compare(a.GetReference(), b.GetReference()))
 	}

@@ -182,7 +182,7 @@ func TestBlobInManyRepositories(t *testing.T) {
 func BenchmarkApply(b *testing.B) {
 	for _, size := range []int{1, 16, 64} {
 		b.Run(fmt.Sprintf("batch of %d", size), func(b *testing.B) {
-			s, log := openStore(b, StoreConfig{})
+			s, log := openEmptyStore(b, StoreConfig{})
 			raiseTo(b, s, NewestLevel)
 			putTags(b, log, 0, 100_000)
 			n := 0

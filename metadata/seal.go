@@ -170,7 +170,7 @@ func (m *Machine) NeededSealKeys() (ids []string, err error) {
 func (s *Store) SealingChanged() <-chan struct{} { return sealingTable.changed(s.machine).Next() }
 
 // PutSealing replaces the record that has this one's revision. A new key requires that all nodes, as from LocalNodes, have it.
-// Errors: ErrChanged, ErrInvalid, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+// Errors: ErrChanged, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutSealing(ctx context.Context, next *proto.Sealing, nodes []*proto.Node) error {
 	if err := s.submit(ctx, &proto.Reseal{Sealing: next, Members: memberIDs(nodes)}); err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 
 func TestReplacedShardsAreToldAndFollowed(t *testing.T) {
 	t.Parallel()
-	s, log := openStore(t, StoreConfig{})
+	s, log := openEmptyStore(t, StoreConfig{})
 	joinNodes(t, s, "n1", "n2", "n3")
 	raiseTo(t, s, replacedLevel-1)
 	ctx := t.Context()
@@ -56,7 +56,7 @@ func TestReplacedShardsAreToldAndFollowed(t *testing.T) {
 
 func TestSnapshotTellsOfReplacedShards(t *testing.T) {
 	t.Parallel()
-	s, log := openStore(t, StoreConfig{})
+	s, log := openEmptyStore(t, StoreConfig{})
 	joinNodes(t, s, "n1", "n2", "n3")
 	raiseTo(t, s, replacedLevel)
 	ctx := t.Context()

@@ -137,7 +137,7 @@ func (c *commandTx) adoptSighting(next *proto.Sighting, from *proto.FollowedReco
 	return c.replaceSighting(old, next)
 }
 
-// NoteSightings writes and removes records. Errors: ErrChanged, ErrInvalid, ErrLevel, ErrStandby, ErrUnavailable, ErrOutcomeUnknown.
+// NoteSightings writes and removes records. Errors: ErrChanged, ErrInvalid, ErrStandby, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) NoteSightings(ctx context.Context, command *proto.NoteSightings) error {
 	return s.submit(ctx, command)
 }

@@ -22,9 +22,6 @@ func (s *Store) AgreedTime() time.Time {
 // LocalSighting returns a record, or a new one with revision 0. It is never nil.
 func (s *Store) LocalSighting(repository, reference, source string) (*proto.Sighting, error) {
 	sighting := &proto.Sighting{Repository: repository, Reference: reference, Source: source}
-	if s.Level() < SightingsLevel {
-		return sighting, nil
-	}
 	stored, err := s.readLocal(func(v view) (*proto.Sighting, error) {
 		return v.findRecord[*proto.Sighting](bucketSightings, sightingKey(sighting))
 	})
@@ -33,9 +30,6 @@ func (s *Store) LocalSighting(repository, reference, source string) (*proto.Sigh
 
 // LocalSightings returns those of a repository, or without one all.
 func (s *Store) LocalSightings(ctx context.Context, repository string) (all []*proto.Sighting, _ error) {
-	if s.Level() < SightingsLevel {
-		return nil, nil
-	}
 	var prefix []byte
 	if repository != "" {
 		prefix = keyOf(repository, "")
@@ -49,9 +43,6 @@ func (s *Store) LocalSightings(ctx context.Context, repository string) (all []*p
 
 // LocalSightedAfter returns the next repository that has sightings; empty at the end.
 func (s *Store) LocalSightedAfter(repository string) (string, error) {
-	if s.Level() < SightingsLevel {
-		return "", nil
-	}
 	return s.readLocal(func(v view) (string, error) {
 		keys, _, err := v.Suffixes(bucketSightings, span{After: behindKeysOf(repository)}, 1)
 		next, _ := splitRepositoryKey(cmp.Or(keys...))
@@ -63,7 +54,7 @@ func (s *Store) LocalSightedAfter(repository string) (string, error) {
 // earlier call has given to visit, unless that is empty.
 func (s *Store) EachSighting(order SightingOrder, since time.Time, after string, visit func(place string, sighting *proto.Sighting) bool) error {
 	after = max(after, string(timeKey(since.UnixMilli(), "")))
-	for more := s.Level() >= SightingsLevel; more; {
+	for more := true; more; {
 		var places []string
 		var page []*proto.Sighting
 		err := s.machine.view(func(v view) (err error) {

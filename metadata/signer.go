@@ -103,7 +103,7 @@ func SignerRevision(signer *proto.Signer) uint64 {
 }
 
 // PutSigner adds a signer if previous is 0, and else replaces that revision of it. It sets the new revision. Errors: ErrChanged,
-// ErrInvalid, ErrLevel, ErrUnavailable, ErrOutcomeUnknown.
+// ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutSigner(ctx context.Context, signer *proto.Signer, previous uint64) error {
 	signer.Revision = SignerRevision(signer)
 	return s.submit(ctx, &proto.PutSigner{Signer: s.LocalNextSigner(signer), PreviousRevision: previous})

@@ -39,13 +39,9 @@ func NextSigner(old, next *proto.Signer) *proto.Signer {
 	return next
 }
 
-// LocalNextSigner returns what PutSigner would store: NextSigner by this node's state, as far as the cluster's level allows.
+// LocalNextSigner returns what PutSigner would store: NextSigner by this node's state.
 func (s *Store) LocalNextSigner(next *proto.Signer) *proto.Signer {
-	next = NextSigner(s.LocalSigner(next.GetName()), next)
-	if s.Level() < earlierRevisionsLevel {
-		next.EarlierRevisions = nil
-	}
-	return next
+	return NextSigner(s.LocalSigner(next.GetName()), next)
 }
 
 // acceptsAllOf reports whether next accepts every signature that old accepts. In doubt it says no. It follows node/internal/trust.

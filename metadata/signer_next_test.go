@@ -56,35 +56,33 @@ func TestWhichChangesOfASignerKeepProofs(t *testing.T) {
 
 func TestProofsOutlastChangesThatTakeNoTrustAway(t *testing.T) {
 	t.Parallel()
-	for level, lasts := range map[uint32]bool{SignersLevel: false, earlierRevisionsLevel: true} {
-		s := openClockSite(t, level)
-		ctx, first := t.Context(), notationSigner("*", "a")
-		first.Repositories = []string{"app"}
-		s.push("v1")
-		s.must(s.PutSigner(ctx, first, 0))
-		proofs := []*proto.Proof{{Signer: "release", Revision: first.GetRevision()}}
-		s.must(s.Admit(ctx, []*proto.Admission{{Repository: "app", Digest: digestOf("v1"), Proofs: proofs}}))
-		for _, step := range []struct {
-			repositories string
-			certificates []string
-			counts       bool
-		}{
-			{"**", []string{"a"}, lasts},
-			{"**", []string{"a", "b"}, lasts},
-			{"**", []string{"a"}, lasts},
-			{"a*", []string{"a"}, lasts},
-			{"other", []string{"a"}, false},
-			{"app", []string{"b"}, false},
-			{"**", []string{"b"}, false},
-		} {
-			next := notationSigner("*", step.certificates...)
-			next.Repositories = []string{step.repositories}
-			s.must(s.PutSigner(ctx, next, s.LocalSigner("release").GetRevision()))
-			c, err := s.LocalCase("app", digestOf("v1"), func(*gate.Case) bool { return true })
-			s.must(err)
-			if got := len(c.Signers()) > 0; got != step.counts {
-				t.Errorf("at level %d, after %+v, the proof counts: %t", level, step, got)
-			}
+	s := openClockSite(t, ServedLevel)
+	ctx, first := t.Context(), notationSigner("*", "a")
+	first.Repositories = []string{"app"}
+	s.push("v1")
+	s.must(s.PutSigner(ctx, first, 0))
+	proofs := []*proto.Proof{{Signer: "release", Revision: first.GetRevision()}}
+	s.must(s.Admit(ctx, []*proto.Admission{{Repository: "app", Digest: digestOf("v1"), Proofs: proofs}}))
+	for _, step := range []struct {
+		repositories string
+		certificates []string
+		counts       bool
+	}{
+		{"**", []string{"a"}, true},
+		{"**", []string{"a", "b"}, true},
+		{"**", []string{"a"}, true},
+		{"a*", []string{"a"}, true},
+		{"other", []string{"a"}, false},
+		{"app", []string{"b"}, false},
+		{"**", []string{"b"}, false},
+	} {
+		next := notationSigner("*", step.certificates...)
+		next.Repositories = []string{step.repositories}
+		s.must(s.PutSigner(ctx, next, s.LocalSigner("release").GetRevision()))
+		c, err := s.LocalCase("app", digestOf("v1"), func(*gate.Case) bool { return true })
+		s.must(err)
+		if got := len(c.Signers()) > 0; got != step.counts {
+			t.Errorf("after %+v, the proof counts: %t", step, got)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 func TestWhatAStandbyAdmitsToLack(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
-	s, _ := openStore(t, StoreConfig{Now: func() time.Time { return now }})
+	s, _ := openEmptyStore(t, StoreConfig{Now: func() time.Time { return now }})
 	noError(t, s.InitCluster(t.Context(), "standby"))
 	joinNodes(t, s, "a")
 	record, err := encode(&proto.Repository{CreatedUnixMs: now.Add(-10 * time.Minute).UnixMilli()})

@@ -36,9 +36,7 @@ func (s *Store) DescribeOwn(ctx context.Context, keys []*proto.FollowedKey) (rec
 	})
 	for _, record := range records {
 		past.date(record)
-		if s.Level() >= RemovalsLevel {
-			record.Account = past.newest(pastName(record.GetKey())).account
-		}
+		record.Account = past.newest(pastName(record.GetKey())).account
 		err = errors.Join(err, s.noteReported(record))
 	}
 	return records, err
@@ -58,10 +56,8 @@ func (s *Store) describeOwn(v view, key *proto.FollowedKey) (*proto.StrandedReco
 		return record, err
 	}
 	decoded, err := k.decode(key.GetKey(), value)
-	if s.Level() >= RemovalsLevel {
-		record.Grants = s.grantsOf(decoded)
-		record.Essence = essenceOf(decoded)
-	}
+	record.Grants = s.grantsOf(decoded)
+	record.Essence = essenceOf(decoded)
 	switch own := decoded.(type) {
 	case *proto.Tag:
 		record.UnixMs = own.GetUpdatedUnixMs()
@@ -127,9 +123,6 @@ func (p pasts) date(record *proto.StrandedRecord) {
 }
 
 func (s *Store) noteReported(record *proto.StrandedRecord) error {
-	if s.Level() < RescueLevel {
-		return nil
-	}
 	return s.machine.view(func(v view) error {
 		listed, err := v.findRecord[*proto.StrandedRecord](bucketStranded, strandedKey(record))
 		record.Reported = listed.GetReported() && listed.GetUnixMs() == record.GetUnixMs()
@@ -188,10 +181,8 @@ func (s *Store) fateOf(v view, past pasts, theirs *proto.StrandedRecord) (*proto
 			return nil, err
 		}
 	}
-	if s.Level() >= RemovalsLevel {
-		if fate.Unchanged, err = v.isUnchanged(s.LocalSite().GetPromotion(), past, own, theirs); err != nil {
-			return nil, err
-		}
+	if fate.Unchanged, err = v.isUnchanged(s.LocalSite().GetPromotion(), past, own, theirs); err != nil {
+		return nil, err
 	}
 	fate.TagDeleted = name.bucket == string(bucketTags) && own.GetRemoved() && isLater(past.newest(name)) && !past.newest(name).expires
 	if repository := repositoryOf(theirs); name.isImage() && isLater(past.newest(repositoryName(repository))) {

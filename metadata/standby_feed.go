@@ -87,10 +87,10 @@ func (s *Store) Records(ctx context.Context, query *proto.RecordsQuery) (*proto.
 		return nil, err
 	}
 	r := recordsReader{site: s.LocalSite(), query: query, answer: &proto.RecordsAnswer{}, sent: map[recordName]bool{}}
-	return r.answer, s.read(ctx, atLevel(StandbyLevel, func(v view) error {
+	return r.answer, s.read(ctx, func(v view) error {
 		r.view = v
 		return r.read(&s.machine.feed)
-	}))
+	})
 }
 
 // recordsReader fills an answer in one transaction.

@@ -86,7 +86,7 @@ func (c *commandTx) forgetSite(command *proto.ForgetSite) error {
 	return standbyReportTable.remove(c, command.GetCluster())
 }
 
-// ForgetSite forgets a cluster that is gone. Its token stays valid. Errors: ErrStandby, ErrLevel, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
+// ForgetSite forgets a cluster that is gone. Its token stays valid. Errors: ErrStandby, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) ForgetSite(ctx context.Context, cluster string) error {
 	return s.submit(ctx, &proto.ForgetSite{Cluster: cluster})
 }

@@ -32,7 +32,7 @@ func TestLateWriteRefusesARepeatedRemoval(t *testing.T) {
 		}},
 	} {
 		for _, isWritten := range []bool{false, true} {
-			s, _ := openStore(t, StoreConfig{})
+			s, _ := openEmptyStore(t, StoreConfig{})
 			theirs := &proto.StrandedRecord{Key: &proto.FollowedKey{Kind: string(c.kind), Key: c.key}, Removed: true, Forever: true}
 			err := errors.Join(s.InitCluster(t.Context(), "cluster"), push(s, "app", "v1"), push(s, "untagged"),
 				s.PutAccount(t.Context(), &proto.Account{Name: "lea", Kind: proto.AccountKind_ACCOUNT_KIND_USER}, nil))
@@ -65,7 +65,7 @@ func TestInheritedGapInTheTrailCountsAsAWrite(t *testing.T) {
 		"it had expired at a former primary": {&proto.Change{TimeUnixMs: parted + 1}, later, false},
 		"a former primary has evicted some":  {&proto.Change{TimeUnixMs: parted - 1, Project: "ci", EvictedUntilUnixMs: parted + 1}, later, false},
 	} {
-		s, _ := openStore(t, StoreConfig{})
+		s, _ := openEmptyStore(t, StoreConfig{})
 		raiseTo(t, s, RemovalsLevel)
 		c.first.Serial, c.first.Action = 1, proto.ChangeAction_CHANGE_ACTION_COLLECTED
 		noError(t, s.Import(t.Context(), &proto.Import{Changes: []*proto.Change{c.first}}))

@@ -158,10 +158,9 @@ func (s *Store) Family() string {
 	return cmp.Or(s.LocalSite().GetFamily(), first)
 }
 
-// PutSite changes the cluster's role or partner. Errors: ErrChanged, ErrLevel, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
+// PutSite changes the cluster's role or partner. Errors: ErrChanged, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutSite(ctx context.Context, put *proto.PutSite) error {
 	put.Site.Name = siteName
-	put.Site.Uncompared = put.GetSite().GetUncompared() && s.Level() >= RescueLevel
 	if err := s.submit(ctx, put); err != nil {
 		return err
 	}

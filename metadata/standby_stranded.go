@@ -169,13 +169,10 @@ func KeepsProject(image *proto.StrandedRecord, now *proto.Project) bool {
 }
 
 func (s *Store) defineStranded(define defineFunc) error {
-	if s.Level() < RescueLevel {
-		return nil
-	}
 	return s.visitRecords(bucketStranded, func(_ string, record *proto.StrandedRecord) { define(repositoryOf(record), record) })
 }
 
-// PutStranded changes the list, in as many commands as that takes. Errors: ErrChanged, ErrLevel, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
+// PutStranded changes the list, in as many commands as that takes. Errors: ErrChanged, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutStranded(ctx context.Context, all *proto.PutStranded) error {
 	for left := all.GetRecords(); len(left) > 0; {
 		count, size := 1, pb.Size(left[0])
@@ -200,9 +197,6 @@ func (s *Store) FinishComparison(ctx context.Context, siteRevision uint64) error
 
 // LocalStranded returns at most limit records of a kind from the list, after one that may be nil.
 func (s *Store) LocalStranded(kind string, after *proto.StrandedRecord, limit int) (records []*proto.StrandedRecord, err error) {
-	if s.Level() < RescueLevel {
-		return nil, nil
-	}
 	within := span{Prefix: keyOf(kind, "")}
 	if after != nil {
 		within.After = strandedKey(after)[len(within.Prefix):]

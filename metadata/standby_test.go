@@ -67,7 +67,7 @@ func randomPrimary(t *testing.T, seed uint64) *Store {
 // One standby is turned into several unrelated states, and its indexes and counters are right on the way.
 func TestAdoptedRecordsKeepInvariants(t *testing.T) {
 	t.Parallel()
-	standby, _ := openStore(t, StoreConfig{})
+	standby, _ := openEmptyStore(t, StoreConfig{})
 	if err := standby.InitCluster(t.Context(), "standby"); err != nil {
 		t.Fatal(err)
 	}

@@ -142,12 +142,12 @@ func (s *Store) LacksPullsOfStandby() bool {
 	})
 }
 
-// PutStandbyToken adds a token. Errors: ErrChanged if the name is taken, ErrStandby, ErrLevel, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
+// PutStandbyToken adds a token. Errors: ErrChanged if the name is taken, ErrStandby, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) PutStandbyToken(ctx context.Context, token *proto.StandbyToken) error {
 	return s.submit(ctx, &proto.PutStandbyToken{Token: token})
 }
 
-// DeleteStandbyToken revokes a token, and forgets its standbys. Errors: ErrStandby, ErrLevel, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
+// DeleteStandbyToken revokes a token, and forgets its standbys. Errors: ErrStandby, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) DeleteStandbyToken(ctx context.Context, name string) error {
 	return s.submit(ctx, &proto.DeleteStandbyToken{Name: name})
 }

@@ -106,10 +106,11 @@ func RecordKinds() []RecordKind {
 
 // stateBuckets returns the buckets of a state of that level, except state.LocalBucket. No hash depends on their order.
 func stateBuckets(level uint32) (buckets []bucket) {
-	for _, kind := range RecordKinds() {
+	for _, kind := range recordKinds {
 		if kind.Level <= level {
 			buckets = append(buckets, bucket(kind.Bucket))
 		}
 	}
+	slices.Sort(buckets)
 	return slices.Compact(buckets)
 }

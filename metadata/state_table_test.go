@@ -18,7 +18,7 @@ func wasRaised(signal <-chan struct{}) bool {
 }
 
 func TestOnlyChangedRecordsAreDecoded(t *testing.T) {
-	s, log := openStore(t, StoreConfig{})
+	s, log := openEmptyStore(t, StoreConfig{})
 	raiseTo(t, s, NewestLevel)
 	ctx := t.Context()
 	noError(t, s.PutSigner(ctx, &proto.Signer{Name: "b"}, 0))
@@ -45,7 +45,7 @@ func TestOnlyChangedRecordsAreDecoded(t *testing.T) {
 }
 
 func TestEdgesAreWokenForGroupsAndReviews(t *testing.T) {
-	s, _ := openStore(t, StoreConfig{})
+	s, _ := openEmptyStore(t, StoreConfig{})
 	raiseTo(t, s, NewestLevel)
 	changed := s.EdgesChanged()
 	noError(t, s.PutEdgeGroup(t.Context(), NewEdgeGroup("gpu")))

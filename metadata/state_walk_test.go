@@ -143,7 +143,7 @@ func TestCompactionsAndChecksBesideWrites(t *testing.T) {
 // TestCompactionSurvivesEachStep opens the folder as a crash before each commit would leave it, and pushes at those moments.
 func TestCompactionSurvivesEachStep(t *testing.T) {
 	t.Parallel()
-	s, log := openStore(t, StoreConfig{})
+	s, log := openEmptyStore(t, StoreConfig{})
 	m := log.machine
 	digests := pushNoise(t, s, "old", 200)
 	raiseTo(t, s, packedLevel)
@@ -187,7 +187,7 @@ func TestSnapshotHasLiveRecordsOnly(t *testing.T) {
 func TestConfigurationsAreCompressedFromTheirLevelOn(t *testing.T) {
 	config := `{"history":[` + strings.Repeat(`{"created_by":"RUN make"},`, 300) + `{}]}`
 	for level, wantPieces := range map[uint32]int{deflateLevel - 1: 4, deflateLevel: 1} {
-		s, log := openStore(t, StoreConfig{})
+		s, log := openEmptyStore(t, StoreConfig{})
 		raiseTo(t, s, level)
 		extent := inlineOf("config", config)
 		noError(t, s.CommitBlob(t.Context(), &proto.CommitBlob{Repository: "app", Digest: digestOf(config), Size: extent.Size, Extents: []*proto.Extent{extent}}))

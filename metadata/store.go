@@ -56,6 +56,8 @@ type StoreConfig struct {
 	CutOff func() bool
 	// LackingDisks returns the ids of the nodes whose missing shards may be on a disk that is out of reach. Nil for none.
 	LackingDisks func() map[string]bool
+	// RefusesOutdated has writes fail with ErrOutdated below ServedLevel, unless they keep the cluster together.
+	RefusesOutdated bool
 	// CheckSpace fails while the disks have no space for the records of pushes, which then fail with its error. Nil for never.
 	CheckSpace func() error
 	// Verified reports whether the state has passed a whole check, for which deletions wait (store_unverified.go). Nil for always.
@@ -98,6 +100,8 @@ type storeCore struct {
 	setback setbackWatch
 	// changeRates belong to AwaitChanges.
 	changeRates changeRates
+	// checkLevel is the function of that name. Tests that write the logs of older releases replace it.
+	checkLevel func(*proto.Command, uint32) error
 	// forwardUse is nil until ForwardUse sets it.
 	forwardUse func(context.Context, *proto.SiteUse) error
 }
@@ -118,7 +122,7 @@ func NewStore(m *Machine, log Log, cfg StoreConfig) *Store {
 	cfg.BlobGrace = cmp.Or(cfg.BlobGrace, 24*time.Hour)
 	cfg.ChangeAge = cmp.Or(cfg.ChangeAge, 7*24*time.Hour)
 	cfg.ExpireInterval = cmp.Or(cfg.ExpireInterval, time.Minute)
-	return &Store{storeCore: &storeCore{machine: m, log: log, cfg: cfg, opened: time.Now()}}
+	return &Store{storeCore: &storeCore{machine: m, log: log, cfg: cfg, opened: time.Now(), checkLevel: checkLevel}}
 }
 
 // read calls read with a state that has everything acknowledged on any node before the call.
@@ -220,6 +224,11 @@ func (s *Store) propose(ctx context.Context, command *proto.Command) (*proto.Res
 	if s.machine.Halted() != nil { // The command would be applied long after its client has given up.
 		return nil, errHaltedNode
 	}
+	if s.cfg.RefusesOutdated && !keepsClusterTogether(command) {
+		if err := s.CheckServed(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if s.cfg.CheckSpace != nil && kindOf(command).addsContent {
 		if err := s.cfg.CheckSpace(); err != nil {
 			return nil, err
@@ -309,7 +318,7 @@ func (s *Store) stamp(ctx context.Context, command *proto.Command) ([]byte, erro
 		}
 		command.Details = shorten(details)
 	}
-	if err := checkLevel(command, level); err != nil {
+	if err := s.checkLevel(command, level); err != nil {
 		return nil, err
 	}
 	id := uuid.NewV7()

@@ -68,6 +68,7 @@ func (l *troubledLog) ReadIndex(ctx context.Context) error {
 func troubledStore(t *testing.T, cfg StoreConfig) (*Store, *troubledLog) {
 	t.Helper()
 	log := &troubledLog{machine: openMachine(t, t.TempDir())}
+	raiseTo(t, NewStore(log.machine, &log.localLog, StoreConfig{Now: cfg.Now}), ServedLevel)
 	return NewStore(log.machine, log, cfg), log
 }
 
@@ -530,7 +531,7 @@ func TestReferrers(t *testing.T) {
 }
 
 func TestNodesAreKnownAtOnce(t *testing.T) {
-	s, log := openStore(t, StoreConfig{})
+	s, log := openEmptyStore(t, StoreConfig{})
 	if s.ClusterID() != "" || len(s.LocalNodes()) != 0 {
 		t.Errorf("a new state has cluster %q and nodes %v", s.ClusterID(), s.LocalNodes())
 	}

@@ -23,7 +23,7 @@ func allocationsOf(t *testing.T, log *localLog, command *proto.Command) int {
 // A blob that is part of many images, each of which is part of many others, is looked up
 // in each of them once: all other commands wait meanwhile.
 func TestDeletionOfAMuchUsedBlob(t *testing.T) {
-	s, log := openStore(t, StoreConfig{})
+	s, log := openEmptyStore(t, StoreConfig{})
 	joinNodes(t, s, "a", "b")
 	blob := pushBlob(t, s, "app", "shared", "a", "b")
 	if err := s.PutPolicy(t.Context(), 0, immutablePolicy("v*")); err != nil {

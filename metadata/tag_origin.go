@@ -70,12 +70,10 @@ func (s *Store) earlierRecord(v view, repository, tag, digest string) (*proto.Ta
 		return nil, err
 	}
 	earlier := &proto.Tag{Account: old.GetAccount()}
-	if s.Level() >= restoredRankLevel {
-		if current.GetDigest() != "" {
-			old = current
-		}
-		earlier.Origin = &proto.TagOrigin{PushedUnixMs: rankOf(old)}
+	if current.GetDigest() != "" {
+		old = current
 	}
+	earlier.Origin = &proto.TagOrigin{PushedUnixMs: rankOf(old)}
 	return earlier, err
 }
 

@@ -17,7 +17,7 @@ func (k *keeper) tagRecord(tag string) *proto.Tag {
 
 func TestRestoredTagNamesPusherAndRestorer(t *testing.T) {
 	t.Parallel()
-	k := openKeeper(t, TagOriginLevel)
+	k := openKeeper(t, ServedLevel)
 	ann, bob, carl := WithAccount(t.Context(), "user:ann"), WithAccount(t.Context(), "user:bob"), WithAccount(t.Context(), "user:carl")
 	names := func() [2]string {
 		return [2]string{k.tagRecord("v1").GetAccount(), k.tagRecord("v1").GetRestoration().GetAccount()}

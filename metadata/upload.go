@@ -240,10 +240,9 @@ func (s *Store) checkUploadCount(v view, owner string, limit int) error {
 	if err != nil || count < uint64(limit) {
 		return err
 	}
-	if s.Level() >= ownerUploadsLevel { // At the limit, an upload that has been idle for UploadRest makes room.
-		if _, rests, err := v.restingUpload(owner, s.cfg.Now().Add(-UploadRest).UnixMilli()); err != nil || rests {
-			return err
-		}
+	// At the limit, an upload that has been idle for UploadRest makes room.
+	if _, rests, err := v.restingUpload(owner, s.cfg.Now().Add(-UploadRest).UnixMilli()); err != nil || rests {
+		return err
 	}
 	return fmt.Errorf("%w: %s has %d in progress", ErrTooManyUploads, owner, count)
 }
@@ -254,7 +253,7 @@ func (s *Store) limitAge(begin *proto.UploadBegin) {
 		return
 	}
 	begin.AgeLimitMs = s.ageLimit()
-	if s.Level() >= ownerUploadsLevel && begin.GetOwnerLimit() > 0 {
+	if begin.GetOwnerLimit() > 0 {
 		begin.RestLimitMs = uint64(UploadRest.Milliseconds())
 	}
 }

@@ -10,7 +10,7 @@ import (
 // TestTooManyExtents: what an upload can't take gets an answer that says so, at every level, and is not in the log.
 func TestTooManyExtents(t *testing.T) {
 	t.Parallel()
-	s, log := openStore(t, StoreConfig{})
+	s, log := openEmptyStore(t, StoreConfig{})
 	joinNodes(t, s, "n1")
 	still(log.machine) // to sync is a transaction, too
 	for level := OldestLevel; level <= NewestLevel; level++ {

@@ -9,7 +9,7 @@ import (
 )
 
 func TestCachedRepositories(t *testing.T) {
-	s, log := openStore(t, StoreConfig{HistoryAge: time.Hour})
+	s, log := openEmptyStore(t, StoreConfig{HistoryAge: time.Hour})
 	ctx := t.Context()
 	want := func(want, got error) {
 		t.Helper()

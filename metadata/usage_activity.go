@@ -97,10 +97,10 @@ func timeOf(unixMS int64) time.Time {
 	return time.UnixMilli(unixMS)
 }
 
-// Pulls returns the counted pulls of tags and digests. Errors: ErrLevel, ErrUnavailable.
+// Pulls returns the counted pulls of tags and digests. Error: ErrUnavailable.
 func (s *Store) Pulls(ctx context.Context, repository string, references ...string) (map[string]Pulled, error) {
 	pulls := make(map[string]Pulled, len(references))
-	err := s.readNamed(ctx, atLevel(historyLevel, func(v view) error {
+	err := s.readNamed(ctx, func(v view) error {
 		for _, reference := range references {
 			activity, err := v.activity(repository, reference)
 			if err != nil {
@@ -109,6 +109,6 @@ func (s *Store) Pulls(ctx context.Context, repository string, references ...stri
 			pulls[reference] = pulledOf(activity, 0, 0)
 		}
 		return nil
-	}))
+	})
 	return pulls, err
 }

@@ -145,10 +145,10 @@ type Day struct {
 // UsageDays returns the last DaysKept days of a scope that HasDays, the oldest first. They are fewer if the cluster has not recorded
 // them for as long. Errors: ErrLevel, ErrCounting, ErrUnavailable.
 func (s *Store) UsageDays(ctx context.Context, scope policy.Scope) (days []Day, err error) {
-	err = s.readNamed(ctx, atLevel(daysLevel, onceCounted(func(v view) error {
+	err = s.readNamed(ctx, onceCounted(func(v view) error {
 		days, err = v.usageDays(scope, s.cfg.Now().UnixMilli())
 		return err
-	})))
+	}))
 	return days, err
 }
 

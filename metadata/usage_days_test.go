@@ -34,7 +34,7 @@ func (k *keeper) dayRecords() int {
 }
 
 func TestDaysFollowPushesAndPulls(t *testing.T) {
-	k := openKeeper(t, daysLevel)
+	k := openKeeper(t, ServedLevel)
 	a := k.image("team/deep/app", "a", "1")
 	k.pullTimes("team/deep/app", a, 2)
 	records := dump(t, k.machine, string(bucketUsageDays))
@@ -61,7 +61,7 @@ func TestDaysFollowPushesAndPulls(t *testing.T) {
 }
 
 func TestRefusedPushesLeaveNoDay(t *testing.T) {
-	k := openKeeper(t, daysLevel)
+	k := openKeeper(t, ServedLevel)
 	k.setPolicy("quotas: [{repositories: [app], bytes: 500}]")
 	expectError(t, "a push beyond the quota", k.layer("app", "large"), ErrQuota)
 	expect(t, "records", k.dayRecords(), 0)
@@ -69,7 +69,7 @@ func TestRefusedPushesLeaveNoDay(t *testing.T) {
 
 func TestDaysOfANameThatIsUsedAgain(t *testing.T) {
 	for _, pause := range []time.Duration{0, day} {
-		k := openKeeper(t, daysLevel)
+		k := openKeeper(t, ServedLevel)
 		a := k.image("team/app", "a", "1")
 		k.pass(day)
 		k.pullTimes("team/app", a, 7)
@@ -87,8 +87,6 @@ func TestDaysBeforeAnUpgradeAreUnknown(t *testing.T) {
 	for level := OldestLevel; level < daysLevel; level++ {
 		k := openKeeper(t, level)
 		k.image("app", "a", "1")
-		_, err := k.UsageDays(t.Context(), everything)
-		expectError(t, "days below the level", err, ErrLevel)
 		k.advance(5 * day)
 		raiseTo(t, k.Store, daysLevel)
 		k.pass(day) // Coming from level 1, it counts what it has only now.
@@ -99,7 +97,7 @@ func TestDaysBeforeAnUpgradeAreUnknown(t *testing.T) {
 }
 
 func TestDaysAfterAClockWasAhead(t *testing.T) {
-	k := openKeeper(t, daysLevel)
+	k := openKeeper(t, ServedLevel)
 	a := k.image("app", "a", "1")
 	k.advance(400 * day)
 	k.image("app", "b", "2")
@@ -119,11 +117,8 @@ func TestDaysAfterAClockWasAhead(t *testing.T) {
 }
 
 func TestDaysComeBackFromABackup(t *testing.T) {
-	for _, test := range []struct {
-		from, to uint32
-		want     string
-	}{{daysLevel, daysLevel, "0/0 1/4 2/0 2/0 2/1"}, {historyLevel, daysLevel, "2/0 2/0 2/1"}, {daysLevel, historyLevel, ""}} {
-		old, next := openKeeper(t, test.from), openKeeper(t, test.to)
+	for level, want := range map[uint32]string{ServedLevel: "0/0 1/4 2/0 2/0 2/1", historyLevel: "2/0 2/0 2/1"} {
+		old, next := openKeeper(t, level), openKeeper(t, ServedLevel)
 		old.pullTimes("app", old.image("app", "a", "1"), 4)
 		old.advance(day)
 		old.image("app", "b", "2")
@@ -133,14 +128,12 @@ func TestDaysComeBackFromABackup(t *testing.T) {
 		for range 2 {
 			noError(t, ArchiveOf(old.machine).ExportTimes(t.Context(), func(part *proto.Import) error { return next.Import(t.Context(), part) }))
 		}
-		if test.to >= daysLevel {
-			expect(t, fmt.Sprint("days from level ", test.from), next.lastDays("app", 5), test.want)
-		}
+		expect(t, fmt.Sprint("days from level ", level), next.lastDays("app", 5), want)
 	}
 }
 
 func TestLargestBelow(t *testing.T) {
-	k := openKeeper(t, daysLevel)
+	k := openKeeper(t, ServedLevel)
 	for repository, images := range map[string]int{"a": 1, "b/x": 2, "b/y": 2, "c": 3, "hidden/z": 5, "d": 2} {
 		for i := range images {
 			k.image(repository, fmt.Sprint(repository, i), fmt.Sprint(i))

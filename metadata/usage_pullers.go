@@ -31,7 +31,7 @@ func withoutAccounts(pulls []*proto.PullCount) (bare []*proto.PullCount) {
 // LocalPullers returns the last accounts that have asked for any of some manifests, and whether earlier ones may be missing.
 func (s *Store) LocalPullers(repository string, digests []string) (_ []*proto.Puller, more bool, err error) {
 	var all proto.Activity
-	err = s.machine.view(atLevel(SightingsLevel, func(v view) error {
+	err = s.machine.view(func(v view) error {
 		for _, digest := range digests {
 			activity, err := v.activity(repository, digest)
 			if err != nil {
@@ -42,6 +42,6 @@ func (s *Store) LocalPullers(repository string, digests []string) (_ []*proto.Pu
 			}
 		}
 		return nil
-	}))
+	})
 	return all.GetPullers(), len(all.GetPullers()) == maxPullers, err
 }

@@ -121,7 +121,7 @@ func (s *Store) Uncounted(account string) bool {
 }
 
 func (s *Store) gather(account string, key pullKey, count uint32) {
-	if s.Level() >= historyLevel && !s.Uncounted(account) {
+	if !s.Uncounted(account) {
 		s.pulls.add(key, count, brief.Cut(strings.ToValidUTF8(account, "?"), nameBytes))
 	}
 }
@@ -156,9 +156,6 @@ func (s *Store) recordPulls(ctx context.Context, pulls []*proto.PullCount) (left
 }
 
 func (s *Store) proposePulls(ctx context.Context, pulls []*proto.PullCount) (left []*proto.PullCount, _ error) {
-	if s.Level() < SightingsLevel {
-		pulls = withoutAccounts(pulls)
-	}
 	for len(pulls) > 0 {
 		result, err := s.propose(ctx, &proto.Command{Body: &proto.Command_CountPulls{CountPulls: &proto.CountPulls{Pulls: pulls}}})
 		if err != nil {

@@ -14,7 +14,6 @@ func TestPullsGoInSmallCommandsOfNeighbours(t *testing.T) {
 	const tags, mostAtOnce = 2000, 400
 	s, log := troubledStore(t, StoreConfig{})
 	log.propose = func(_ context.Context, _ int, deliver func() ([]byte, error)) ([]byte, error) { return deliver() }
-	raiseTo(t, s, historyLevel)
 	log.proposed = nil
 	for i := range tags {
 		s.CountPull("", "app", fmt.Sprint("v", i), digestOf("m1"))

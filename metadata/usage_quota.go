@@ -65,7 +65,7 @@ func (c *commandTx) discardOverQuota(refused *proto.Result) error {
 // proposeWithinQuota is propose for a command that abandoned layers make room for, once for each quota, and then history. Each
 // round leaves less of them.
 func (s *Store) proposeWithinQuota(ctx context.Context, command *proto.Command) (*proto.Result, error) {
-	command.MakesRoom = s.Level() >= unfinishedLevel
+	command.MakesRoom = true
 	var earlier *proto.QuotaExcess
 	for cleared := []string(nil); ; {
 		result, err := s.propose(ctx, command)

@@ -15,7 +15,7 @@ import (
 
 func TestQuotaHoldsFor100Clients(t *testing.T) {
 	t.Parallel()
-	k := openKeeper(t, historyLevel)
+	k := openKeeper(t, ServedLevel)
 	for n := range 10 {
 		k.image("team/old", fmt.Sprint("old ", n))
 	}
@@ -42,7 +42,7 @@ func TestQuotaHoldsFor100Clients(t *testing.T) {
 
 func TestQuotaRefusesOnlyGrowth(t *testing.T) {
 	t.Parallel()
-	k := openKeeper(t, historyLevel)
+	k := openKeeper(t, ServedLevel)
 	k.image("team/app", "a", "v1")
 	k.image("team-b/app", "b", "v1")
 	k.setPolicy(`quotas: [{repositories: ["team/**"], bytes: 500, tags: 1}]`)
@@ -58,7 +58,7 @@ func TestQuotaRefusesOnlyGrowth(t *testing.T) {
 
 func TestHistoryGivesWayOldestFirst(t *testing.T) {
 	t.Parallel()
-	k, ctx := openKeeper(t, historyLevel), t.Context()
+	k, ctx := openKeeper(t, ServedLevel), t.Context()
 	kept := func(repository string) (names string) {
 		images, _, err := k.DeletedImages(ctx, repository, "", 10)
 		noError(t, err)
@@ -86,7 +86,7 @@ func TestHistoryGivesWayOldestFirst(t *testing.T) {
 
 func TestCollectNowSparesPushes(t *testing.T) {
 	t.Parallel()
-	k, ctx := openKeeper(t, historyLevel), t.Context()
+	k, ctx := openKeeper(t, ServedLevel), t.Context()
 	for _, name := range []string{"garbage", "asked for", "mounted", "in history"} {
 		k.image("app", name, strings.Fields(name)[0])
 	}
@@ -109,7 +109,7 @@ func TestCollectNowSparesPushes(t *testing.T) {
 
 func TestSpaceOfNewImagesComesBack(t *testing.T) {
 	t.Parallel()
-	k, ctx := openKeeper(t, historyLevel), t.Context()
+	k, ctx := openKeeper(t, ServedLevel), t.Context()
 	going := []string{k.image("app", "retired"), k.image("app", "asked for")}
 	noError(t, k.DeleteManifest(ctx, "app", k.image("app", "deleted"), nil))
 	_, headErr := k.RetainBlob(ctx, "app", digestOf("layer of asked for"))
@@ -122,7 +122,7 @@ func TestSpaceOfNewImagesComesBack(t *testing.T) {
 
 func TestBlobsKeptByHEADCount(t *testing.T) {
 	t.Parallel()
-	k := openKeeper(t, historyLevel)
+	k := openKeeper(t, ServedLevel)
 	k.set(func(s *proto.Settings) { s.HistoryMs = new(int64) })
 	noError(t, k.DeleteManifest(t.Context(), "app", k.image("app", "a"), nil))
 	expect(t, "after the deletion", k.used("app").GetBytes(), 0)

@@ -37,12 +37,12 @@ func (c *commandTx) forgetSourcePush(repository, digest string) error {
 	return c.editActivity(repository, digest, func(a *proto.Activity) { a.SourcePushedUnixMs = 0 })
 }
 
-// SourceUse returns what an import need not tell again of a manifest. Errors: ErrLevel, ErrUnavailable.
+// SourceUse returns what an import need not tell again of a manifest. Error: ErrUnavailable.
 func (s *Store) SourceUse(ctx context.Context, repository, digest string) (*proto.SourceUse, error) {
 	use := &proto.SourceUse{}
-	return use, s.readNamed(ctx, atLevel(SourceUseLevel, func(v view) error {
+	return use, s.readNamed(ctx, func(v view) error {
 		activity, err := v.activity(repository, digest)
 		use.PushedUnixMs, use.PulledUnixMs = activity.GetSourcePushedUnixMs(), activity.GetPulledByDigestUnixMs()
 		return err
-	}))
+	})
 }

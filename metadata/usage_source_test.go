@@ -37,7 +37,7 @@ func TestSourceUseMakesNoImageOlder(t *testing.T) {
 
 func TestBackupWithSourceUseIsRestoredBelowItsLevel(t *testing.T) {
 	t.Parallel()
-	k, ctx := openKeeper(t, historyLevel), t.Context()
+	k, ctx := openKeeper(t, ServedLevel), t.Context()
 	noError(t, k.PutManifest(ctx, &proto.PutManifest{Repository: "app", Manifest: manifestOf("imported")}))
 	noError(t, k.Import(ctx, &proto.Import{Records: []*proto.ImportedRecord{{
 		Repository: "app", Target: &proto.Target{Digest: digestOf("imported"), PushedUnixMs: 2000}, Activity: &proto.Activity{Pulls: 7, SourcePushedUnixMs: 1000},

@@ -23,11 +23,8 @@ type UntaggedUse struct {
 	Partial bool
 }
 
-// UntaggedUse counts in the repositories that are wanted and have no rule for untagged images. Errors: ErrLevel, ErrUnavailable.
+// UntaggedUse counts in the repositories that are wanted and have no rule for untagged images. Error: ErrUnavailable.
 func (s *Store) UntaggedUse(ctx context.Context, wanted func(repository string) bool) (use UntaggedUse, _ error) {
-	if s.Level() < historyLevel {
-		return use, ErrLevel
-	}
 	kept := map[string][]string{}
 	errEnough := errors.New("enough images are counted")
 	looks := 0

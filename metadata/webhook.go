@@ -145,11 +145,11 @@ func (s *Store) Webhook(ctx context.Context, name string) (*proto.Webhook, error
 	return pb.CloneOf(s.LocalWebhook(name)), nil
 }
 
-// PutWebhook creates a webhook, or changes the revision that it names. Errors: ErrChanged, ErrInvalid, ErrLevel, ErrUnavailable,
+// PutWebhook creates a webhook, or changes the revision that it names. Errors: ErrChanged, ErrInvalid, ErrUnavailable,
 // ErrOutcomeUnknown.
 func (s *Store) PutWebhook(ctx context.Context, put *proto.PutWebhook) error {
 	hook := put.GetWebhook()
-	put.NewUrl = s.Level() >= SealLevel && hook.GetUrl() != s.LocalWebhook(hook.GetName()).GetUrl()
+	put.NewUrl = hook.GetUrl() != s.LocalWebhook(hook.GetName()).GetUrl()
 	return s.submit(ctx, put)
 }
 

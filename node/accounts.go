@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"crypto/fips140"
-	"errors"
 	"strings"
 	"time"
 
@@ -34,10 +33,7 @@ func reportAccountUse(ctx context.Context, c *core) error {
 }
 
 func restoreAccountUse(ctx context.Context, store *metadata.Store, batch *atoll.RecordAccountUse) error {
-	if err := store.RecordAccountUse(ctx, batch); !errors.Is(err, metadata.ErrLevel) {
-		return err
-	}
-	return nil // At this level the last use of every account shows as unknown.
+	return store.RecordAccountUse(ctx, batch)
 }
 
 // maxHashesNamed bounds the accounts that passwordHashCapability names.

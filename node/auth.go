@@ -13,7 +13,6 @@ import (
 	"github.com/atollregistry/atoll/gateway/directory"
 	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/web"
-	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/internal/issuerkeys"
 	"github.com/atollregistry/atoll/node/internal/scrape"
 	"github.com/atollregistry/atoll/node/operator"
@@ -83,7 +82,6 @@ func (p *parts) openAuth() (*login.AuthConfig, error) {
 		return nil, err
 	}
 	if directory != nil {
-		directory.GiveDNs(func() bool { return p.store.Level() >= policy.GroupDNLevel })
 		auth.Directory = directory
 		p.logins.directory = directory
 		p.watchLogins(operator.LoginSource{Name: "the directory", Setting: "auth.ldap", Fault: directory.Outage, Findings: directory.Findings}, directory.Fault)

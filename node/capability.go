@@ -33,8 +33,8 @@ type capability struct {
 	// manual is the section that explains its problems, like docs/backup.md#verify.
 	manual string
 
-	// serve runs on every node from its start, and work on every node but a witness once it is a member. They return nil when
-	// their context ends. An error ends the node.
+	// serve runs on every node from its start, and work on every node but a witness once it is a member of a cluster
+	// that serves (metadata.ServedLevel). They return nil when their context ends. An error ends the node.
 	serve, work func(context.Context) error
 	// lead has the duties that run side by side while this node leads. They can be cut off at any point, and the next leader continues.
 	lead []func(context.Context)

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
@@ -65,10 +64,7 @@ func restoreRuling(ctx context.Context, store *metadata.Store, ruling *atoll.Rul
 }
 
 func restoreAdmissions(ctx context.Context, store *metadata.Store, batch *atoll.Admit) error {
-	if err := store.AsRestore().Admit(ctx, batch.GetAdmissions()); !errors.Is(err, metadata.ErrLevel) {
-		return err
-	}
-	return nil // At this level there are no gates.
+	return store.AsRestore().Admit(ctx, batch.GetAdmissions())
 }
 
 // flushAllPulls puts the last minute's pulls on record. Those of a node that does not answer are missed.

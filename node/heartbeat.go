@@ -25,7 +25,7 @@ func (p *parts) heartbeat() *atoll.HeartbeatResponse {
 		CheckpointIndex: checkpoint, CheckpointHash: hash,
 		Closing: p.ready.closing.Load(), Ready: p.ready.forWrites() == nil, Full: p.fullness.refuses() != nil,
 		Repair: operator.RepairProgress(p.blobs), Disks: diskReports(p.blobs),
-		Release: upgrade.Release(), Levels: upgrade.KnownLevels(), RunningMs: time.Since(p.began).Milliseconds(), UpgradeHold: p.upgrades.Hold.Latest(), ClockUnixMs: time.Now().UnixMilli(),
+		Release: upgrade.Release(), Levels: upgrade.KnownLevels(), RunningMs: time.Since(p.began).Milliseconds(), ClockUnixMs: time.Now().UnixMilli(),
 		UnrecordedShards: unrecorded, UnrecordedBytes: unrecordedBytes, Collect: tellCollect(p.store.Ages()),
 		Problems: operator.OwnProblems(p.configFault, p.cfg.Doubts(), p.followed, p.certificates, p.logins.sources), Backup: p.backups.Report(),
 		SyncUs: p.replica.SyncTime().Microseconds(), RolledBack: p.replica.RolledBack(), Links: p.peers.Links(),
@@ -58,14 +58,6 @@ func (p *parts) ownInfo() layout.NodeInfo {
 	own.ReturningBytes += p.stateRoom.BorrowedBytes()
 	own.Healthy = !p.ready.closing.Load()
 	return own
-}
-
-// hear adopts another node's decision to hold an upgrade, and its refusals of log entries.
-func (p *parts) hear(answer *atoll.HeartbeatResponse) {
-	p.halts.HearHeartbeat(answer)
-	if err := p.upgrades.Hold.Hear(answer.UpgradeHold); err != nil {
-		p.log.Warn().Err(err).Msg("could not save the hold of the upgrade that another node reports")
-	}
 }
 
 func diskReports(blobs *blobstore.Store) (reports []*atoll.DiskReport) {

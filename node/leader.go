@@ -60,6 +60,10 @@ type leadership struct {
 func (l *leadership) Run(ctx context.Context) {
 	var others sync.WaitGroup
 	defer others.Wait()
+	others.Go(func() { l.keepGroup(ctx) })
+	if !l.upgrades.AwaitServed(ctx, zerolog.Nop()) { // The node logs its wait already.
+		return
+	}
 	others.Go(func() { l.watchLiveness(ctx) })
 	others.Go(func() { l.watchRotation(ctx) })
 	others.Go(func() { l.blobs.RepairCluster(ctx) })
@@ -74,32 +78,33 @@ func (l *leadership) Run(ctx context.Context) {
 			l.log.Error().Err(err).Msg("expiry of records ended")
 		}
 	})
-	reconcile := time.NewTicker(reconcileInterval)
-	defer reconcile.Stop()
 	checkpoint := time.NewTicker(checkpointInterval)
 	defer checkpoint.Stop()
 	era := time.NewTicker(eraInterval)
 	defer era.Stop()
-	upgrade := time.NewTicker(upgrade.Interval)
-	defer upgrade.Stop()
 	for {
-		var err error
-		var duty string
 		select {
 		case <-ctx.Done():
 			return
-		case <-reconcile.C:
-			duty, err = "reconcile members", errors.Join(l.recordLostWrites(ctx), l.reconcileMembers(ctx))
 		case <-checkpoint.C:
-			duty, err = "compare state", l.compareState(ctx)
+			l.logFailure(ctx, "compare state", l.compareState(ctx))
 		case <-era.C:
-			duty, err = "begin the next era", l.store.AdvanceEra(ctx, l.eraLength)
-		case <-upgrade.C:
-			duty, err = "begin the next level", l.upgrades.RaiseInTime(ctx)
+			l.logFailure(ctx, "begin the next era", l.store.AdvanceEra(ctx, l.eraLength))
 		}
-		if err != nil && ctx.Err() == nil {
-			l.log.Warn().Err(err).Str("duty", duty).Msg("leader's duty failed, will try again")
-		}
+	}
+}
+
+// keepGroup does what a cluster needs at every level, until ctx ends.
+func (l *leadership) keepGroup(ctx context.Context) {
+	for loop.Poll(ctx, reconcileInterval) == nil {
+		l.logFailure(ctx, "reconcile members", errors.Join(l.recordLostWrites(ctx), l.reconcileMembers(ctx)))
+		l.logFailure(ctx, "begin the next level", l.upgrades.RaiseInTime(ctx))
+	}
+}
+
+func (l *leadership) logFailure(ctx context.Context, duty string, err error) {
+	if err != nil && ctx.Err() == nil {
+		l.log.Warn().Err(err).Str("duty", duty).Msg("leader's duty failed, will try again")
 	}
 }
 

@@ -236,7 +236,8 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 		Logger: p.component("metadata"), BlobGrace: p.cfg.Collect.Grace, UntaggedAge: p.cfg.Collect.UntaggedAge(), ChangeAge: p.cfg.Collect.EventAge(), ExpireInterval: p.cfg.Collect.Interval,
 		HistoryAge: p.cfg.Retention.History, TrailAge: p.cfg.Retention.Trail, Notice: p.cfg.Retention.Notice,
 		AvailableReads: p.cfg.Reads == settings.ReadsAvailable, Now: p.now, Passed: p.passed, KeepsTime: true,
-		LackingDisks: func() map[string]bool { return p.peers.LackingDisks() },
+		RefusesOutdated: true,
+		LackingDisks:    func() map[string]bool { return p.peers.LackingDisks() },
 	})
 	return nil
 }
@@ -299,16 +300,14 @@ type raftNetwork struct {
 func (p *parts) openServices(n *Node) (err error) {
 	p.fullness = &fullness{taken: p.places.Taken, refusal: p.auditFault, elsewhere: func() bool { return p.peers.HavePlaces() }}
 	p.ready = &readiness{readIndex: p.replica.ReadIndex, lag: p.replica.Lag, crowded: p.fullness.crowded, witness: p.cfg.Witness, halted: p.machine.Halted}
+	p.ready.outdated = p.store.IsOutdated
 	p.ready.servesStale = p.cfg.Reads == settings.ReadsAvailable
 	p.peers = peers.New(p.self.Id, p.pool, p.members, p.component("peers"))
-	p.peers.OwnHeartbeat, p.peers.OwnInfo, p.peers.Lineage, p.peers.OnAnswer = p.heartbeat, p.ownInfo, p.lineage, p.hear
+	p.peers.OwnHeartbeat, p.peers.OwnInfo, p.peers.Lineage = p.heartbeat, p.ownInfo, p.lineage
+	p.peers.OnAnswer = p.halts.HearHeartbeat
 	p.openHealth(n.dial)
 	p.openAddresses()
-	hold, err := upgrade.OpenHold(p.folder.Path)
-	if err != nil {
-		return err
-	}
-	p.upgrades = &upgrade.Tracker{Store: p.store, Peers: p.peers, Hold: hold}
+	p.upgrades = &upgrade.Tracker{Store: p.store, Peers: p.peers}
 	p.openBackups()
 	p.openOptionals()
 	p.openSealer()
@@ -323,7 +322,6 @@ func (p *parts) openServices(n *Node) (err error) {
 	cfg.CacheDir, cfg.CacheBytes = filepath.Join(p.folder.Path, datafolder.CacheDir), p.cfg.CacheBytes
 	// A disk does not know whose shard it refuses, so it takes those of all uploads that nodes admit, with their reserves.
 	cfg.MaxShardWriters = max(cfg.MaxShardWriters, 2*layout.MaxDataShards*p.cfg.Limits.Uploads)
-	cfg.Level = p.store.Level
 	cfg.Follow = p.store.Follow
 	cfg.Losses = p.store.AllLocalLosses
 	cfg.HistoryBytes = p.evictableBytes

@@ -41,6 +41,8 @@ type readiness struct {
 	impaired func() error
 	// halted returns at which log entry this node has halted; nil for never.
 	halted func() error
+	// outdated reports whether the state is below metadata.ServedLevel; nil for never.
+	outdated func() bool
 	// uncertified reports whether the node has yet to issue its certificate for clients; nil for never.
 	uncertified func() bool
 	// budgetHold says who holds the disruption budget of Kubernetes.
@@ -131,6 +133,8 @@ func (r *readiness) forReads() error {
 		return fmt.Errorf("shutting down")
 	case !r.joined.Load():
 		return fmt.Errorf("not a member of a cluster yet")
+	case r.outdated != nil && r.outdated():
+		return metadata.ErrOutdated
 	case r.uncertified != nil && r.uncertified():
 		return errors.New("the cluster has no CA for registry.tls.issue yet: finish its upgrade, or use another certificate")
 	default:

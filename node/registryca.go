@@ -49,7 +49,7 @@ func registryCACapability(c *core, issuer *registryca.Issuer) capability {
 		if issuer == nil {
 			return nil
 		}
-		if backedUp.GetSealed() != nil && c.store.Level() >= metadata.AwaitedCALevel {
+		if backedUp.GetSealed() != nil {
 			return issuer.Await(ctx, backedUp)
 		}
 		return issuer.Restore(ctx, backedUp)

@@ -16,8 +16,12 @@ const (
 	confirmTimeout, confirmPause = time.Second, 20 * time.Millisecond
 )
 
-// awaitLeader returns once this node has heard from a leader since its start. Error: metadata.ErrUnavailable.
+// awaitLeader returns once this node has heard from a leader since its start.
+// Errors: metadata.ErrUnavailable, metadata.ErrOutdated.
 func (p *parts) awaitLeader(ctx context.Context) error {
+	if err := p.store.CheckServed(ctx); err != nil {
+		return err
+	}
 	if p.ready.hasHeard() {
 		return nil
 	}

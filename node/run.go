@@ -149,16 +149,23 @@ func (p *parts) join(ctx, work context.Context) error {
 		return nil
 	})
 	group.Go(func() error { return p.keepMembership(work) })
-	group.Go(func() error { return p.blobs.Run(work) })
 	if !p.cfg.Witness { // If a witness is elected, consensus hands leadership over.
-		for _, c := range p.capabilities {
-			if c.work != nil {
-				group.Go(func() error { return c.work(work) })
-			}
-		}
 		group.Go(func() error { return p.replica.WhileLeader(work, duties.Run) })
 	}
+	if p.upgrades.AwaitServed(work, p.component("upgrade")) {
+		p.startWork(work, group)
+	}
 	return group.Wait()
+}
+
+// startWork starts the background work of a member whose cluster serves.
+func (p *parts) startWork(work context.Context, group *errgroup.Group) {
+	group.Go(func() error { return p.blobs.Run(work) })
+	for _, c := range p.capabilities {
+		if c.work != nil && !p.cfg.Witness {
+			group.Go(func() error { return c.work(work) })
+		}
+	}
 }
 
 func (p *parts) logMembership() {

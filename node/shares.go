@@ -26,7 +26,6 @@ func shareCapability(c *core, pressure *share.Pressure) capability {
 			cfg.Pressure = pressure
 			cfg.ProjectLimits = c.store
 			cfg.Room = c.blobs
-			cfg.Level = c.store.Level
 		},
 		metrics: []prometheus.Collector{scrape.Func(export)},
 		problems: func(context.Context) (problems, notes []string, err error) {

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"path/filepath"
 	"slices"
 
@@ -70,8 +69,5 @@ func sightingCapability(c *core, cache *upstream.Upstreams) capability {
 }
 
 func restoreSightings(ctx context.Context, store *metadata.Store, batch *atoll.NoteSightings) error {
-	if err := store.AsRestore().NoteSightings(ctx, batch); !errors.Is(err, metadata.ErrLevel) {
-		return err
-	}
-	return nil // At this level there is no minimum age.
+	return store.AsRestore().NoteSightings(ctx, batch)
 }

@@ -542,12 +542,11 @@ type HeartbeatResponse struct {
 	CertificateIssuer        []byte `protobuf:"bytes,13,opt,name=certificate_issuer,json=certificateIssuer,proto3" json:"certificate_issuer,omitempty"`
 	CertificateExpiresUnixMs int64  `protobuf:"varint,14,opt,name=certificate_expires_unix_ms,json=certificateExpiresUnixMs,proto3" json:"certificate_expires_unix_ms,omitempty"`
 	CertificateIssuedUnixMs  int64  `protobuf:"varint,15,opt,name=certificate_issued_unix_ms,json=certificateIssuedUnixMs,proto3" json:"certificate_issued_unix_ms,omitempty"`
-	// The node's release, and the levels that it knows (metadata/apply_level.go); none means level 1.
+	// The node's release, and the levels that it knows (metadata/apply_level.go).
 	Release string   `protobuf:"bytes,16,opt,name=release,proto3" json:"release,omitempty"`
 	Levels  []uint32 `protobuf:"varint,17,rep,packed,name=levels,proto3" json:"levels,omitempty"`
 	// How long the process has been running.
-	RunningMs   int64        `protobuf:"varint,18,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
-	UpgradeHold *UpgradeHold `protobuf:"bytes,19,opt,name=upgrade_hold,json=upgradeHold,proto3" json:"upgrade_hold,omitempty"`
+	RunningMs int64 `protobuf:"varint,18,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
 	// The node's clock, however wrong; 0 from the first release, which does not send it.
 	ClockUnixMs int64 `protobuf:"varint,20,opt,name=clock_unix_ms,json=clockUnixMs,proto3" json:"clock_unix_ms,omitempty"`
 	// Shards on the node's disks that have no record and wait for the sweep, and their bytes.
@@ -764,13 +763,6 @@ func (x *HeartbeatResponse) GetRunningMs() int64 {
 		return x.RunningMs
 	}
 	return 0
-}
-
-func (x *HeartbeatResponse) GetUpgradeHold() *UpgradeHold {
-	if x != nil {
-		return x.UpgradeHold
-	}
-	return nil
 }
 
 func (x *HeartbeatResponse) GetClockUnixMs() int64 {
@@ -1907,61 +1899,6 @@ func (x *CollectSettings) GetEventsMs() int64 {
 	return 0
 }
 
-// UpgradeHold is an operator's decision at level 1, whose state can't contain it. Each node keeps the newest one that
-// it knows.
-type UpgradeHold struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Held  bool                   `protobuf:"varint,1,opt,name=held,proto3" json:"held,omitempty"`
-	// When it was made, by the clock of the node that received it; later than the one that this node knew before.
-	SaidUnixMs    int64 `protobuf:"varint,2,opt,name=said_unix_ms,json=saidUnixMs,proto3" json:"said_unix_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *UpgradeHold) Reset() {
-	*x = UpgradeHold{}
-	mi := &file_node_proto_msgTypes[19]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *UpgradeHold) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*UpgradeHold) ProtoMessage() {}
-
-func (x *UpgradeHold) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[19]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use UpgradeHold.ProtoReflect.Descriptor instead.
-func (*UpgradeHold) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{19}
-}
-
-func (x *UpgradeHold) GetHeld() bool {
-	if x != nil {
-		return x.Held
-	}
-	return false
-}
-
-func (x *UpgradeHold) GetSaidUnixMs() int64 {
-	if x != nil {
-		return x.SaidUnixMs
-	}
-	return 0
-}
-
 type RenewRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// PKCS #10, DER. Only its key matters; the caller is known by its certificate.
@@ -1972,7 +1909,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_node_proto_msgTypes[20]
+	mi := &file_node_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1984,7 +1921,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[20]
+	mi := &file_node_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1997,7 +1934,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{20}
+	return file_node_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RenewRequest) GetSigningRequest() []byte {
@@ -2016,7 +1953,7 @@ type RenewResponse struct {
 
 func (x *RenewResponse) Reset() {
 	*x = RenewResponse{}
-	mi := &file_node_proto_msgTypes[21]
+	mi := &file_node_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2028,7 +1965,7 @@ func (x *RenewResponse) String() string {
 func (*RenewResponse) ProtoMessage() {}
 
 func (x *RenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[21]
+	mi := &file_node_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2041,7 +1978,7 @@ func (x *RenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewResponse.ProtoReflect.Descriptor instead.
 func (*RenewResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{21}
+	return file_node_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RenewResponse) GetIssued() *IssuedCertificate {
@@ -2066,7 +2003,7 @@ type IssuedCertificate struct {
 
 func (x *IssuedCertificate) Reset() {
 	*x = IssuedCertificate{}
-	mi := &file_node_proto_msgTypes[22]
+	mi := &file_node_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2078,7 +2015,7 @@ func (x *IssuedCertificate) String() string {
 func (*IssuedCertificate) ProtoMessage() {}
 
 func (x *IssuedCertificate) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[22]
+	mi := &file_node_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2091,7 +2028,7 @@ func (x *IssuedCertificate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssuedCertificate.ProtoReflect.Descriptor instead.
 func (*IssuedCertificate) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{22}
+	return file_node_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *IssuedCertificate) GetChain() [][]byte {
@@ -2138,7 +2075,7 @@ type EnrollRequest struct {
 
 func (x *EnrollRequest) Reset() {
 	*x = EnrollRequest{}
-	mi := &file_node_proto_msgTypes[23]
+	mi := &file_node_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2150,7 +2087,7 @@ func (x *EnrollRequest) String() string {
 func (*EnrollRequest) ProtoMessage() {}
 
 func (x *EnrollRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[23]
+	mi := &file_node_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2163,7 +2100,7 @@ func (x *EnrollRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrollRequest.ProtoReflect.Descriptor instead.
 func (*EnrollRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{23}
+	return file_node_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *EnrollRequest) GetTokenId() string {
@@ -2246,7 +2183,7 @@ type Preflight struct {
 
 func (x *Preflight) Reset() {
 	*x = Preflight{}
-	mi := &file_node_proto_msgTypes[24]
+	mi := &file_node_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2258,7 +2195,7 @@ func (x *Preflight) String() string {
 func (*Preflight) ProtoMessage() {}
 
 func (x *Preflight) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[24]
+	mi := &file_node_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2271,7 +2208,7 @@ func (x *Preflight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Preflight.ProtoReflect.Descriptor instead.
 func (*Preflight) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{24}
+	return file_node_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Preflight) GetClusterId() string {
@@ -2345,7 +2282,7 @@ type EnrollResponse struct {
 
 func (x *EnrollResponse) Reset() {
 	*x = EnrollResponse{}
-	mi := &file_node_proto_msgTypes[25]
+	mi := &file_node_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2357,7 +2294,7 @@ func (x *EnrollResponse) String() string {
 func (*EnrollResponse) ProtoMessage() {}
 
 func (x *EnrollResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[25]
+	mi := &file_node_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2370,7 +2307,7 @@ func (x *EnrollResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnrollResponse.ProtoReflect.Descriptor instead.
 func (*EnrollResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{25}
+	return file_node_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *EnrollResponse) GetIssued() *IssuedCertificate {
@@ -2418,7 +2355,7 @@ type DiskReport struct {
 
 func (x *DiskReport) Reset() {
 	*x = DiskReport{}
-	mi := &file_node_proto_msgTypes[26]
+	mi := &file_node_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2430,7 +2367,7 @@ func (x *DiskReport) String() string {
 func (*DiskReport) ProtoMessage() {}
 
 func (x *DiskReport) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[26]
+	mi := &file_node_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2443,7 +2380,7 @@ func (x *DiskReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskReport.ProtoReflect.Descriptor instead.
 func (*DiskReport) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{26}
+	return file_node_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *DiskReport) GetFolder() string {
@@ -2504,7 +2441,7 @@ type RepairProgress struct {
 
 func (x *RepairProgress) Reset() {
 	*x = RepairProgress{}
-	mi := &file_node_proto_msgTypes[27]
+	mi := &file_node_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2516,7 +2453,7 @@ func (x *RepairProgress) String() string {
 func (*RepairProgress) ProtoMessage() {}
 
 func (x *RepairProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[27]
+	mi := &file_node_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2529,7 +2466,7 @@ func (x *RepairProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairProgress.ProtoReflect.Descriptor instead.
 func (*RepairProgress) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{27}
+	return file_node_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RepairProgress) GetRunning() map[string]uint32 {
@@ -2596,7 +2533,7 @@ type CheckStopRequest struct {
 
 func (x *CheckStopRequest) Reset() {
 	*x = CheckStopRequest{}
-	mi := &file_node_proto_msgTypes[28]
+	mi := &file_node_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2608,7 +2545,7 @@ func (x *CheckStopRequest) String() string {
 func (*CheckStopRequest) ProtoMessage() {}
 
 func (x *CheckStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[28]
+	mi := &file_node_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2621,7 +2558,7 @@ func (x *CheckStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStopRequest.ProtoReflect.Descriptor instead.
 func (*CheckStopRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{28}
+	return file_node_proto_rawDescGZIP(), []int{27}
 }
 
 type CheckStopResponse struct {
@@ -2634,7 +2571,7 @@ type CheckStopResponse struct {
 
 func (x *CheckStopResponse) Reset() {
 	*x = CheckStopResponse{}
-	mi := &file_node_proto_msgTypes[29]
+	mi := &file_node_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2646,7 +2583,7 @@ func (x *CheckStopResponse) String() string {
 func (*CheckStopResponse) ProtoMessage() {}
 
 func (x *CheckStopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[29]
+	mi := &file_node_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2659,7 +2596,7 @@ func (x *CheckStopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStopResponse.ProtoReflect.Descriptor instead.
 func (*CheckStopResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{29}
+	return file_node_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CheckStopResponse) GetReasons() []string {
@@ -2677,7 +2614,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_node_proto_msgTypes[30]
+	mi := &file_node_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2689,7 +2626,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[30]
+	mi := &file_node_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2702,7 +2639,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{30}
+	return file_node_proto_rawDescGZIP(), []int{29}
 }
 
 type ListTasksResponse struct {
@@ -2714,7 +2651,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_node_proto_msgTypes[31]
+	mi := &file_node_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2726,7 +2663,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[31]
+	mi := &file_node_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2739,7 +2676,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{31}
+	return file_node_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListTasksResponse) GetTasks() []*Task {
@@ -2761,7 +2698,7 @@ type ListTaskFaultsRequest struct {
 
 func (x *ListTaskFaultsRequest) Reset() {
 	*x = ListTaskFaultsRequest{}
-	mi := &file_node_proto_msgTypes[32]
+	mi := &file_node_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2773,7 +2710,7 @@ func (x *ListTaskFaultsRequest) String() string {
 func (*ListTaskFaultsRequest) ProtoMessage() {}
 
 func (x *ListTaskFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[32]
+	mi := &file_node_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2786,7 +2723,7 @@ func (x *ListTaskFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTaskFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ListTaskFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{32}
+	return file_node_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListTaskFaultsRequest) GetId() string {
@@ -2820,7 +2757,7 @@ type ListTaskFaultsResponse struct {
 
 func (x *ListTaskFaultsResponse) Reset() {
 	*x = ListTaskFaultsResponse{}
-	mi := &file_node_proto_msgTypes[33]
+	mi := &file_node_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2832,7 +2769,7 @@ func (x *ListTaskFaultsResponse) String() string {
 func (*ListTaskFaultsResponse) ProtoMessage() {}
 
 func (x *ListTaskFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[33]
+	mi := &file_node_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2845,7 +2782,7 @@ func (x *ListTaskFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTaskFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ListTaskFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{33}
+	return file_node_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListTaskFaultsResponse) GetFaults() []*TaskFault {
@@ -2871,7 +2808,7 @@ type EndTaskRequest struct {
 
 func (x *EndTaskRequest) Reset() {
 	*x = EndTaskRequest{}
-	mi := &file_node_proto_msgTypes[34]
+	mi := &file_node_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2883,7 +2820,7 @@ func (x *EndTaskRequest) String() string {
 func (*EndTaskRequest) ProtoMessage() {}
 
 func (x *EndTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[34]
+	mi := &file_node_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2896,7 +2833,7 @@ func (x *EndTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTaskRequest.ProtoReflect.Descriptor instead.
 func (*EndTaskRequest) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{34}
+	return file_node_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *EndTaskRequest) GetId() string {
@@ -2914,7 +2851,7 @@ type EndTaskResponse struct {
 
 func (x *EndTaskResponse) Reset() {
 	*x = EndTaskResponse{}
-	mi := &file_node_proto_msgTypes[35]
+	mi := &file_node_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2926,7 +2863,7 @@ func (x *EndTaskResponse) String() string {
 func (*EndTaskResponse) ProtoMessage() {}
 
 func (x *EndTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[35]
+	mi := &file_node_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2939,7 +2876,7 @@ func (x *EndTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndTaskResponse.ProtoReflect.Descriptor instead.
 func (*EndTaskResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{35}
+	return file_node_proto_rawDescGZIP(), []int{34}
 }
 
 // Task is long work that a node does for an operator.
@@ -2973,7 +2910,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_node_proto_msgTypes[36]
+	mi := &file_node_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2985,7 +2922,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[36]
+	mi := &file_node_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2998,7 +2935,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{36}
+	return file_node_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Task) GetId() string {
@@ -3111,7 +3048,7 @@ type TaskFault struct {
 
 func (x *TaskFault) Reset() {
 	*x = TaskFault{}
-	mi := &file_node_proto_msgTypes[37]
+	mi := &file_node_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3123,7 +3060,7 @@ func (x *TaskFault) String() string {
 func (*TaskFault) ProtoMessage() {}
 
 func (x *TaskFault) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[37]
+	mi := &file_node_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3136,7 +3073,7 @@ func (x *TaskFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskFault.ProtoReflect.Descriptor instead.
 func (*TaskFault) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{37}
+	return file_node_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *TaskFault) GetKind() string {
@@ -3194,7 +3131,7 @@ type LineCall struct {
 
 func (x *LineCall) Reset() {
 	*x = LineCall{}
-	mi := &file_node_proto_msgTypes[38]
+	mi := &file_node_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3206,7 +3143,7 @@ func (x *LineCall) String() string {
 func (*LineCall) ProtoMessage() {}
 
 func (x *LineCall) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[38]
+	mi := &file_node_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3219,7 +3156,7 @@ func (x *LineCall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LineCall.ProtoReflect.Descriptor instead.
 func (*LineCall) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{38}
+	return file_node_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *LineCall) GetMethod() string {
@@ -3248,7 +3185,7 @@ type LineAnswer struct {
 
 func (x *LineAnswer) Reset() {
 	*x = LineAnswer{}
-	mi := &file_node_proto_msgTypes[39]
+	mi := &file_node_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3260,7 +3197,7 @@ func (x *LineAnswer) String() string {
 func (*LineAnswer) ProtoMessage() {}
 
 func (x *LineAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[39]
+	mi := &file_node_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3273,7 +3210,7 @@ func (x *LineAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LineAnswer.ProtoReflect.Descriptor instead.
 func (*LineAnswer) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{39}
+	return file_node_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *LineAnswer) GetCode() uint32 {
@@ -3335,7 +3272,7 @@ const file_node_proto_rawDesc = "" +
 	"\x10HeartbeatRequest\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12%\n" +
 	"\x05links\x18\x02 \x01(\v2\x0f.atoll.v1.LinksR\x05links\x12\x18\n" +
-	"\apadding\x18\x03 \x01(\fR\apadding\"\xf5\x0e\n" +
+	"\apadding\x18\x03 \x01(\fR\apadding\"\xc1\x0e\n" +
 	"\x11HeartbeatResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
 	"\n" +
@@ -3357,8 +3294,7 @@ const file_node_proto_rawDesc = "" +
 	"\arelease\x18\x10 \x01(\tR\arelease\x12\x16\n" +
 	"\x06levels\x18\x11 \x03(\rR\x06levels\x12\x1d\n" +
 	"\n" +
-	"running_ms\x18\x12 \x01(\x03R\trunningMs\x128\n" +
-	"\fupgrade_hold\x18\x13 \x01(\v2\x15.atoll.v1.UpgradeHoldR\vupgradeHold\x12\"\n" +
+	"running_ms\x18\x12 \x01(\x03R\trunningMs\x12\"\n" +
 	"\rclock_unix_ms\x18\x14 \x01(\x03R\vclockUnixMs\x12+\n" +
 	"\x11unrecorded_shards\x18\x15 \x01(\x04R\x10unrecordedShards\x12)\n" +
 	"\x10unrecorded_bytes\x18\x16 \x01(\x04R\x0funrecordedBytes\x123\n" +
@@ -3391,7 +3327,7 @@ const file_node_proto_rawDesc = "" +
 	"\x0fonly_first_disk\x18\xc3\x03 \x01(\bR\ronlyFirstDisk\x12(\n" +
 	"\x0fclaiming_shards\x18\xc4\x03 \x01(\bR\x0eclaimingShards\x12\x1b\n" +
 	"\brescuing\x18\xc5\x03 \x01(\bR\brescuing\x12\"\n" +
-	"\fhides_shards\x18\xc6\x03 \x01(\bR\vhidesShards\"\xd7\x04\n" +
+	"\fhides_shards\x18\xc6\x03 \x01(\bR\vhidesShardsJ\x04\b\x13\x10\x14\"\xd7\x04\n" +
 	"\x05Links\x12:\n" +
 	"\tsilent_ms\x18\x01 \x03(\v2\x1d.atoll.v1.Links.SilentMsEntryR\bsilentMs\x123\n" +
 	"\x06faults\x18\x02 \x03(\v2\x1b.atoll.v1.Links.FaultsEntryR\x06faults\x12\x1c\n" +
@@ -3481,11 +3417,7 @@ const file_node_proto_rawDesc = "" +
 	"untaggedMs\x12\x1f\n" +
 	"\vinterval_ms\x18\x03 \x01(\x03R\n" +
 	"intervalMs\x12\x1b\n" +
-	"\tevents_ms\x18\x04 \x01(\x03R\beventsMs\"C\n" +
-	"\vUpgradeHold\x12\x12\n" +
-	"\x04held\x18\x01 \x01(\bR\x04held\x12 \n" +
-	"\fsaid_unix_ms\x18\x02 \x01(\x03R\n" +
-	"saidUnixMs\"7\n" +
+	"\tevents_ms\x18\x04 \x01(\x03R\beventsMs\"7\n" +
 	"\fRenewRequest\x12'\n" +
 	"\x0fsigning_request\x18\x01 \x01(\fR\x0esigningRequest\"D\n" +
 	"\rRenewResponse\x123\n" +
@@ -3627,7 +3559,7 @@ func file_node_proto_rawDescGZIP() []byte {
 }
 
 var file_node_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
+var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
 var file_node_proto_goTypes = []any{
 	(ClientPath_Kind)(0),           // 0: atoll.v1.ClientPath.Kind
 	(LinkFault_Kind)(0),            // 1: atoll.v1.LinkFault.Kind
@@ -3650,104 +3582,102 @@ var file_node_proto_goTypes = []any{
 	(*MeasureLinkResponse)(nil),    // 18: atoll.v1.MeasureLinkResponse
 	(*BackupReport)(nil),           // 19: atoll.v1.BackupReport
 	(*CollectSettings)(nil),        // 20: atoll.v1.CollectSettings
-	(*UpgradeHold)(nil),            // 21: atoll.v1.UpgradeHold
-	(*RenewRequest)(nil),           // 22: atoll.v1.RenewRequest
-	(*RenewResponse)(nil),          // 23: atoll.v1.RenewResponse
-	(*IssuedCertificate)(nil),      // 24: atoll.v1.IssuedCertificate
-	(*EnrollRequest)(nil),          // 25: atoll.v1.EnrollRequest
-	(*Preflight)(nil),              // 26: atoll.v1.Preflight
-	(*EnrollResponse)(nil),         // 27: atoll.v1.EnrollResponse
-	(*DiskReport)(nil),             // 28: atoll.v1.DiskReport
-	(*RepairProgress)(nil),         // 29: atoll.v1.RepairProgress
-	(*CheckStopRequest)(nil),       // 30: atoll.v1.CheckStopRequest
-	(*CheckStopResponse)(nil),      // 31: atoll.v1.CheckStopResponse
-	(*ListTasksRequest)(nil),       // 32: atoll.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),      // 33: atoll.v1.ListTasksResponse
-	(*ListTaskFaultsRequest)(nil),  // 34: atoll.v1.ListTaskFaultsRequest
-	(*ListTaskFaultsResponse)(nil), // 35: atoll.v1.ListTaskFaultsResponse
-	(*EndTaskRequest)(nil),         // 36: atoll.v1.EndTaskRequest
-	(*EndTaskResponse)(nil),        // 37: atoll.v1.EndTaskResponse
-	(*Task)(nil),                   // 38: atoll.v1.Task
-	(*TaskFault)(nil),              // 39: atoll.v1.TaskFault
-	(*LineCall)(nil),               // 40: atoll.v1.LineCall
-	(*LineAnswer)(nil),             // 41: atoll.v1.LineAnswer
-	nil,                            // 42: atoll.v1.Links.SilentMsEntry
-	nil,                            // 43: atoll.v1.Links.FaultsEntry
-	nil,                            // 44: atoll.v1.Preflight.SettingsEntry
-	nil,                            // 45: atoll.v1.Preflight.UnreachableEntry
-	nil,                            // 46: atoll.v1.RepairProgress.RunningEntry
-	nil,                            // 47: atoll.v1.RepairProgress.WaitingEntry
-	(*LogPosition)(nil),            // 48: atoll.v1.LogPosition
-	(*Recovery)(nil),               // 49: atoll.v1.Recovery
-	(*ApplyReport)(nil),            // 50: atoll.v1.ApplyReport
-	(*Node)(nil),                   // 51: atoll.v1.Node
-	(*StateFileReport)(nil),        // 52: atoll.v1.StateFileReport
-	(*AddressReport)(nil),          // 53: atoll.v1.AddressReport
-	(*SealReport)(nil),             // 54: atoll.v1.SealReport
+	(*RenewRequest)(nil),           // 21: atoll.v1.RenewRequest
+	(*RenewResponse)(nil),          // 22: atoll.v1.RenewResponse
+	(*IssuedCertificate)(nil),      // 23: atoll.v1.IssuedCertificate
+	(*EnrollRequest)(nil),          // 24: atoll.v1.EnrollRequest
+	(*Preflight)(nil),              // 25: atoll.v1.Preflight
+	(*EnrollResponse)(nil),         // 26: atoll.v1.EnrollResponse
+	(*DiskReport)(nil),             // 27: atoll.v1.DiskReport
+	(*RepairProgress)(nil),         // 28: atoll.v1.RepairProgress
+	(*CheckStopRequest)(nil),       // 29: atoll.v1.CheckStopRequest
+	(*CheckStopResponse)(nil),      // 30: atoll.v1.CheckStopResponse
+	(*ListTasksRequest)(nil),       // 31: atoll.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),      // 32: atoll.v1.ListTasksResponse
+	(*ListTaskFaultsRequest)(nil),  // 33: atoll.v1.ListTaskFaultsRequest
+	(*ListTaskFaultsResponse)(nil), // 34: atoll.v1.ListTaskFaultsResponse
+	(*EndTaskRequest)(nil),         // 35: atoll.v1.EndTaskRequest
+	(*EndTaskResponse)(nil),        // 36: atoll.v1.EndTaskResponse
+	(*Task)(nil),                   // 37: atoll.v1.Task
+	(*TaskFault)(nil),              // 38: atoll.v1.TaskFault
+	(*LineCall)(nil),               // 39: atoll.v1.LineCall
+	(*LineAnswer)(nil),             // 40: atoll.v1.LineAnswer
+	nil,                            // 41: atoll.v1.Links.SilentMsEntry
+	nil,                            // 42: atoll.v1.Links.FaultsEntry
+	nil,                            // 43: atoll.v1.Preflight.SettingsEntry
+	nil,                            // 44: atoll.v1.Preflight.UnreachableEntry
+	nil,                            // 45: atoll.v1.RepairProgress.RunningEntry
+	nil,                            // 46: atoll.v1.RepairProgress.WaitingEntry
+	(*LogPosition)(nil),            // 47: atoll.v1.LogPosition
+	(*Recovery)(nil),               // 48: atoll.v1.Recovery
+	(*ApplyReport)(nil),            // 49: atoll.v1.ApplyReport
+	(*Node)(nil),                   // 50: atoll.v1.Node
+	(*StateFileReport)(nil),        // 51: atoll.v1.StateFileReport
+	(*AddressReport)(nil),          // 52: atoll.v1.AddressReport
+	(*SealReport)(nil),             // 53: atoll.v1.SealReport
 }
 var file_node_proto_depIdxs = []int32{
-	48, // 0: atoll.v1.IdentifyRequest.committed:type_name -> atoll.v1.LogPosition
-	49, // 1: atoll.v1.IdentifyResponse.recoveries:type_name -> atoll.v1.Recovery
-	50, // 2: atoll.v1.IdentifyResponse.apply:type_name -> atoll.v1.ApplyReport
-	51, // 3: atoll.v1.JoinRequest.node:type_name -> atoll.v1.Node
+	47, // 0: atoll.v1.IdentifyRequest.committed:type_name -> atoll.v1.LogPosition
+	48, // 1: atoll.v1.IdentifyResponse.recoveries:type_name -> atoll.v1.Recovery
+	49, // 2: atoll.v1.IdentifyResponse.apply:type_name -> atoll.v1.ApplyReport
+	50, // 3: atoll.v1.JoinRequest.node:type_name -> atoll.v1.Node
 	8,  // 4: atoll.v1.HeartbeatRequest.links:type_name -> atoll.v1.Links
-	29, // 5: atoll.v1.HeartbeatResponse.repair:type_name -> atoll.v1.RepairProgress
-	28, // 6: atoll.v1.HeartbeatResponse.disks:type_name -> atoll.v1.DiskReport
-	21, // 7: atoll.v1.HeartbeatResponse.upgrade_hold:type_name -> atoll.v1.UpgradeHold
-	20, // 8: atoll.v1.HeartbeatResponse.collect:type_name -> atoll.v1.CollectSettings
-	8,  // 9: atoll.v1.HeartbeatResponse.links:type_name -> atoll.v1.Links
-	50, // 10: atoll.v1.HeartbeatResponse.apply:type_name -> atoll.v1.ApplyReport
-	19, // 11: atoll.v1.HeartbeatResponse.backup:type_name -> atoll.v1.BackupReport
-	52, // 12: atoll.v1.HeartbeatResponse.state_file:type_name -> atoll.v1.StateFileReport
-	53, // 13: atoll.v1.HeartbeatResponse.addresses:type_name -> atoll.v1.AddressReport
-	54, // 14: atoll.v1.HeartbeatResponse.seal:type_name -> atoll.v1.SealReport
-	42, // 15: atoll.v1.Links.silent_ms:type_name -> atoll.v1.Links.SilentMsEntry
-	43, // 16: atoll.v1.Links.faults:type_name -> atoll.v1.Links.FaultsEntry
-	12, // 17: atoll.v1.Links.slow_disk:type_name -> atoll.v1.SlowDisk
-	9,  // 18: atoll.v1.Links.client_paths:type_name -> atoll.v1.ClientPaths
-	10, // 19: atoll.v1.ClientPaths.own:type_name -> atoll.v1.ClientPath
-	11, // 20: atoll.v1.ClientPaths.tried:type_name -> atoll.v1.PathResult
-	0,  // 21: atoll.v1.ClientPath.kind:type_name -> atoll.v1.ClientPath.Kind
-	0,  // 22: atoll.v1.PathResult.kind:type_name -> atoll.v1.ClientPath.Kind
-	1,  // 23: atoll.v1.LinkFault.kind:type_name -> atoll.v1.LinkFault.Kind
-	24, // 24: atoll.v1.RenewResponse.issued:type_name -> atoll.v1.IssuedCertificate
-	44, // 25: atoll.v1.Preflight.settings:type_name -> atoll.v1.Preflight.SettingsEntry
-	51, // 26: atoll.v1.Preflight.nodes:type_name -> atoll.v1.Node
-	45, // 27: atoll.v1.Preflight.unreachable:type_name -> atoll.v1.Preflight.UnreachableEntry
-	24, // 28: atoll.v1.EnrollResponse.issued:type_name -> atoll.v1.IssuedCertificate
-	26, // 29: atoll.v1.EnrollResponse.preflight:type_name -> atoll.v1.Preflight
-	46, // 30: atoll.v1.RepairProgress.running:type_name -> atoll.v1.RepairProgress.RunningEntry
-	47, // 31: atoll.v1.RepairProgress.waiting:type_name -> atoll.v1.RepairProgress.WaitingEntry
-	38, // 32: atoll.v1.ListTasksResponse.tasks:type_name -> atoll.v1.Task
-	39, // 33: atoll.v1.ListTaskFaultsResponse.faults:type_name -> atoll.v1.TaskFault
-	13, // 34: atoll.v1.Links.FaultsEntry.value:type_name -> atoll.v1.LinkFault
-	2,  // 35: atoll.v1.Membership.Identify:input_type -> atoll.v1.IdentifyRequest
-	4,  // 36: atoll.v1.Membership.Join:input_type -> atoll.v1.JoinRequest
-	6,  // 37: atoll.v1.Membership.Heartbeat:input_type -> atoll.v1.HeartbeatRequest
-	22, // 38: atoll.v1.Membership.Renew:input_type -> atoll.v1.RenewRequest
-	30, // 39: atoll.v1.Operations.CheckStop:input_type -> atoll.v1.CheckStopRequest
-	32, // 40: atoll.v1.Operations.ListTasks:input_type -> atoll.v1.ListTasksRequest
-	34, // 41: atoll.v1.Operations.ListTaskFaults:input_type -> atoll.v1.ListTaskFaultsRequest
-	36, // 42: atoll.v1.Operations.EndTask:input_type -> atoll.v1.EndTaskRequest
-	14, // 43: atoll.v1.Network.Echo:input_type -> atoll.v1.EchoMessage
-	15, // 44: atoll.v1.Network.OfferPull:input_type -> atoll.v1.OfferPullRequest
-	17, // 45: atoll.v1.Network.MeasureLink:input_type -> atoll.v1.MeasureLinkRequest
-	3,  // 46: atoll.v1.Membership.Identify:output_type -> atoll.v1.IdentifyResponse
-	5,  // 47: atoll.v1.Membership.Join:output_type -> atoll.v1.JoinResponse
-	7,  // 48: atoll.v1.Membership.Heartbeat:output_type -> atoll.v1.HeartbeatResponse
-	23, // 49: atoll.v1.Membership.Renew:output_type -> atoll.v1.RenewResponse
-	31, // 50: atoll.v1.Operations.CheckStop:output_type -> atoll.v1.CheckStopResponse
-	33, // 51: atoll.v1.Operations.ListTasks:output_type -> atoll.v1.ListTasksResponse
-	35, // 52: atoll.v1.Operations.ListTaskFaults:output_type -> atoll.v1.ListTaskFaultsResponse
-	37, // 53: atoll.v1.Operations.EndTask:output_type -> atoll.v1.EndTaskResponse
-	14, // 54: atoll.v1.Network.Echo:output_type -> atoll.v1.EchoMessage
-	16, // 55: atoll.v1.Network.OfferPull:output_type -> atoll.v1.OfferPullResponse
-	18, // 56: atoll.v1.Network.MeasureLink:output_type -> atoll.v1.MeasureLinkResponse
-	46, // [46:57] is the sub-list for method output_type
-	35, // [35:46] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	28, // 5: atoll.v1.HeartbeatResponse.repair:type_name -> atoll.v1.RepairProgress
+	27, // 6: atoll.v1.HeartbeatResponse.disks:type_name -> atoll.v1.DiskReport
+	20, // 7: atoll.v1.HeartbeatResponse.collect:type_name -> atoll.v1.CollectSettings
+	8,  // 8: atoll.v1.HeartbeatResponse.links:type_name -> atoll.v1.Links
+	49, // 9: atoll.v1.HeartbeatResponse.apply:type_name -> atoll.v1.ApplyReport
+	19, // 10: atoll.v1.HeartbeatResponse.backup:type_name -> atoll.v1.BackupReport
+	51, // 11: atoll.v1.HeartbeatResponse.state_file:type_name -> atoll.v1.StateFileReport
+	52, // 12: atoll.v1.HeartbeatResponse.addresses:type_name -> atoll.v1.AddressReport
+	53, // 13: atoll.v1.HeartbeatResponse.seal:type_name -> atoll.v1.SealReport
+	41, // 14: atoll.v1.Links.silent_ms:type_name -> atoll.v1.Links.SilentMsEntry
+	42, // 15: atoll.v1.Links.faults:type_name -> atoll.v1.Links.FaultsEntry
+	12, // 16: atoll.v1.Links.slow_disk:type_name -> atoll.v1.SlowDisk
+	9,  // 17: atoll.v1.Links.client_paths:type_name -> atoll.v1.ClientPaths
+	10, // 18: atoll.v1.ClientPaths.own:type_name -> atoll.v1.ClientPath
+	11, // 19: atoll.v1.ClientPaths.tried:type_name -> atoll.v1.PathResult
+	0,  // 20: atoll.v1.ClientPath.kind:type_name -> atoll.v1.ClientPath.Kind
+	0,  // 21: atoll.v1.PathResult.kind:type_name -> atoll.v1.ClientPath.Kind
+	1,  // 22: atoll.v1.LinkFault.kind:type_name -> atoll.v1.LinkFault.Kind
+	23, // 23: atoll.v1.RenewResponse.issued:type_name -> atoll.v1.IssuedCertificate
+	43, // 24: atoll.v1.Preflight.settings:type_name -> atoll.v1.Preflight.SettingsEntry
+	50, // 25: atoll.v1.Preflight.nodes:type_name -> atoll.v1.Node
+	44, // 26: atoll.v1.Preflight.unreachable:type_name -> atoll.v1.Preflight.UnreachableEntry
+	23, // 27: atoll.v1.EnrollResponse.issued:type_name -> atoll.v1.IssuedCertificate
+	25, // 28: atoll.v1.EnrollResponse.preflight:type_name -> atoll.v1.Preflight
+	45, // 29: atoll.v1.RepairProgress.running:type_name -> atoll.v1.RepairProgress.RunningEntry
+	46, // 30: atoll.v1.RepairProgress.waiting:type_name -> atoll.v1.RepairProgress.WaitingEntry
+	37, // 31: atoll.v1.ListTasksResponse.tasks:type_name -> atoll.v1.Task
+	38, // 32: atoll.v1.ListTaskFaultsResponse.faults:type_name -> atoll.v1.TaskFault
+	13, // 33: atoll.v1.Links.FaultsEntry.value:type_name -> atoll.v1.LinkFault
+	2,  // 34: atoll.v1.Membership.Identify:input_type -> atoll.v1.IdentifyRequest
+	4,  // 35: atoll.v1.Membership.Join:input_type -> atoll.v1.JoinRequest
+	6,  // 36: atoll.v1.Membership.Heartbeat:input_type -> atoll.v1.HeartbeatRequest
+	21, // 37: atoll.v1.Membership.Renew:input_type -> atoll.v1.RenewRequest
+	29, // 38: atoll.v1.Operations.CheckStop:input_type -> atoll.v1.CheckStopRequest
+	31, // 39: atoll.v1.Operations.ListTasks:input_type -> atoll.v1.ListTasksRequest
+	33, // 40: atoll.v1.Operations.ListTaskFaults:input_type -> atoll.v1.ListTaskFaultsRequest
+	35, // 41: atoll.v1.Operations.EndTask:input_type -> atoll.v1.EndTaskRequest
+	14, // 42: atoll.v1.Network.Echo:input_type -> atoll.v1.EchoMessage
+	15, // 43: atoll.v1.Network.OfferPull:input_type -> atoll.v1.OfferPullRequest
+	17, // 44: atoll.v1.Network.MeasureLink:input_type -> atoll.v1.MeasureLinkRequest
+	3,  // 45: atoll.v1.Membership.Identify:output_type -> atoll.v1.IdentifyResponse
+	5,  // 46: atoll.v1.Membership.Join:output_type -> atoll.v1.JoinResponse
+	7,  // 47: atoll.v1.Membership.Heartbeat:output_type -> atoll.v1.HeartbeatResponse
+	22, // 48: atoll.v1.Membership.Renew:output_type -> atoll.v1.RenewResponse
+	30, // 49: atoll.v1.Operations.CheckStop:output_type -> atoll.v1.CheckStopResponse
+	32, // 50: atoll.v1.Operations.ListTasks:output_type -> atoll.v1.ListTasksResponse
+	34, // 51: atoll.v1.Operations.ListTaskFaults:output_type -> atoll.v1.ListTaskFaultsResponse
+	36, // 52: atoll.v1.Operations.EndTask:output_type -> atoll.v1.EndTaskResponse
+	14, // 53: atoll.v1.Network.Echo:output_type -> atoll.v1.EchoMessage
+	16, // 54: atoll.v1.Network.OfferPull:output_type -> atoll.v1.OfferPullResponse
+	18, // 55: atoll.v1.Network.MeasureLink:output_type -> atoll.v1.MeasureLinkResponse
+	45, // [45:56] is the sub-list for method output_type
+	34, // [34:45] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }
@@ -3768,7 +3698,7 @@ func file_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_proto_rawDesc), len(file_node_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   46,
+			NumMessages:   45,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

@@ -30,7 +30,7 @@ type NodeInfo struct {
 	ReturningBytes uint64
 	// WritingBytes are those of the shards that are being written.
 	WritingBytes uint64
-	// KeepsReplaced says that replaced shards stay for an hour or more, as during an upgrade or before a rescue.
+	// KeepsReplaced says that replaced shards stay for an hour or more, as before a rescue.
 	KeepsReplaced bool
 	// OverdrawnBytes have to be deleted before any are free, since other files have taken part of the reserve.
 	OverdrawnBytes uint64

@@ -15,11 +15,6 @@ import (
 // settings, so the search goes through all extents again and again.
 
 const (
-	// alignLevel is the level from which existing extents are brought into line with the zone rule. Below it, nodes of a
-	// release that ignores zones may be given the work, and the upgrade may still be taken back.
-	alignLevel = 3
-	// convergeLevel is the level from which extents get better layouts without a request.
-	convergeLevel = 5
 	// merelyWasteful is the urgency of an extent that survives as much as a new one. That of the others is their parity.
 	merelyWasteful = layout.MaxParityShards + 1
 )
@@ -59,15 +54,13 @@ type convergencePass struct {
 	missingBytes uint64
 }
 
-func (r *Repairer) hasLevel(level uint32) bool { return r.Level == nil || r.Level() >= level }
-
 // aimNow returns what may be done for stored extents now.
 func (r *Repairer) aimNow(v *layout.Survey) aim {
 	settings := r.Catalog.LocalSettings()
-	improves := settings.GetReencode() || r.hasLevel(convergeLevel) && !settings.GetRebalancePaused()
+	improves := settings.GetReencode() || !settings.GetRebalancePaused()
 	fresh, _ := v.LayoutNow(layout.Layout{Size: math.MaxUint64}) // Without one, each extent says why it waits.
 	return aim{
-		aligns: v.MayAlign() && r.hasLevel(alignLevel), protects: improves, widens: improves && v.AllWell(),
+		aligns: v.MayAlign(), protects: improves, widens: improves && v.AllWell(),
 		data: fresh.GetDataShards(), parity: fresh.GetParityShards(),
 	}
 }

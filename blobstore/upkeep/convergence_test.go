@@ -24,12 +24,6 @@ func twoRooms(extents int) (*Repairer, *upkeeptest.Records, []layout.NodeInfo) {
 }
 
 func TestAlignmentWaitsForItsTime(t *testing.T) {
-	t.Run("level", func(t *testing.T) {
-		r, _, _ := twoRooms(10)
-		level := uint32(alignLevel - 1)
-		r.Level = func() uint32 { return level }
-		wantJobsAfter(t, r, func() { level++ })
-	})
 	t.Run("setting", func(t *testing.T) {
 		r, records, _ := twoRooms(10)
 		records.Settings.Redundancy = proto.Redundancy_REDUNDANCY_UNSPECIFIED
@@ -113,15 +107,10 @@ func TestLeastProtectedConvergeFirst(t *testing.T) {
 	records, nodes := grownCluster()
 	records.Settings.RebalancePaused = true
 	r, _ := clockedRepairer(records, nodes)
-	level := uint32(convergeLevel)
-	r.Level = func() uint32 { return level }
 	if planned := r.Plan(t.Context()); len(planned) > 0 {
 		t.Fatalf("%d jobs while rebalancing is paused", countJobs(planned))
 	}
-	records.Settings.RebalancePaused, level = false, convergeLevel-1
-	if r.Plan(t.Context()); statusOf(r).Outdated > 0 {
-		t.Fatal("extents are converted during the upgrade")
-	}
+	records.Settings.RebalancePaused = false
 	r, _ = clockedRepairer(records, nodes)
 	var order []uint32
 	for planned := r.Plan(t.Context()); len(planned) > 0 && len(order) < 1800; planned = r.Plan(t.Context()) {

@@ -77,8 +77,6 @@ type RepairWork struct {
 	Nodes   func() []layout.NodeInfo
 	Catalog Catalog
 	Log     zerolog.Logger
-	// Level returns the cluster's level. If it is nil, the level counts as the newest.
-	Level func() uint32
 	// Shards are moved off a node if it is fuller than the emptiest one by more than RebalanceThreshold, a fraction of
 	// its capacity, and by at least RebalanceMinBytes.
 	RebalanceThreshold float64

@@ -47,9 +47,6 @@ var replacedPauses = loop.Backoff{First: replacedGrace, Max: time.Minute}
 
 const replacedRetries = 10
 
-// originLevel is the level from which every replacement has the origin of the extent that it replaces.
-const originLevel = 6
-
 // replacedShards are the shards that wait for their grace.
 type replacedShards struct {
 	// wake says that told may have shards, and bytes is the size of the files that were found for them.
@@ -220,7 +217,7 @@ func (s *Sweeps) deleteReplaced(ctx context.Context, files []replacedFile) (doub
 		switch {
 		case verdict == unconfirmed:
 			doubtful = append(doubtful, f)
-		case verdict == confirmed || s.Level != nil && s.Level() < originLevel:
+		case verdict == confirmed:
 			err := f.sweep.disk.Use(func() error { return f.sweep.removeEarly(f.id, f.file) })
 			if !errors.Is(err, disk.ErrShardUnknown) {
 				faults = append(faults, err)

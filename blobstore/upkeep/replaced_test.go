@@ -16,11 +16,12 @@ import (
 func TestReplacedShardsGoUnlessTheyReturn(t *testing.T) {
 	b := newSweepBench(t)
 	s := NewSweeps(b.node, b.all, b.catalog, time.Hour, time.Hour, zerolog.Nop())
-	s.Level = func() uint32 { return originLevel - 1 } // No successor has to be confirmed.
 	var refs []*proto.ShardRef
 	for extent := range byte(4) {
 		id := disktest.NewShard(extent+1, 16, 40).ID()
 		refs = append(refs, &proto.ShardRef{ExtentId: id.Extent[:], ShardNumber: id.Number, NodeId: b.node})
+		copies := &proto.Layout{DataShards: 1, ParityShards: 1, CellBytes: 16}
+		b.catalog.Put(&proto.Extent{Id: id.Extent[:], Size: 40, Layout: copies, Holders: []string{"next", "other"}})
 	}
 	b.catalog.set(1)
 	move := []*proto.RepairTask{{Extent: &proto.Extent{Id: refs[1].GetExtentId()}, ShardNumber: refs[1].GetShardNumber()}}

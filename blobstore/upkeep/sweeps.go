@@ -35,10 +35,8 @@ type droppedShard struct {
 
 // Sweeps are the sweeps of a node's disks. Safe for concurrent use.
 type Sweeps struct {
-	// Holders confirms the successors of files. If it is nil, their records count. Level returns the cluster's level, and is nil for
-	// the newest. All are set before Run.
+	// Holders confirms the successors of files. If it is nil, their records count. All are set before Run.
 	Holders Holders
-	Level   func() uint32
 	// Blob returns the extents of a blob. Without it, no duplicate goes at once.
 	Blob func(ctx context.Context, digest string) ([]*proto.Extent, error)
 

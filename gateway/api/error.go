@@ -129,6 +129,7 @@ var known = []struct {
 	{metadata.ErrTooManyChanges, http.StatusTooManyRequests, "too_many_changes"},
 	{metadata.ErrRetentionPaused, http.StatusConflict, "retention_paused"},
 	{metadata.ErrNoRestore, http.StatusConflict, "no_restore"},
+	{metadata.ErrOutdated, http.StatusServiceUnavailable, "not_upgraded"},
 	{metadata.ErrUnverified, http.StatusServiceUnavailable, "state_unverified"},
 	{metadata.ErrOutcomeUnknown, http.StatusServiceUnavailable, "outcome_unknown"},
 	{metadata.ErrUnavailable, http.StatusServiceUnavailable, "unavailable"},

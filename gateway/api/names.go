@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -105,7 +104,7 @@ func (a *API) hasName(ctx context.Context, store *metadata.Store, name string) (
 	// A deleted repository keeps its name, or else purging it would hit another one.
 	for _, scope := range []string{name, name + "/**"} {
 		usage, err := store.LocalUsage(scope)
-		if err != nil && !errors.Is(err, metadata.ErrLevel) { // A cluster below that level has no history.
+		if err != nil {
 			return false, err
 		}
 		if usage.GetHistoryBytes() > 0 && (operates || a.PullsAll(ctx, scope)) {

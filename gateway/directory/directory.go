@@ -83,9 +83,7 @@ type Person struct {
 type Directory struct {
 	cfg     Config
 	servers []*server
-	// givesDNs is nil for never.
-	givesDNs func() bool
-	now      func() time.Time
+	now     func() time.Time
 	// hasPeople is set once the settings have found somebody.
 	hasPeople atomic.Bool
 }

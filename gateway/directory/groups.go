@@ -28,9 +28,6 @@ const (
 	maxSplitLetters = 3
 )
 
-// GiveDNs has Person.Groups list each group by its DN too, whenever enabled says so. Call it before the first login.
-func (d *Directory) GiveDNs(enabled func() bool) { d.givesDNs = enabled }
-
 // addGroups gives a person the names of all groups, sorted.
 func (d *Directory) addGroups(conn *ldap.Conn, entry *ldap.Entry, who *Person) error {
 	filter := d.groupFilter(entry.DN, who.Name, entry.GetEqualFoldAttributeValue(uidAttribute))
@@ -47,7 +44,7 @@ func (d *Directory) addGroups(conn *ldap.Conn, entry *ldap.Entry, who *Person) e
 		d.cfg.Log.Warn().Str("user", who.Name).Int("groups", unnamed).Str("attribute", d.cfg.GroupAttribute).
 			Msg("groups don't count, since they lack the attribute with their name: correct auth.ldap.group-attribute")
 	}
-	who.Groups = groups.policyNames(d.givesDNs != nil && d.givesDNs())
+	who.Groups = groups.policyNames()
 	return nil
 }
 
@@ -61,13 +58,13 @@ func (s groupSet) names() []string {
 
 // policyNames returns the names by which rules and members can refer to the groups, sorted. A short name that looks like a DN counts
 // only if it is the group's own: whoever may create a group could otherwise pose as any other.
-func (s groupSet) policyNames(withDNs bool) (names []string) {
+func (s groupSet) policyNames() (names []string) {
 	for entry, name := range s {
 		if name == "" {
 			continue
 		}
 		dn, valid := policy.FoldDN(entry)
-		if withDNs && valid {
+		if valid {
 			names = append(names, dn)
 		}
 		if !policy.LooksLikeDN(name) || name == entry {

@@ -75,12 +75,8 @@ func TestPosixGroupsOfWhoLogsInByAnotherName(t *testing.T) {
 
 func TestNoGroupPosesAsAnother(t *testing.T) {
 	groups := groupSet{"CN=Leads,OU=data": "Leads", `cn=cn\=leads\,ou\=web,ou=data`: "cn=leads,ou=web", "cn=unnamed,ou=data": ""}
-	for withDNs, want := range map[bool][]string{
-		false: {"Leads"},
-		true:  {"Leads", `cn=cn\3dleads\2cou\3dweb,ou=data`, "cn=leads,ou=data"},
-	} {
-		if got := groups.policyNames(withDNs); !slices.Equal(got, want) {
-			t.Errorf("got %q, want %q", got, want)
-		}
+	want := []string{"Leads", `cn=cn\3dleads\2cou\3dweb,ou=data`, "cn=leads,ou=data"}
+	if got := groups.policyNames(); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

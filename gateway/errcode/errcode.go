@@ -145,6 +145,10 @@ var replies = []Reply{
 	{Err: metadata.ErrTooManyExtents, Status: http.StatusRequestEntityTooLarge, Code: SizeInvalid, Message: tooManyChunks},
 	{Err: metadata.ErrBehind, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "this node is behind the cluster and is catching up: try again, or use another node", RetryAfter: retryElection},
 	{Err: metadata.ErrUnavailable, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "the cluster has no quorum: try again", RetryAfter: retryElection},
+	{
+		Err: metadata.ErrOutdated, Status: http.StatusServiceUnavailable, Code: Unavailable,
+		Message: metadata.ErrOutdated.Error(), RetryAfter: retryElection,
+	},
 	{Err: metadata.ErrUnverified, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: metadata.ErrUnverified.Error(), RetryAfter: retryElection},
 	{Err: metadata.ErrOutcomeUnknown, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "the cluster did not answer in time: try again", RetryAfter: retryElection},
 	{Err: metadata.ErrHolderUnknown, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "a node left the cluster during the upload: push the blob again", RetryAfter: retrySoon},

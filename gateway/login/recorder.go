@@ -24,7 +24,7 @@ type Records interface {
 	PutLogin(ctx context.Context, login *proto.LoginRecord) error
 	// LocalLogin returns a record. It fails with ErrLoginUnknown.
 	LocalLogin(subject, id string) (*proto.LoginRecord, error)
-	// LocalLastLogin returns a subject's newest record. It fails with ErrLoginUnknown and ErrLevel.
+	// LocalLastLogin returns a subject's newest record. It fails with ErrLoginUnknown.
 	LocalLastLogin(subject string) (*proto.LoginRecord, error)
 }
 
@@ -44,7 +44,7 @@ const (
 var errNoRecords = errors.New("logins are not recorded here")
 
 // Recorder decides how the groups of outsiders get from their login to later requests. A few are listed in the token or the session.
-// Many are in a record that the token or the session names. If no record can be written, as below level 3 or without a quorum, only the
+// Many are in a record that the token or the session names. If no record can be written, as without a quorum, only the
 // groups that the current policy needs are listed.
 type Recorder struct {
 	records  Records

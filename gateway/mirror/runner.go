@@ -9,7 +9,6 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -73,7 +72,7 @@ func (m *Mirrors) keep(ctx, leading context.Context, mirror *proto.Mirror) {
 // notePause tells why a run does not advance, if the other registry has asked for a pause.
 func (r *runner) notePause() {
 	e, err := r.ends()
-	if err != nil || r.Store.Level() < metadata.MirrorPauseLevel {
+	if err != nil {
 		return
 	}
 	r.update(func(p *proto.MirrorProgress) {

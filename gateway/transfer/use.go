@@ -8,7 +8,7 @@ import (
 )
 
 // ErrNoUse says that a target does not record how images were used at their source.
-var ErrNoUse = errors.New("this cluster can't record push and pull times below level 3: 'atoll upgrade' shows what it is waiting for")
+var ErrNoUse = errors.New("this registry does not record push and pull times")
 
 // Use is when an image was last pushed and pulled, under any name. A zero time means never.
 type Use struct{ Pushed, Pulled time.Time }

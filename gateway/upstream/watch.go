@@ -114,7 +114,7 @@ func (u *Upstreams) watch(ctx context.Context, upstream *proto.Upstream) {
 
 // round reviews the repositories, the longest unchecked first. It ends early if the upstream is away or refuses the login.
 func (w *watcher) round(ctx context.Context, minAge time.Duration) (first error) {
-	if err := w.findRepositories(ctx, minAge); err != nil || w.Store.Level() < metadata.SightingsLevel || w.Store.UnfinishedRestore() != nil {
+	if err := w.findRepositories(ctx, minAge); err != nil || w.Store.UnfinishedRestore() != nil {
 		return err
 	}
 	for _, r := range slices.SortedFunc(maps.Values(w.repositories), func(a, b *watched) int { return a.checked.Compare(b.checked) }) {

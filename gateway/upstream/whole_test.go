@@ -89,9 +89,7 @@ func runCache(t *testing.T, name string, test func(*fixture)) {
 
 		store, _ := membertest.OpenStore(t)
 		c.must(store.PutNode(t.Context(), &proto.Node{Id: "n1", Name: "n1"}, ""))
-		for level := metadata.OldestLevel + 1; level <= metadata.NewestLevel; level++ {
-			c.must(store.RaiseLevel(t.Context(), level, store.LocalNodes()))
-		}
+		membertest.Raise(t, store, metadata.NewestLevel)
 		c.must(store.ChangeSettings(t.Context(), func(s *proto.Settings) { s.HistoryMs = new(metadata.DefaultHistoryAge.Milliseconds()) }))
 		c.must(store.PutUpstream(t.Context(), &proto.Upstream{Name: "hub", Url: "http://127.0.0.1:5000", Repositories: []string{"**"}}))
 		c.Upstreams, err = Open(Config{

@@ -58,9 +58,7 @@ func openLargeRegistry(t testing.TB, many int) *largeRegistry {
 	store, log := membertest.OpenStore(t)
 	r := &largeRegistry{TB: t, store: store}
 	r.must(store.PutNode(t.Context(), &proto.Node{Id: "n1", Name: "n1"}, ""))
-	for level := metadata.OldestLevel + 1; level <= metadata.NewestLevel; level++ {
-		r.must(store.RaiseLevel(t.Context(), level, store.LocalNodes()))
-	}
+	membertest.Raise(t, store, metadata.NewestLevel)
 	rules, err := policy.Parse([]byte(largeRules))
 	r.must(err)
 	r.must(store.PutPolicy(t.Context(), 0, rules))

@@ -39,9 +39,7 @@ func open(t *testing.T) *fixture {
 		},
 	})}
 	f.must(store.PutNode(t.Context(), &proto.Node{Id: "n1", Name: "n1"}, ""))
-	for level := metadata.OldestLevel + 1; level <= metadata.NewestLevel; level++ {
-		f.must(store.RaiseLevel(t.Context(), level, store.LocalNodes()))
-	}
+	membertest.Raise(t, store, metadata.NewestLevel)
 	return f
 }
 

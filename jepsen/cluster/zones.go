@@ -39,7 +39,7 @@ func (c *Cluster) InZone(zone string) []*Node {
 	return slices.DeleteFunc(c.Members(), func(n *Node) bool { return n.Zone() != zone })
 }
 
-// AddWitness starts the witness, if the cluster is to have one, and asks for the protection of zones. Both require level 3.
+// AddWitness starts the witness, if the cluster is to have one, and asks for the protection of zones.
 func (c *Cluster) AddWitness(ctx context.Context) error {
 	if !c.cfg.Witness {
 		return nil

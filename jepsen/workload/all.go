@@ -9,7 +9,7 @@ import (
 	"github.com/atollregistry/atoll/jepsen/model"
 )
 
-// All returns new objects of all workloads. Retention and feed wait for level 2, and gate for level 3.
+// All returns new objects of all workloads.
 func All() []Workload {
 	return []Workload{
 		NewRegister(), NewImages(), NewUploads(), NewCollect(), NewListing(), NewMultitag(), NewQuorumless(), NewRetention(), NewFeed(), NewGate(),

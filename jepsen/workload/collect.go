@@ -99,7 +99,7 @@ func (w *collect) Run(ctx context.Context, env *Env) error {
 }
 
 func (w *collect) step(ctx context.Context, s *Session) error {
-	if s.hasHistory() && s.Rand.IntN(6) == 0 {
+	if s.Rand.IntN(6) == 0 {
 		w.restore(ctx, s)
 	}
 	switch s.Rand.IntN(4) {

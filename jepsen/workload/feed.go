@@ -57,9 +57,6 @@ func (w *feed) Run(ctx context.Context, env *Env) error {
 	}
 	content, _ := w.repository.manifest("anchor")
 	return drive(ctx, env, w.name, feedClients, w.pause, func(ctx context.Context, s *Session) error {
-		if !env.hasHistory() {
-			return nil
-		}
 		if tag := uniqueTag(s, "event"); putOnce(ctx, s, w.repository, tag, content, registry.ManifestType) {
 			w.mu.Lock()
 			w.acked = append(w.acked, tag)

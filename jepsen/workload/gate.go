@@ -36,7 +36,7 @@ const (
 )
 
 // gate pushes images behind a gate that demands a signature, and pulls them from all nodes. No node may serve one that was never
-// admitted, and what was admitted stays so. Below level 3 there is no gate yet, and clients only push.
+// admitted, and what was admitted stays so.
 type gate struct {
 	common
 	repository        *repository

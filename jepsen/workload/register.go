@@ -45,7 +45,7 @@ func (w *register) step(ctx context.Context, s *Session) error {
 	op := &history.Op{Key: slot.Key}
 	var seen string
 	switch n := s.Rand.IntN(100); {
-	case n < 8 && s.hasHistory():
+	case n < 8:
 		seen = w.restore(ctx, s, op)
 	case n < 25:
 		content, digest := w.repository.manifest(note(s, slot.Key))

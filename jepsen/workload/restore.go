@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/url"
-	"time"
 
 	"github.com/atollregistry/atoll/jepsen/history"
 	"github.com/atollregistry/atoll/jepsen/model"
@@ -14,27 +13,6 @@ import (
 
 // kindRestore brings something back from the cluster's history.
 const kindRestore = "restore"
-
-// WatchLevel asks until ctx ends whether the cluster has history, which the first release lacks. Until it does, workloads
-// restore nothing.
-func (e *Env) WatchLevel(ctx context.Context) {
-	s := &Session{Env: e, Rand: e.Rand("level", 0), Balanced: true}
-	for !s.askAPI(ctx, "/usage", nil, &struct{}{}) {
-		if !s.Pause(ctx, time.Second) {
-			return
-		}
-	}
-	close(e.Upgraded)
-}
-
-func (e *Env) hasHistory() bool {
-	select {
-	case <-e.Upgraded:
-		return true
-	default:
-		return false
-	}
-}
 
 func apiPath(route string, query url.Values) string { return "/api/v1" + route + "?" + query.Encode() }
 

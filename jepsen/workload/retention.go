@@ -65,7 +65,7 @@ func (w *retention) Run(ctx context.Context, env *Env) error {
 		return fmt.Errorf("%s: %w", w.name, err)
 	}
 	operator := &Session{Env: env, Rand: env.Rand(w.name+" operator", 0), Balanced: true}
-	for !env.hasHistory() || env.Operate(ctx, operator.Choose(), "policy", "set", file) != nil {
+	for env.Operate(ctx, operator.Choose(), "policy", "set", file) != nil {
 		if !operator.Pause(ctx, setUpPause) {
 			return nil
 		}

@@ -89,9 +89,6 @@ type Env struct {
 
 	// Turn, unless nil, is held during each step of a client, and by many at once. Whoever denies it keeps all clients waiting.
 	Turn sync.Locker
-
-	// Upgraded is closed by WatchLevel.
-	Upgraded chan struct{}
 }
 
 // takeTurn waits until clients may work. The caller calls done after its step.

@@ -117,11 +117,8 @@ func (g *graph) find(digest string) *node { return g.images[attachment.InTags(di
 
 // subjectOf returns the digest that a tag is attached to, or an empty string.
 func (g *graph) subjectOf(tag Tag) string {
-	switch named := attachment.NamedAfter(tag.Name); {
-	case named == "", named == attachment.InTags(tag.Digest):
+	if named := attachment.NamedAfter(tag.Name); named == "" || named == attachment.InTags(tag.Digest) {
 		return ""
-	case tag.NameDecides:
-		return named
 	}
 	manifest, _ := g.manifest(tag.Digest)
 	subject, _ := attachment.Subject(tag.Name, cmp.Or(manifest, &proto.Manifest{Digest: tag.Digest}), g.manifest) // which never fails

@@ -30,8 +30,6 @@ type Tag struct {
 	Restored bool
 	// SubjectExists says that some repository has the image that it is named after.
 	SubjectExists bool
-	// NameDecides has a tag that is named after another digest count as attached, whatever its manifest is, as below level 3.
-	NameDecides bool
 	// Warm says that edges keep it, and Running that a report holds it.
 	Warm, Running bool
 }

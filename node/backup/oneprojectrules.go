@@ -26,12 +26,9 @@ func (p *projectRestore) isNew() bool {
 
 // check refuses a restore that would open images, and warns of what the cluster treats differently. It changes nothing.
 func (p *projectRestore) check(ctx context.Context) (err error) {
-	switch level := p.cluster.Level(); {
-	case level < metadata.ProjectsLevel:
-		return p.checkProjectsAt(ctx, level)
-	case p.isNew():
+	if p.isNew() {
 		err = p.checkNewProject()
-	default:
+	} else {
 		err = p.checkOwnProject(ctx)
 	}
 	if err != nil {

@@ -6,14 +6,8 @@ import (
 	"github.com/atollregistry/atoll/node/settings"
 )
 
-// outagesLevel is the level from which a cluster takes the outages of a backup.
-const outagesLevel = 4
-
 // outages comes before the trail and the history, which would otherwise expire as they arrive.
 func (r *restore) outages(ctx context.Context) error {
-	if level, err := r.clusterLevel(ctx); err != nil || level < outagesLevel {
-		return err
-	}
 	return r.archive.ExportOutages(r.importer(ctx))
 }
 

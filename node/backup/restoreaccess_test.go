@@ -160,11 +160,6 @@ func TestNoAccessIsRestored(t *testing.T) {
 func TestOwnRightsAreRestored(t *testing.T) {
 	t.Parallel()
 	old, next := openCluster(t), openCluster(t)
-	for _, c := range []*cluster{old, next} {
-		if err := c.store.RaiseLevel(t.Context(), 2, c.store.LocalNodes()); err != nil {
-			t.Fatal(err)
-		}
-	}
 	old.create(t, access.NewAccount{Name: "ci", Kind: access.KindRobot, Rules: []access.AccountRule{{Repositories: []string{"team/*"}, Rights: []string{"push"}}}})
 	r := &restore{dataDir: next.dir, opened: &opened{archive: old.archiveOf(t)}}
 	if err := r.access(t.Context()); err != nil {

@@ -27,13 +27,6 @@ func (r *restore) askList(ctx context.Context, request access.AwaitedRequest) (a
 
 // noteWithList records that the restore is under way, and lists the backup's names unless an earlier run has.
 func (r *restore) noteWithList(ctx context.Context) error {
-	level, err := r.clusterLevel(ctx)
-	if err != nil {
-		return err
-	}
-	if level < metadata.AwaitedLevel {
-		return r.note(ctx, false)
-	}
 	backup := fmt.Sprint(r.archive.ClusterID(), "@", r.archive.LogIndex())
 	list, err := r.askList(ctx, access.AwaitedRequest{Begin: backup, Resume: r.options.Resume})
 	if err == nil {

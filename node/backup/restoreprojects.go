@@ -10,11 +10,9 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/api"
-	clusterapi "github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/api/projects"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node/operator/remote"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -34,31 +32,8 @@ type ownProject struct {
 	Members                 []struct{ Subject, Role string }
 }
 
-// checkProjects refuses a cluster that can't have the backup's projects, or whose own would open the backup's images to others.
+// checkProjects refuses a cluster whose own projects would open the backup's images to others.
 func (r *restore) checkProjects(ctx context.Context) error {
-	level, err := r.clusterLevel(ctx)
-	if err != nil {
-		return err
-	}
-	return r.checkProjectsAt(ctx, level)
-}
-
-func (r *restore) clusterLevel(ctx context.Context) (uint32, error) {
-	upgrade, err := remote.Call(ctx, r.dataDir, clusterapi.GetUpgrade, api.None{})
-	if err != nil {
-		return 0, err
-	}
-	return upgrade.Level, nil
-}
-
-func (r *restore) checkProjectsAt(ctx context.Context, level uint32) error {
-	if level < metadata.ProjectsLevel {
-		if r.archive.LocalPolicy().Projects().Len() == 0 {
-			return nil
-		}
-		return fmt.Errorf("the backup has projects, which require level %d, and the cluster has level %d: finish its upgrade first; "+
-			"'atoll upgrade' shows what it is waiting for", metadata.ProjectsLevel, level)
-	}
 	var warnings []string
 	for after, more := "", true; more; {
 		var page projects.ProjectList

@@ -34,20 +34,3 @@ func TestOwnProjectIsCompared(t *testing.T) {
 		}
 	}
 }
-
-func TestProjectsNeedTheirLevel(t *testing.T) {
-	t.Parallel()
-	old := openCluster(t)
-	for _, level := range []uint32{2, 3} {
-		if err := old.store.RaiseLevel(t.Context(), level, nil); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := old.store.RestoreProject(t.Context(), &atoll.Project{Name: "pay"}); err != nil {
-		t.Fatal(err)
-	}
-	r := &restore{opened: &opened{archive: old.archiveOf(t)}}
-	if err := r.checkProjectsAt(t.Context(), 2); err == nil || !strings.Contains(err.Error(), "require level 3") {
-		t.Errorf("at level 2: %v", err)
-	}
-}

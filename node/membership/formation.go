@@ -20,6 +20,7 @@ import (
 	"github.com/atollregistry/atoll/node/lineage"
 	"github.com/atollregistry/atoll/node/settings"
 	"github.com/atollregistry/atoll/node/transport"
+	"github.com/atollregistry/atoll/node/upgrade"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -252,7 +253,7 @@ func (f *Formation) becomeMember(ctx context.Context) error {
 			return copied
 		}
 		if isFinal(err) {
-			return fmt.Errorf("join the cluster: %w", f.explainLevel(err))
+			return fmt.Errorf("join the cluster: %w", err)
 		}
 		if expired := f.expired(); expired != nil {
 			return fmt.Errorf("join the cluster: %w: %w", expired, err)
@@ -360,7 +361,10 @@ func (f *Formation) askToJoin(ctx context.Context) error {
 	for _, node := range f.Store.LocalNodes() {
 		addresses = append(addresses, node.ClusterAddress)
 	}
-	request := &atoll.JoinRequest{Node: f.Self, ClusterId: f.Folder.Identity.ClusterID, Levels: f.levels(), SealKeyIds: f.Store.SealKeys().IDs()}
+	request := &atoll.JoinRequest{
+		Node: f.Self, ClusterId: f.Folder.Identity.ClusterID,
+		Levels: upgrade.ServedLevels(), SealKeyIds: f.Store.SealKeys().IDs(),
+	}
 	var refusals []error
 	for _, address := range addresses {
 		if address == f.Self.ClusterAddress {

@@ -311,7 +311,7 @@ func (m *Service) admit(ctx context.Context, request *atoll.JoinRequest) (err er
 		return fmt.Errorf("admit node %s: %w", joining.Name, err)
 	}
 	defer m.Joining.Unlock()
-	if level := m.Store.Level(); !slices.Contains(upgrade.LevelsOf(request.Levels), level) {
+	if level := max(m.Store.Level(), metadata.ServedLevel); !slices.Contains(request.Levels, level) {
 		return fmt.Errorf("%w: the release of node %s does not know level %d, which this cluster uses: start the node with release %s",
 			metadata.ErrInvalid, joining.Name, level, upgrade.Release())
 	}

@@ -21,7 +21,7 @@ type Log struct {
 	down bool
 }
 
-// OpenStore returns an empty state and its log.
+// OpenStore returns a state without records, at the lowest level that is served, and its log.
 func OpenStore(t testing.TB) (*metadata.Store, *Log) {
 	t.Helper()
 	machine, err := metadata.OpenMachine(metadata.MachineConfig{Dir: t.TempDir(), SealKeys: &seal.Keys{}})
@@ -34,7 +34,19 @@ func OpenStore(t testing.TB) (*metadata.Store, *Log) {
 		}
 	})
 	log := &Log{Machine: machine}
-	return metadata.NewStore(machine, log, metadata.StoreConfig{}), log
+	store := metadata.NewStore(machine, log, metadata.StoreConfig{})
+	Raise(t, store, metadata.ServedLevel)
+	return store, log
+}
+
+// Raise takes a state to a level.
+func Raise(t testing.TB, store *metadata.Store, level uint32) {
+	t.Helper()
+	for next := store.Level() + 1; next <= level; next++ {
+		if err := store.RaiseLevel(t.Context(), next, store.LocalNodes()); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 // Propose implements metadata.Log.

@@ -18,7 +18,6 @@ import (
 	"github.com/atollregistry/atoll/gateway/slapdtest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -153,29 +152,6 @@ func TestManyGroupsOfADirectory(t *testing.T) {
 	}
 	n2.wantStatus(http.StatusOK, http.MethodDelete, "/api/v1/logins?user=ldap:bob", nil, nil)
 	n3.wantPush(http.StatusUnauthorized, "revoked", bob)
-}
-
-func TestManyGroupsBelowLevel3(t *testing.T) {
-	t.Parallel()
-	const count = 150
-	c := &Cluster{t: t}
-	c.Members = c.configure(1, 1, []func(*settings.Config){withDirectory(slapdtest.StartWith(t, slapdtest.GroupsOfAnn(count), ""))})
-	t.Cleanup(c.stopAll)
-	m := c.Members[0]
-	m.Config.Bootstrap = true
-	m.Options = []node.Option{node.WithSeams(node.Seams{Log: func(log metadata.Log) metadata.Log { return foundedAtLevel{log, 2} }})}
-	m.Start()
-	m.WaitReady()
-	c.letPush("group:ldap:" + slapdtest.GroupName(count-1))
-	password := basicAuth("ann", "password of ann")
-	token := map[string]string{"token": m.pushToken(password)}
-	m.wantPush(http.StatusAccepted, "", token)
-	m.wantPush(http.StatusAccepted, "", map[string]string{"session": m.session(password)})
-	m.wantTold("user:ldap:ann is in 153 groups, which could not be recorded (the cluster is not upgraded yet")
-
-	c.letPush("group:ldap:" + slapdtest.GroupName(0))
-	m.wantPush(http.StatusUnauthorized, "request a new one", token)
-	m.wantPush(http.StatusAccepted, "", map[string]string{"token": m.pushToken(password), "session": m.session(password)})
 }
 
 func TestMistakeInTheDirectorysSettings(t *testing.T) {

@@ -1,22 +1,15 @@
 package nodetest
 
 import (
-	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"slices"
 	"strings"
 	"testing"
 
-	pb "google.golang.org/protobuf/proto"
-
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
-	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -218,43 +211,16 @@ func testWitnessFormsNoCluster(t *testing.T) {
 	refusesToStart(t, c.Members[0], "put a node that holds shards first in join")
 }
 
-// foundedAtLevel is a log that founds its cluster at an earlier level.
-type foundedAtLevel struct {
-	metadata.Log
-	level uint32
-}
+func TestWitnessInTheZoneOfADataNode(t *testing.T) { nettest.Run(t, testWitnessInTheZoneOfADataNode) }
 
-func (l foundedAtLevel) Propose(ctx context.Context, encoded []byte) ([]byte, uint64, error) {
-	var command atoll.Command
-	if err := pb.Unmarshal(encoded[:len(encoded)-crc32.Size], &command); err != nil || command.GetInitCluster() == nil {
-		return l.Log.Propose(ctx, encoded)
-	}
-	command.GetInitCluster().Level = l.level
-	command.GetInitCluster().Policy = nil
-	encoded, err := pb.Marshal(&command)
-	if err != nil {
-		return nil, 0, err
-	}
-	return l.Log.Propose(ctx, binary.BigEndian.AppendUint32(encoded, crc32.Checksum(encoded, crc32.MakeTable(crc32.Castagnoli))))
-}
-
-func TestWitnessNeedsLevel3(t *testing.T) { nettest.Run(t, testWitnessNeedsLevel3) }
-
-func testWitnessNeedsLevel3(t *testing.T) {
+func testWitnessInTheZoneOfADataNode(t *testing.T) {
 	c := &Cluster{t: t}
 	c.Members = c.configure(1, 2, []func(*settings.Config){placed("aw")})
 	t.Cleanup(c.stopAll)
 	first, witness := c.Members[0], c.Members[1]
 	first.Config.Bootstrap = true
-	first.Options = []node.Option{node.WithSeams(node.Seams{Log: func(log metadata.Log) metadata.Log { return foundedAtLevel{log, 2} }})}
 	first.Start()
 	first.WaitReady()
-	refusesToStart(t, witness, "a witness needs level 3, and the cluster has level 2")
-
-	store := first.running().Metadata()
-	if err := store.RaiseLevel(t.Context(), 3, store.LocalNodes()); err != nil {
-		t.Fatal(err)
-	}
 	var log logBook
 	witness.Config.Zone, witness.Log = "a", &log
 	witness.Start()

@@ -319,9 +319,6 @@ func TestTypedSecretsAreNotWrittenDown(t *testing.T) {
 func TestNamesOfPeopleAndMailboxes(t *testing.T) {
 	t.Parallel()
 	o := openOffice(t)
-	if err := o.store.RaiseLevel(t.Context(), 2, o.store.LocalNodes()); err != nil {
-		t.Fatal(err)
-	}
 	yes := true
 	for _, name := range []string{"Jürgen Groß", "me@example.com", "ns+robot", "ns/robot", "CORP\\ann", "100%"} {
 		made := o.create(t, access.NewAccount{Name: name, Kind: access.KindUser, Groups: []string{"Team A", "team a"}})

@@ -141,7 +141,7 @@ func (o *Operations) status(ctx context.Context, patience time.Duration) (*clust
 	}
 	status.noteCertificates(o.Peers.Holdings())
 	status.clockFaults = o.Peers.ClockFaults()
-	status.noteUpgrade(o.Upgrades.Plan(time.Now()))
+	status.noteUpgrade(o.Upgrades.CurrentPlan())
 	status.judge(in)
 	status.judgeSurvival(p)
 	status.judgeZones(p)
@@ -235,7 +235,6 @@ func (o *Operations) nodeStatus(member *atoll.Node, raft consensus.Status, reach
 		s.filledByOthers = stats.LogDiskFull
 		s.diskInDoubt = stats.DiskInDoubt || stats.HidesShards
 		s.Release = cmp.Or(stats.Release, upgrade.UnknownRelease)
-		s.ignoresZones = !member.Witness && !slices.Contains(stats.Levels, zoneLevel)
 		s.SyncMicroseconds, s.RolledBack = stats.SyncUs, stats.RolledBack && reachable
 		s.ProcessorWaitMicroseconds = stats.ProcessorWaitUs
 		if s.RolledBack {

@@ -14,7 +14,7 @@ import (
 
 // sketch makes the nodes n1, n2, ... of words like "a* b c-". A word begins with the zone, or _ for none. Then * makes the
 // leader, - a node that is unreachable, x one that is down, n a non-voter, w a witness, r a node that is rolled back,
-// ! one with lost writes, o one that runs 0.2.0, u one that stays unready, and ~ one that answers only other nodes. The links
+// ! one with lost writes, u one that stays unready, and ~ one that answers only other nodes. The links
 // between nodes with < and nodes with > are broken.
 func sketch(words string) (nodes []assessedNode) {
 	fields := strings.Fields(words)
@@ -24,7 +24,7 @@ func sketch(words string) (nodes []assessedNode) {
 		n := assessedNode{
 			ID: name, UUID: name, Zone: strings.Trim(word[:1], "_"), State: cluster.StateActive, Leader: has("*"),
 			Voter:   !has("n") && !has("r"),
-			Witness: has("w"), RolledBack: has("r"), suspended: has("r"), ignoresZones: has("o"), unready: has("u"), runs: has("~"),
+			Witness: has("w"), RolledBack: has("r"), suspended: has("r"), unready: has("u"), runs: has("~"),
 		}
 		for j, other := range fields {
 			if has("<") && strings.Contains(other, ">") || has(">") && strings.Contains(other, "<") {

@@ -30,8 +30,6 @@ type assessedNode struct {
 	cutFrom []string
 	// certificateLate says that the certificate is overdue for renewal.
 	certificateLate bool
-	// ignoresZones says that it is a data node whose release lays out new blobs without regard to zones.
-	ignoresZones bool
 	// diskInDoubt says that a disk fails whose shards still count as whole.
 	diskInDoubt bool
 }

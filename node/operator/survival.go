@@ -19,10 +19,6 @@ import (
 
 // A cluster survives a failure if it keeps its quorum and can still read every blob, including one that is pushed now.
 
-// zoneLevel is the level from which stored extents are brought into line with the zones. Releases that know it keep new
-// extents in line at every level.
-const zoneLevel = 3
-
 // prospects has what decides which further failures the cluster survives.
 type prospects struct {
 	nodes  []assessedNode
@@ -106,8 +102,7 @@ func (p prospects) survival() (now *cluster.Survival, needed []string) {
 			needed = append(needed, zone)
 		}
 	}
-	now.Zone = now.Nodes > 0 && len(needed) == 0 && len(p.zoneless()) == 0 &&
-		!slices.ContainsFunc(p.nodes, func(n assessedNode) bool { return n.ignoresZones })
+	now.Zone = now.Nodes > 0 && len(needed) == 0 && len(p.zoneless()) == 0
 	return now, needed
 }
 
@@ -201,7 +196,7 @@ func (s *assessment) judgeSurvival(p prospects) {
 		s.SurvivesText = "not known yet: the extents are being counted"
 		return
 	}
-	if now.Nodes > 0 && !slices.ContainsFunc(p.nodes, func(n assessedNode) bool { return n.ignoresZones }) {
+	if now.Nodes > 0 {
 		s.SpareZones = slices.DeleteFunc(zonesOf(p.nodes), func(zone string) bool { return slices.Contains(needed, zone) })
 	}
 	nodes := "any one node"
@@ -244,10 +239,6 @@ func (s *assessment) judgeZones(p prospects) {
 				zones[at], zone)
 		}
 	}
-	if old := s.namesOf(func(n assessedNode) bool { return n.ignoresZones }); len(old) > 0 && len(zones) > 1 {
-		s.note("layers that are pushed to %s may not survive the loss of a zone, since the release there ignores zones: finish the upgrade",
-			listOf(old, "or"))
-	}
 	switch {
 	case p.setting == atoll.Redundancy_REDUNDANCY_ZONE && !protection.Zones:
 		s.worsen(cluster.HealthDegraded, seeRedundancy,
@@ -270,11 +261,8 @@ func (s *assessment) noteAlignment(p prospects) {
 		return
 	}
 	if p.protection.Zones && p.stored.Exposed > 0 {
-		when := "in the background, at the pace of repair and while there is room"
-		if s.Level < zoneLevel {
-			when = "once the upgrade is final: 'atoll upgrade' shows what it waits for"
-		}
-		s.note("%d extents would not survive the loss of a zone yet: they are brought into line %s", p.stored.Exposed, when)
+		s.note("%d extents would not survive the loss of a zone yet: they are brought into line "+
+			"in the background, at the pace of repair and while there is room", p.stored.Exposed)
 	}
 	v := votesOf(p.nodes)
 	spreads := p.protection.Zones && places(p.nodes) >= 3 && v.present == v.seats
@@ -285,9 +273,6 @@ func (s *assessment) noteAlignment(p prospects) {
 		}
 	}
 }
-
-// convergeLevel is the level from which stored extents get the layout of new ones by themselves.
-const convergeLevel = 5
 
 // judgeConvergence adds the extents that have fewer parity shards than new ones. They are a problem unless their conversion proceeds.
 func (s *assessment) judgeConvergence(p prospects, settings *atoll.Settings) {
@@ -303,8 +288,6 @@ func (s *assessment) judgeConvergence(p prospects, settings *atoll.Settings) {
 	const lack = "%d extents have fewer parity shards than new ones, and survive fewer failures: "
 	switch requested := settings.GetReencode(); {
 	case thin == 0:
-	case !requested && s.Level < convergeLevel:
-		s.note(lack+"'atoll cluster rebalance --reencode' converts them", thin)
 	case !requested && settings.GetRebalancePaused():
 		s.worsen(cluster.HealthDegraded, seeSurvival,
 			lack+"their conversion is paused: run 'atoll cluster rebalance --resume'", thin)

@@ -37,7 +37,6 @@ func TestSurvival(t *testing.T) {
 		{"one of them is away", "a* b c-", margin(1), 1, nil, cluster.Survival{}, "nothing more"},
 		{"one of them is rolled back", "a* b cr", margin(1), 1, nil, cluster.Survival{}, "nothing more"},
 		{"one of them has no zone", "a* b _", margin(1), 1, nil, cluster.Survival{Nodes: 1}, "any one node"},
-		{"one of them runs 0.2.0", "a* b co", margin(1), 1, nil, cluster.Survival{Nodes: 1}, "any one node"},
 		{"no parity", "a* b c", margin(0, "a", "b", "c"), 0, nil, cluster.Survival{}, "nothing more"},
 		{"blobs are lost already", "a* b c", margin(-1), 1, nil, cluster.Survival{}, "nothing more"},
 		{
@@ -94,27 +93,25 @@ func TestSurvivalIsNotGuessed(t *testing.T) {
 func TestThinExtentsAreAProblemUnlessTheyConverge(t *testing.T) {
 	for _, test := range []struct {
 		nodes    string
-		level    uint32
 		settings *atoll.Settings
 		health   cluster.Health
 		said     string
 	}{
-		{"_* _ _ _ _", convergeLevel, nil, cluster.HealthOK, "they are being converted"},
-		{"_* _ _ _ _", convergeLevel - 1, nil, cluster.HealthOK, "'atoll cluster rebalance --reencode' converts them"},
+		{"_* _ _ _ _", nil, cluster.HealthOK, "they are being converted"},
 		{
-			"_* _ _ _ _", convergeLevel, &atoll.Settings{RebalancePaused: true}, cluster.HealthDegraded,
+			"_* _ _ _ _", &atoll.Settings{RebalancePaused: true}, cluster.HealthDegraded,
 			"their conversion is paused",
 		},
 		{
-			"_* _ _ _ _", convergeLevel, &atoll.Settings{RebalancePaused: true, Reencode: true}, cluster.HealthOK,
+			"_* _ _ _ _", &atoll.Settings{RebalancePaused: true, Reencode: true}, cluster.HealthOK,
 			"they are being converted",
 		},
 		{
-			"_* _ _ _ _-", convergeLevel, &atoll.Settings{RebalancePaused: true}, cluster.HealthDegraded,
+			"_* _ _ _ _-", &atoll.Settings{RebalancePaused: true}, cluster.HealthDegraded,
 			"their conversion is paused",
 		},
 	} {
-		s := &assessment{Nodes: sketch(test.nodes), Level: test.level, Health: cluster.HealthOK}
+		s := &assessment{Nodes: sketch(test.nodes), Health: cluster.HealthOK}
 		s.judgeConvergence(prospects{nodes: s.Nodes, stored: margin(1), lastingParity: 2}, test.settings)
 		said := strings.Join(append(s.Problems, s.Notes...), "\n")
 		if s.Health != test.health || !strings.HasPrefix(said, "7 extents have fewer parity") || !strings.Contains(said, test.said) {
@@ -138,10 +135,6 @@ func TestNotesOnZones(t *testing.T) {
 	}{
 		{"no zones", "_* _ _", auto, blobstore.Protection{Parity: 1}, margin(1), cluster.Survival{Nodes: 1}, nil},
 		{"protected", "a* b c", auto, protected, margin(1), cluster.Survival{1, true}, nil},
-		{
-			"mixed releases", "a* bo co", auto, protected, margin(1), cluster.Survival{1, true},
-			[]string{"pushed to n2 or n3 may not survive"},
-		},
 		{
 			"too costly", "a* a b b _w", auto, costly, margin(1, "a"), cluster.Survival{1, true},
 			[]string{"take 2 times their size instead of 1.33"},
@@ -169,21 +162,13 @@ func TestNotesOnZones(t *testing.T) {
 			[]string{"zone a has 2 of the 3 votes"},
 		},
 	} {
-		s := &assessment{Nodes: sketch(test.nodes), Level: zoneLevel}
+		s := &assessment{Nodes: sketch(test.nodes)}
 		p := prospects{nodes: s.Nodes, quorum: true, setting: test.setting, protection: test.protection, stored: test.stored}
 		s.judgeZones(p)
 		s.noteAlignment(p)
 		if said := append(s.Problems, s.Notes...); !slices.EqualFunc(said, test.said, strings.Contains) || p.expected() != test.expected {
 			t.Errorf("%s: %q, and %+v is expected; want %q, %+v", test.name, said, p.expected(), test.said, test.expected)
 		}
-	}
-}
-
-func TestNoAlignmentIsPromisedBelowItsLevel(t *testing.T) {
-	s := &assessment{Nodes: sketch("a* an b c"), Level: zoneLevel - 1}
-	s.noteAlignment(prospects{nodes: s.Nodes, protection: blobstore.Protection{Zones: true, Parity: 1}, stored: margin(1, "a")})
-	if len(s.Notes) != 1 || !strings.Contains(s.Notes[0], "once the upgrade is final") {
-		t.Errorf("the notes are %q", s.Notes)
 	}
 }
 

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api/cluster"
-	"github.com/atollregistry/atoll/node/peers"
-	"github.com/atollregistry/atoll/node/upgrade"
 )
 
 // upgradeCatchUp bounds the wait for the newest state, which without a quorum is in vain.
@@ -49,15 +47,11 @@ func (o *Operations) changeUpgrade(
 
 // describeUpgrade describes the upgrade by this node's state and the latest heartbeats.
 func (o *Operations) describeUpgrade() *cluster.Upgrade {
-	plan := o.Upgrades.Plan(time.Now().Add(-peers.HealthyFor))
+	plan := o.Upgrades.CurrentPlan()
 	told := &cluster.Upgrade{
 		Level: plan.Level, Next: plan.Next(), Held: plan.Held, Waiting: []string{}, Nodes: []cluster.UpgradeNode{},
 	}
-	told.Waiting = append(told.Waiting, plan.Obstacles()...)
-	if rest := plan.Rest(); told.Next != 0 && len(told.Waiting) == 0 && rest > 0 {
-		told.Waiting = append(told.Waiting, fmt.Sprintf("level %d begins in %s, when all nodes have run for %s: 'atoll upgrade finish' begins it now",
-			told.Next, rest.Round(time.Minute), upgrade.QuietDay))
-	}
+	told.Waiting = append(told.Waiting, plan.Waits()...)
 	for _, r := range plan.Members {
 		told.Nodes = append(told.Nodes, cluster.UpgradeNode{
 			ID: r.Name, Release: r.Release, Levels: append([]uint32{}, r.Levels...), Away: !r.Present,

@@ -42,7 +42,7 @@ func (l look) rest(notice time.Duration) time.Duration {
 func (k *Keeper) ApplyInTime(ctx context.Context) {
 	defer k.fault.Store(nil)
 	for last := time.Now(); loop.Poll(ctx, roundCheck) == nil; {
-		if time.Since(last) < k.store.Ages().Interval || k.store.Level() < level || k.store.LocalSettings().GetRetentionPaused() {
+		if time.Since(last) < k.store.Ages().Interval || k.store.LocalSettings().GetRetentionPaused() {
 			continue
 		}
 		if k.store.LacksPullsOfStandby() {

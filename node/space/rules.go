@@ -39,9 +39,6 @@ func (k *Keeper) ruled(ctx context.Context, among policy.Repositories, untagged 
 		return nil, err
 	}
 	names, err := k.store.RepositoryNames(ctx)
-	if err == nil && k.store.Level() < level {
-		err = metadata.ErrLevel
-	}
 	rules, has := k.store.LocalPolicy(), among.Has
 	if p := rules.Project(among.Only()); p != nil && p.Name == among.Only() && !slices.Contains(names, p.Name) {
 		has = func(name string) bool { return policy.InProject(name, p.Name) }
@@ -83,11 +80,6 @@ func (k *Keeper) judgeInventory(ctx context.Context, found *metadata.Inventory, 
 	}
 	if err := k.markAdmitted(repository, compiled, images, found.Now); err != nil {
 		return nil, fmt.Errorf("find what gates admit of repository %s: %w", repository, err)
-	}
-	if k.store.Level() < metadata.TagOriginLevel { // Leaders of both releases must delete the same.
-		for i := range tags {
-			tags[i].Copied, tags[i].FirstPushed, tags[i].NameDecides = false, time.Time{}, true
-		}
 	}
 	needed := func(t retention.Tag) bool {
 		ranked := v.rules.Newest > 0 || len(v.rules.NewestOf) > 0
@@ -199,8 +191,6 @@ func (k *Keeper) Ready(ctx context.Context) error {
 	switch err := k.store.CatchUp(ctx); {
 	case err != nil:
 		return err
-	case k.store.Level() < level:
-		return metadata.ErrLevel
 	case k.store.LocalSettings().GetRetentionPaused():
 		return errPaused
 	}

@@ -17,8 +17,6 @@ import (
 )
 
 const (
-	// level is the cluster's level from which there are history, usage and retention.
-	level = 2
 	// pullsInterval is how often a node writes down the pulls that it has counted.
 	pullsInterval = time.Minute
 	// plansAtOnce bounds the plans that requests make: each holds the records of a repository in memory.

@@ -26,13 +26,9 @@ func KnownLevels() (levels []uint32) {
 	return levels
 }
 
-// LevelsOf returns the levels that a node knows, from its report: release 0.1.0 reports none.
-func LevelsOf(said []uint32) []uint32 {
-	if len(said) == 0 {
-		return []uint32{metadata.OldestLevel}
-	}
-	return said
-}
+// ServedLevels returns the levels at which this program serves. A node that joins offers only those, so that a cluster
+// of an older release refuses it.
+func ServedLevels() []uint32 { return KnownLevels()[metadata.ServedLevel-metadata.OldestLevel:] }
 
 // Member is what this node knows of a member's release and levels.
 type Member struct {
@@ -61,21 +57,36 @@ func (p *Plan) Next() uint32 {
 	return 0
 }
 
+// IsOutdated reports whether the cluster serves nothing until its level has risen.
+func (p *Plan) IsOutdated() bool { return p.Level < metadata.ServedLevel }
+
 // Obstacles says what keeps the next level from beginning, and what to do about it.
+//
+// A member that is away may come back with the old release, which can't go on at a level that it does not know. It
+// then stops, spoils nothing, and asks for the new release. A cluster that serves can afford to wait for that member.
+// An outdated one can't, since its clients would wait too, so most members are enough there. They keep the quorum
+// whatever the others run.
 func (p *Plan) Obstacles() (obstacles []string) {
 	next := p.Next()
 	if next == 0 {
 		return nil
 	}
-	for _, r := range p.Members {
+	needed := max(next, metadata.ServedLevel)
+	waitsForAll := !p.IsOutdated() || !p.areMostPresent()
+	for _, member := range p.Members {
 		switch {
-		case !r.Present:
-			obstacles = append(obstacles, fmt.Sprintf("node %s does not answer: start it, or remove it with 'atoll node remove %s'", r.Name, r.Name))
-		case !slices.Contains(r.Levels, next):
-			obstacles = append(obstacles, fmt.Sprintf("node %s does not know level %d: start it with the new release", r.Name, next))
+		case !member.Present && waitsForAll:
+			obstacles = append(obstacles, fmt.Sprintf(
+				"node %s does not answer: start it, or remove it with 'atoll node remove %[1]s'", member.Name))
+		case member.Present && !slices.Contains(member.Levels, needed):
+			obstacles = append(obstacles, fmt.Sprintf(
+				"node %s does not know level %d: start it with the new release", member.Name, needed))
 		}
 	}
-	if slices.ContainsFunc(p.Members, func(r Member) bool { return r.standbyLevel != 0 && r.standbyLevel < metadata.FollowedAt(next) }) {
+	wouldLoseStandby := func(member Member) bool {
+		return member.standbyLevel != 0 && member.standbyLevel < metadata.FollowedAt(next)
+	}
+	if slices.ContainsFunc(p.Members, wouldLoseStandby) {
 		obstacles = append(obstacles, fmt.Sprintf("a standby has a lower level than %d, and would stop following: "+
 			"finish its upgrade first and wait a minute, or remove that standby", next))
 	}
@@ -83,6 +94,38 @@ func (p *Plan) Obstacles() (obstacles []string) {
 		obstacles = append(obstacles, "an operator holds the upgrade: 'atoll upgrade resume' releases it")
 	}
 	return obstacles
+}
+
+func (p *Plan) areMostPresent() bool {
+	present := 0
+	for _, member := range p.Members {
+		if member.Present {
+			present++
+		}
+	}
+	return 2*present > len(p.Members)
+}
+
+// Waits says all that the next level waits for, and what to do about it.
+func (p *Plan) Waits() []string {
+	obstacles := p.Obstacles()
+	switch {
+	case len(obstacles) > 0 || p.Next() == 0:
+		return obstacles
+	case p.IsOutdated():
+		return []string{fmt.Sprintf("level %d begins as soon as the leader runs this release: "+
+			"'atoll upgrade finish' begins it now", metadata.ServedLevel)}
+	case p.Rest() > 0:
+		return []string{fmt.Sprintf("level %d begins in %s, when all nodes have run for %s: "+
+			"'atoll upgrade finish' begins it now", p.Next(), p.Rest().Round(time.Minute), QuietDay)}
+	default:
+		return nil
+	}
+}
+
+// isDue reports whether the next level begins by itself now.
+func (p *Plan) isDue() bool {
+	return p.Next() != 0 && len(p.Obstacles()) == 0 && (p.IsOutdated() || p.Rest() == 0)
 }
 
 // Rest returns how much of the quiet day is left.
@@ -121,7 +164,6 @@ func (p *Plan) Releases() string {
 type Tracker struct {
 	Store *metadata.Store
 	Peers *peers.Watcher
-	Hold  *Hold
 	// Joining is held while a node joins through this one, and while the level rises.
 	Joining sync.Mutex
 	// Standbys is for this node's heartbeat.
@@ -130,7 +172,7 @@ type Tracker struct {
 
 // Plan gathers what the members have reported. Those that have answered after since count as present.
 func (u *Tracker) Plan(since time.Time) *Plan {
-	p := &Plan{Level: u.Store.Level(), Held: u.Hold.isHeld(u.Store)}
+	p := &Plan{Level: u.Store.Level(), Held: u.Store.LocalSettings().GetUpgradeHeld()}
 	for _, member := range u.Peers.Members() {
 		p.Members = append(p.Members, u.describe(member, since))
 	}
@@ -151,7 +193,7 @@ func (u *Tracker) describe(member *atoll.Node, since time.Time) Member {
 		return Member{Name: member.Name}
 	}
 	return Member{
-		Name: member.Name, Release: cmp.Or(stats.Release, UnknownRelease), Levels: LevelsOf(stats.Levels), standbyLevel: stats.StandbyLevel,
+		Name: member.Name, Release: cmp.Or(stats.Release, UnknownRelease), Levels: stats.Levels, standbyLevel: stats.StandbyLevel,
 		Present: !stats.Closing && !time.Now().Add(-age).Before(since), running: time.Duration(stats.RunningMs) * time.Millisecond,
 	}
 }

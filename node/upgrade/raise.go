@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/operator/socket"
@@ -14,21 +16,48 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// Interval is how often the leader checks whether the next level can begin.
-const Interval = 5 * time.Second
+const (
+	// servedPoll is the pause between two looks at the level of an outdated state.
+	servedPoll = 100 * time.Millisecond
+	// outdatedLogInterval is how often a node logs why it does not serve.
+	outdatedLogInterval = 10 * time.Second
+)
 
-// RaiseInTime begins the next level if nothing holds it back and the quiet day is over. The leader calls it every Interval.
+// AwaitServed waits until this node's state is no longer outdated. It returns false if ctx ends first.
+func (u *Tracker) AwaitServed(ctx context.Context, log zerolog.Logger) bool {
+	logged := time.Now()
+	for u.Store.IsOutdated() {
+		if loop.Sleep(ctx, servedPoll) != nil {
+			return false
+		}
+		if time.Since(logged) >= outdatedLogInterval {
+			logged = time.Now()
+			log.Warn().Strs("waiting", u.CurrentPlan().Waits()).
+				Msg("this node has the data of an older release, and serves nothing until they are upgraded")
+		}
+	}
+	return true
+}
+
+// CurrentPlan is Plan by the latest heartbeats.
+func (u *Tracker) CurrentPlan() *Plan { return u.Plan(time.Now().Add(-peers.HealthyFor)) }
+
+// RaiseInTime begins the levels that nothing holds back: those up to metadata.ServedLevel at once, and the next one
+// after the quiet day. The leader calls it again and again.
 func (u *Tracker) RaiseInTime(ctx context.Context) error {
-	if u.Store.Level() == metadata.NewestLevel {
-		return nil
+	for u.Store.Level() < metadata.NewestLevel {
+		plan := u.CurrentPlan()
+		if !plan.isDue() {
+			return nil
+		}
+		switch err := u.raise(ctx, plan.Next()); {
+		case errors.As(err, new(socket.Refusal)):
+			return nil // The next call tries again.
+		case err != nil:
+			return err
+		}
 	}
-	if plan := u.Plan(time.Now().Add(-peers.HealthyFor)); plan.Next() == 0 || len(plan.Obstacles()) > 0 || plan.Rest() > 0 {
-		return nil
-	}
-	if err := u.raise(ctx); !errors.As(err, new(socket.Refusal)) {
-		return err
-	}
-	return nil // retried at the next interval
+	return nil
 }
 
 // Finish begins level after level, up to the newest that all nodes know.
@@ -38,16 +67,16 @@ func (u *Tracker) Finish(ctx context.Context) error {
 	}
 	for before := uint32(0); before != u.Store.Level(); {
 		before = u.Store.Level()
-		if err := u.raise(ctx); err != nil {
+		if err := u.raise(ctx, before+1); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// raise begins the next level, if there is one. It first asks all members again whether they know it: one that went back to
-// the previous release meanwhile could not go on at the new level.
-func (u *Tracker) raise(ctx context.Context) error {
+// raise begins a level, if that is the next one. It first asks all members again whether they know it: one that went
+// back to the previous release meanwhile could not go on at the new level.
+func (u *Tracker) raise(ctx context.Context, next uint32) error {
 	// An older release that joined now could not run at the next level.
 	if err := loop.Lock(ctx, &u.Joining); err != nil {
 		return err
@@ -56,8 +85,7 @@ func (u *Tracker) raise(ctx context.Context) error {
 	nodes, asked := u.Store.LocalNodes(), time.Now()
 	u.Peers.AskAll(ctx)
 	plan := u.Plan(asked)
-	next := plan.Next()
-	if next == 0 {
+	if plan.Next() != next {
 		return nil
 	}
 	if obstacles := plan.Obstacles(); len(obstacles) > 0 {
@@ -73,30 +101,21 @@ func (u *Tracker) raise(ctx context.Context) error {
 	return u.Store.CatchUp(ctx)
 }
 
-// SetHold holds the next level back, or releases it. It fails if the level began before the hold took effect.
+// SetHold holds the next level back, or releases it.
 func (u *Tracker) SetHold(ctx context.Context, held bool) error {
 	if err := u.Store.CatchUp(ctx); err != nil {
 		return err
 	}
-	level := u.Store.Level()
-	if level >= metadata.HoldLevel {
-		if u.Store.LocalSettings().GetUpgradeHeld() == held {
-			return nil
-		}
-		if err := u.Store.ChangeSettings(ctx, func(settings *atoll.Settings) { settings.UpgradeHeld = held }); err != nil {
-			return err
-		}
-		return u.Store.CatchUp(ctx)
+	if u.Store.LocalSettings().GetUpgradeHeld() == held {
+		return nil
 	}
-	if err := u.Hold.say(held); err != nil || !held {
+	if held && u.Store.IsOutdated() {
+		return socket.Refusal(fmt.Sprintf("the cluster has level %d, and a hold would keep it from serving: "+
+			"hold the upgrade once it has reached level %d", u.Store.Level(), metadata.ServedLevel))
+	}
+	err := u.Store.ChangeSettings(ctx, func(settings *atoll.Settings) { settings.UpgradeHeld = held })
+	if err != nil {
 		return err
 	}
-	u.Peers.AwaitAsked(ctx, time.Now()) // a node that has not asked by then does not answer, so the level can't begin either
-	if err := u.Store.CatchUp(ctx); err != nil {
-		return err
-	}
-	if u.Store.Level() != level {
-		return socket.Refusal(fmt.Sprintf("too late: level %d has already begun, so the nodes can't go back to the previous release", u.Store.Level()))
-	}
-	return nil
+	return u.Store.CatchUp(ctx)
 }

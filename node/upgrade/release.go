@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// UnknownRelease stands for a program without build information, and for release 0.1.0, which does not report its own.
+// UnknownRelease stands for a program without build information, and for one that reports none.
 const UnknownRelease = "unknown"
 
 // given is set by the linker for 'go run ./cmd/release -version'.

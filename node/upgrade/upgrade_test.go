@@ -1,24 +1,20 @@
 package upgrade
 
 import (
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	atoll "github.com/atollregistry/atoll/proto"
 )
 
 func TestUpgradePlan(t *testing.T) {
-	older := Member{Name: "n1", Release: UnknownRelease, Levels: LevelsOf(nil), Present: true}
-	newer := Member{Name: "n2", Release: "v2", Levels: []uint32{1, 2}, Present: true, running: 25 * time.Hour}
-	young := Member{Name: "n3", Release: "v2", Levels: []uint32{1, 2}, Present: true, running: time.Hour}
-	away := Member{Name: "n4", Release: "v2", Levels: []uint32{1, 2}, running: 30 * time.Hour}
+	older := Member{Name: "n1", Release: UnknownRelease, Levels: []uint32{7}, Present: true}
+	newer := Member{Name: "n2", Release: "v2", Levels: []uint32{7, 8}, Present: true, running: 25 * time.Hour}
+	young := Member{Name: "n3", Release: "v2", Levels: []uint32{7, 8}, Present: true, running: time.Hour}
+	away := Member{Name: "n4", Release: "v2", Levels: []uint32{7, 8}, running: 30 * time.Hour}
 	followed := func(standbyLevel uint32) Member {
 		var standbys StandbyLevels
-		standbys.Note(3)
+		standbys.Note(9)
 		standbys.Note(standbyLevel)
 		member := newer
 		member.standbyLevel = standbys.Lowest()
@@ -31,16 +27,16 @@ func TestUpgradePlan(t *testing.T) {
 		rest      time.Duration
 		releases  string
 	}{
-		"nobody knows more":                        {Plan{Level: 1, Members: []Member{older, older}}, 0, nil, QuietDay, ""},
-		"the newest is in use, and a node is away": {Plan{Level: 2, Members: []Member{newer, away}}, 0, nil, 0, ""},
-		"half of the way":                          {Plan{Level: 1, Members: []Member{older, newer}}, 2, []string{"n1 does not know level 2"}, QuietDay, "n1 unknown; n2 v2"},
-		"one is away":                              {Plan{Level: 1, Members: []Member{newer, away}}, 2, []string{"n4 does not answer"}, 0, ""},
-		"never heard of":                           {Plan{Level: 1, Members: []Member{newer, {Name: "n5"}}}, 2, []string{"n5 does not answer"}, QuietDay, ""},
-		"held":                                     {Plan{Level: 1, Held: true, Members: []Member{newer}}, 2, []string{"holds"}, 0, ""},
-		"a day from the last start on":             {Plan{Level: 1, Members: []Member{newer, young}}, 2, nil, 23 * time.Hour, ""},
-		"a standby is behind":                      {Plan{Level: 1, Members: []Member{newer, followed(1)}}, 2, []string{"a standby has a lower level"}, 0, ""},
-		"a standby is ahead":                       {Plan{Level: 1, Members: []Member{newer, followed(2)}}, 2, nil, 0, ""},
-		"all is well":                              {Plan{Level: 1, Members: []Member{newer, newer}}, 2, nil, 0, ""},
+		"nobody knows more":                        {Plan{Level: 7, Members: []Member{older, older}}, 0, nil, QuietDay, ""},
+		"the newest is in use, and a node is away": {Plan{Level: 8, Members: []Member{newer, away}}, 0, nil, 0, ""},
+		"half of the way":                          {Plan{Level: 7, Members: []Member{older, newer}}, 8, []string{"n1 does not know level 8"}, QuietDay, "n1 unknown; n2 v2"},
+		"one is away":                              {Plan{Level: 7, Members: []Member{newer, away}}, 8, []string{"n4 does not answer"}, 0, ""},
+		"never heard of":                           {Plan{Level: 7, Members: []Member{newer, {Name: "n5"}}}, 8, []string{"n5 does not answer"}, QuietDay, ""},
+		"held":                                     {Plan{Level: 7, Held: true, Members: []Member{newer}}, 8, []string{"holds"}, 0, ""},
+		"a day from the last start on":             {Plan{Level: 7, Members: []Member{newer, young}}, 8, nil, 23 * time.Hour, ""},
+		"a standby is behind":                      {Plan{Level: 7, Members: []Member{newer, followed(7)}}, 8, []string{"a standby has a lower level"}, 0, ""},
+		"a standby is ahead":                       {Plan{Level: 7, Members: []Member{newer, followed(8)}}, 8, nil, 0, ""},
+		"all is well":                              {Plan{Level: 7, Members: []Member{newer, newer}}, 8, nil, 0, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			obstacles := test.plan.Obstacles()
@@ -55,36 +51,29 @@ func TestUpgradePlan(t *testing.T) {
 	}
 }
 
-// TestUpgradeHold: the latest word counts, whoever said it, and is there after a restart.
-func TestUpgradeHold(t *testing.T) {
-	folder := t.TempDir()
-	hold, err := OpenHold(folder)
-	if err != nil || hold.Latest().GetHeld() {
-		t.Fatalf("at first: %v, %v", hold.Latest(), err)
-	}
-	ahead := time.Now().Add(time.Hour).UnixMilli()
-	for i, step := range []struct {
-		do   func() error
-		held bool
+func TestOutdatedClusterWaitsOnlyForWhatItMust(t *testing.T) {
+	started := Member{Name: "n1", Levels: KnownLevels(), Present: true}
+	first := Member{Name: "n2", Present: true} // The first release reports no levels.
+	sixth := Member{Name: "n3", Levels: []uint32{1, 2, 3, 4, 5, 6}, Present: true}
+	away := Member{Name: "n4"}
+	for name, test := range map[string]struct {
+		plan  Plan
+		isDue bool
+		waits string
 	}{
-		{func() error { return hold.say(true) }, true},
-		{func() error { return hold.Hear(nil) }, true},
-		{func() error { return hold.Hear(&atoll.UpgradeHold{Held: false, SaidUnixMs: 1}) }, true},
-		{func() error { return hold.Hear(&atoll.UpgradeHold{Held: false, SaidUnixMs: ahead}) }, false},
-		{func() error { return hold.say(true) }, true}, // though that clock was ahead
-		{func() error { return hold.Hear(&atoll.UpgradeHold{Held: false, SaidUnixMs: ahead}) }, true},
+		"all have just started": {Plan{Level: 1, Members: []Member{started, started}}, true, "as soon as the leader"},
+		"one of three is dead":  {Plan{Level: 6, Members: []Member{started, started, away}}, true, "as soon as"},
+		"half are away":         {Plan{Level: 6, Members: []Member{started, away}}, false, "n4 does not answer"},
+		"the first one runs":    {Plan{Level: 1, Members: []Member{started, started, first}}, false, "n2 does not know"},
+		"it knows only the next": {
+			Plan{Level: 5, Members: []Member{started, started, sixth}}, false, "n3 does not know level 7",
+		},
+		"held":         {Plan{Level: 2, Held: true, Members: []Member{started}}, false, "'atoll upgrade resume'"},
+		"it is served": {Plan{Level: 7, Members: []Member{started}}, false, "level 8 begins in 24h"},
 	} {
-		if err := step.do(); err != nil || hold.Latest().GetHeld() != step.held {
-			t.Errorf("step %d: %v, %v; want held %v", i, hold.Latest(), err, step.held)
+		waits := test.plan.Waits()
+		if test.plan.isDue() != test.isDue || len(waits) != 1 || !strings.Contains(waits[0], test.waits) {
+			t.Errorf("%s: due %t, waits %q; want %t and %q", name, test.plan.isDue(), waits, test.isDue, test.waits)
 		}
-		if again, err := OpenHold(folder); err != nil || again.Latest().GetHeld() != step.held || again.Latest().GetSaidUnixMs() != hold.Latest().GetSaidUnixMs() {
-			t.Errorf("step %d, after a restart: %v, %v", i, again.Latest(), err)
-		}
-	}
-	if err := os.WriteFile(filepath.Join(folder, holdFile), []byte("{"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if damaged, err := OpenHold(folder); err != nil || !damaged.Latest().GetHeld() {
-		t.Errorf("a damaged file: %v, %v; want a hold", damaged.Latest(), err)
 	}
 }

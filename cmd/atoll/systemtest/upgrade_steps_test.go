@@ -101,21 +101,41 @@ func (c *releasedCluster) wantFailure(n *releasedNode, words string, lines ...st
 	}
 }
 
-// finishUpgrade begins the newest level of a cluster at this one. Until then, what is new says what it is waiting for.
-func (c *releasedCluster) finishUpgrade(level uint32) {
+// finishUpgrade begins the newest level of a cluster that the last release has founded, and whose upgrade is held.
+func (c *releasedCluster) finishUpgrade() {
 	c.t.Helper()
-	c.waitLevel(level)
-	last := c.nodes[len(c.nodes)-1]
-	if level <= secondRelease.level {
-		c.wantFailure(last, "'atoll upgrade", "settings set redundancy node")
+	c.waitLevel(lastRelease.level)
+	c.wantFailure(c.nodes[len(c.nodes)-1], "an operator holds the upgrade", "upgrade finish")
+	c.operate("upgrade", "resume")
+	c.operate("upgrade", "finish")
+	c.waitLevel(newestLevel)
+}
+
+// upgradeStopped starts all nodes of a release with a program, as docs/upgrade.md says, and makes that final.
+func (c *releasedCluster) upgradeStopped(r *release, program string) {
+	c.t.Helper()
+	if r == lastRelease {
+		c.startAll(program)
+		c.finishUpgrade()
+		return
 	}
-	if level == firstRelease.level {
-		c.wantFailure(last, "'atoll upgrade", "usage", "log", "tag restore a:b", "delete a:b --forever",
-			"retention plan", "retention run", "retention pause", "gc --skip-grace")
-	} else {
-		c.wantFailure(last, "an operator holds the upgrade", "upgrade finish") // since fillLevel2
+	for _, n := range c.nodes {
+		c.start(n, program)
+	}
+	if r != firstRelease { // The others have a hold, since fillLevel2.
+		first := c.nodes[0]
+		proctest.Eventually(c.t, proctest.ReadyTimeout, "the status names the hold", func() bool {
+			out, _ := tryCommand(c.t, program, "status", "--data", first.data) // It fails, since nothing is served.
+			return strings.Contains(out, "serves nothing until") && strings.Contains(out, "'atoll upgrade resume'")
+		})
+		if status := proctest.HTTPStatus(c.t, "http://"+first.registry+"/v2/_catalog"); status != 503 {
+			c.t.Errorf("a cluster of release %s answers a client with %d", r.version, status)
+		}
 		c.operate("upgrade", "resume")
 	}
+	c.waitReady(c.nodes...)
+	c.waitWell()
+	c.waitLevel(lastRelease.level)
 	c.operate("upgrade", "finish")
 	c.waitLevel(newestLevel)
 }

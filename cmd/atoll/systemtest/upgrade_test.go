@@ -32,7 +32,7 @@ func TestUpgradeNodeByNode(t *testing.T) {
 		rolling = rolling.or(c.replaceAll(present, load)).or(c.replaceAll(released, load))
 	}
 	rolling = rolling.or(c.replaceAll(present, load))
-	c.finishUpgrade(lastRelease.level)
+	c.finishUpgrade()
 	load.waitServed(4 * loadClients)
 	rolling = rolling.or(load.lap())
 	t.Logf("clients had %d commands done, and repeated %d steps; their longest wait was %s", load.served.Load(), load.repeated.Load(), rolling)
@@ -72,7 +72,7 @@ func TestUpgradeNodeByNode(t *testing.T) {
 
 // All nodes of a release are stopped, and started with this program. One of them then goes back in time, to
 // before it heard that the upgrade is final, and to that release, which can't go on, and spoils nothing. An
-// edge of the release works, and a backup of it goes into a new cluster.
+// edge joins by its token, and a backup of the release goes into a new cluster.
 func TestUpgradeAllAtOnce(t *testing.T) {
 	besideOthers(t)
 	for _, r := range []*release{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, lastRelease} {
@@ -90,9 +90,8 @@ func upgradeAllAtOnce(t *testing.T, r *release) {
 	last := c.nodes[len(c.nodes)-1]
 	before := last.data + "-before"
 	command(t, "cp", "-a", last.data, before)
-	c.startAll(present)
+	c.upgradeStopped(r, present)
 	content.finishUpload(c)
-	c.finishUpgrade(r.level)
 	content.checkSettings(c)
 
 	// A voter must not forget what it has promised. Here nobody needs its word: the others have everything.
@@ -109,7 +108,7 @@ func upgradeAllAtOnce(t *testing.T, r *release) {
 	c.sameState()
 	if content.level3 != nil {
 		c.balance()
-		c.checkEdges(content, c.startEdge(released, content.level3.edgeToken, "old"))
+		c.checkEdges(content, c.startEdge(present, content.level3.edgeToken, "new"))
 	}
 
 	restored := foundCluster(t, present, 1)

@@ -108,7 +108,7 @@ func (c *Contents) readPackedReadme(ctx context.Context, repository, tag string,
 // mainImage returns none while a cluster that was upgraded does not know its newest tags.
 func (c *Contents) mainImage(ctx context.Context, repository string) (metadata.MainImage, error) {
 	main, err := c.store.MainImage(ctx, repository)
-	if errors.Is(err, metadata.ErrLevel) || errors.Is(err, metadata.ErrTagsUnsorted) {
+	if errors.Is(err, metadata.ErrTagsUnsorted) {
 		return metadata.MainImage{}, nil
 	}
 	return main, err

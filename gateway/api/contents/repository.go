@@ -3,8 +3,6 @@ package contents
 import (
 	"context"
 	"encoding/base64"
-	"errors"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -79,8 +77,6 @@ func (c *Contents) listRepositories(ctx context.Context, in *ListRepositoriesInp
 	query.Among = c.api.WithVisibility(namesWith(query.Among, in.Search), in.Visibility)
 	page, err := c.store.FindRepositories(ctx, query)
 	switch {
-	case errors.Is(err, metadata.ErrLevel):
-		return list, fmt.Errorf("%w, so repositories can't be sorted or filtered by kind yet", err)
 	case err != nil:
 		return list, err
 	case query.Order == metadata.ByName:

@@ -158,7 +158,7 @@ func (c *Contents) describeTags(ctx context.Context, repository string, tags []m
 // pullsOfTags returns the pulls of the tags' images by digest; none while the cluster does not count them.
 func (c *Contents) pullsOfTags(ctx context.Context, repository string, tags []metadata.TagRecords) (map[string]metadata.Pulled, error) {
 	pulls, err := c.store.Pulls(ctx, repository, digestsOfTags(tags)...)
-	if errors.Is(err, metadata.ErrLevel) || errors.Is(err, metadata.ErrCounting) {
+	if errors.Is(err, metadata.ErrCounting) {
 		return nil, nil
 	}
 	return pulls, err

@@ -63,8 +63,6 @@ func (r *routes) dateImport(ctx context.Context, in *DateImportInput) (verdict I
 	switch err = r.Store.CatchUp(ctx); {
 	case err != nil:
 		return verdict, err
-	case r.Store.Level() < metadata.SightingsLevel:
-		return ImportVerdict{NotUpgraded: true}, nil
 	case !reference.ValidRepository(in.Repository):
 		return verdict, api.Invalid("%v", reference.CheckRepository(in.Repository))
 	case time.Until(in.Body.Time) > maxAhead:

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/login"
@@ -56,18 +55,11 @@ func (p People) CanHave(group string) bool {
 		slices.ContainsFunc(p.Prefixes, func(prefix string) bool { return policy.GroupPrefix(prefix) == policy.GroupPrefix(group) })
 }
 
-// AwaitsUpgrade reports whether a group is named by its DN, which logins don't bring at the cluster's level.
-func (p People) AwaitsUpgrade(group string) bool {
-	return p.Directory != "" && strings.HasPrefix(group, p.Directory) && policy.LooksLikeDN(group) && p.Store.Level() < policy.GroupDNLevel
-}
-
 // EmptyGroup says that nobody is known to be in a group. nearest is the one that may be meant; empty for none.
 func (p People) EmptyGroup(name, nearest string) string {
 	switch prefix := policy.GroupPrefix(name); {
 	case prefix == "":
 		return "nobody is in group:" + name + suggest(nearest)
-	case p.AwaitsUpgrade(name):
-		return fmt.Sprintf("group:%s counts only once the cluster has level %d: 'atoll upgrade' shows what it is waiting for", name, policy.GroupDNLevel)
 	case !p.CanHave(name):
 		return fmt.Sprintf("nobody can be in group:%s, since no issuer or directory has the prefix %q%s", name, prefix, suggest(nearest))
 	}

@@ -3,7 +3,6 @@ package trends
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"time"
 
@@ -98,9 +97,6 @@ func (r routes) getDays(ctx context.Context, in *GetUsageDaysInput) (Days, error
 
 func (r routes) days(ctx context.Context, scope policy.Scope) (days []Day, err error) {
 	recorded, err := r.store.UsageDays(ctx, scope)
-	if errors.Is(err, metadata.ErrLevel) {
-		return nil, &api.Error{Status: http.StatusConflict, Code: "not_upgraded", Message: "days are recorded once the cluster's upgrade is final: 'atoll upgrade' shows what it is waiting for"}
-	}
 	for _, day := range recorded {
 		days = append(days, Day{day.Begins.Format(time.DateOnly), day.Bytes, day.Pulls})
 	}

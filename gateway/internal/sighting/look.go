@@ -10,7 +10,6 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
-	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -101,9 +100,6 @@ func (l *look) sightUnder(ctx context.Context, tag *proto.Sighting, digest strin
 
 // noteMove records that a tag has moved to an image now, and forgets its moves to those that it no longer has.
 func (l *look) noteMove(tag *proto.Sighting, digest string) {
-	if l.Store.Level() < metadata.TagMovesLevel {
-		return
-	}
 	moves := map[string]int64{}
 	maps.Copy(moves, tag.GetMovedUnixMs())
 	maps.DeleteFunc(moves, func(earlier string, _ int64) bool { return !slices.Contains(tag.GetDigests(), earlier) })

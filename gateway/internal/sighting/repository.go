@@ -154,7 +154,7 @@ func (r Repository) look(ctx context.Context, decide func(*look) error) error {
 		l := r.newLook()
 		decided := decide(l)
 		changes := l.changes()
-		if l.damage != nil || len(changes) == 0 || !r.Store.IsPrimary() || r.Store.Level() < metadata.SightingsLevel {
+		if l.damage != nil || len(changes) == 0 || !r.Store.IsPrimary() {
 			return cmp.Or(l.damage, decided)
 		}
 		err := r.Store.NoteSightings(metadata.WithAccount(ctx, r.Source), &proto.NoteSightings{Put: changes})

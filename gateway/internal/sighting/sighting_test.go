@@ -66,9 +66,7 @@ func newScene(t *testing.T, finalLevel uint32) *scene {
 	s := &scene{t: t, names: map[string]string{}}
 	store, _ := membertest.OpenStore(t)
 	s.must(store.PutNode(t.Context(), &proto.Node{Id: "n1", Name: "n1"}, ""))
-	for level := metadata.OldestLevel + 1; level <= finalLevel; level++ {
-		s.must(store.RaiseLevel(t.Context(), level, store.LocalNodes()))
-	}
+	membertest.Raise(t, store, finalLevel)
 	upstream := &proto.Upstream{Name: "hub", MinAge: &proto.MinAge{Ms: 3 * day.Milliseconds()}}
 	s.must(store.PutUpstream(t.Context(), upstream))
 	s.Repository = Repository{Rule: RuleOf(upstream.GetMinAge(), "app"), Store: store, From: &s.hub, Name: "hub/app", Remote: "app", Source: "upstream:hub"}
@@ -204,10 +202,6 @@ func TestStories(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { play(t, metadata.NewestLevel, story) })
 	}
-}
-
-func TestStoryBeforeTheUpgradeIsFinal(t *testing.T) {
-	play(t, metadata.SightingsLevel, "push v1 A; wait 3d; push v2 A; pull v2 = A; delete A; review v1; push v1 A; delete A; review v1; events = 1")
 }
 
 func play(t *testing.T, level uint32, story string) {

@@ -189,7 +189,7 @@ func (c *Copy) LogIndex() uint64 { return c.at.LogIndex }
 func (c *Copy) Level() uint32 { return c.level }
 
 // View reads a complete copy.
-func (c *Copy) View(read func(View) error) error { return viewDatabase(c.db, read) }
+func (c *Copy) View(read func(View) error) error { return viewDatabase(c.db, &c.schema, nil, read) }
 
 // Discard deletes the copy, unless it has become the state. The next start removes what it can't.
 func (c *Copy) Discard() {

@@ -75,7 +75,7 @@ func checkDatabase(db *bolt.DB, schema Schema) error {
 	if err != nil {
 		return err
 	}
-	return viewDatabase(db, func(v View) error {
+	return viewDatabase(db, &schema, nil, func(v View) error {
 		if info.Size() < v.tx.Size() {
 			return fmt.Errorf("%w: file has %d bytes, but its root says %d", ErrCorrupt, info.Size(), v.tx.Size())
 		}

@@ -55,7 +55,7 @@ func checkReads(t *testing.T, db *bolt.DB, p *pending, model map[string]string, 
 		}
 	}
 	visit := func(rest, value []byte) error { got = append(got, string(rest), string(value)); return nil }
-	noError(t, viewPending(db, p, func(v View) error {
+	noError(t, viewDatabase(db, nil, p, func(v View) error {
 		noError(t, v.Scan(bucketTags, Span{Prefix: []byte(prefix), After: []byte(key)}, visit))
 		noError(t, v.ScanBack(bucketTags, []byte(prefix), []byte(prefix+key), visit))
 		value, _, err := v.Value(bucketTags, []byte(key))

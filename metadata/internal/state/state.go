@@ -111,7 +111,7 @@ func (d *DB) View(read func(View) error) error {
 
 // viewCurrent reads the file and the pending records. d.lock is held.
 func (d *DB) viewCurrent(read func(View) error) error {
-	return viewPending(d.file, d.pending.Load(), read)
+	return viewDatabase(d.file, &d.cfg.Schema, d.pending.Load(), read)
 }
 
 // runRead runs read while the file can't be replaced. An error of the kind final ends the database.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"slices"
 
 	bolt "go.etcd.io/bbolt"
 	pb "google.golang.org/protobuf/proto"
@@ -18,6 +19,8 @@ import (
 type View struct {
 	// tx must not be written while pending is set, since it is not committed then: see Tx.WriteThrough.
 	tx *bolt.Tx
+	// schema tells the buckets of later levels, which read as empty, from lost ones. Writers have none.
+	schema *Schema
 	// pending hide the transaction's records with the same keys.
 	pending *pending
 	// finders has a cursor for each bucket that Value has looked into, if it is not nil: a new one allocates its path.
@@ -26,14 +29,29 @@ type View struct {
 	size *liveSize
 }
 
-// viewDatabase runs read in a read transaction of a database for which nothing is pending.
-func viewDatabase(db *bolt.DB, read func(View) error) error { return viewPending(db, nil, read) }
-
-// viewPending runs read in a read transaction.
-func viewPending(db *bolt.DB, p *pending, read func(View) error) error {
+// viewDatabase runs read in a read transaction, with the records that are pending; nil for none.
+func viewDatabase(db *bolt.DB, schema *Schema, p *pending, read func(View) error) error {
 	return Guard(func() error {
-		return db.View(func(tx *bolt.Tx) error { return read(p.over(tx)) })
+		return db.View(func(tx *bolt.Tx) error {
+			v := p.over(tx)
+			v.schema = schema
+			return read(v)
+		})
 	})
+}
+
+// bucket returns nil and no error for a bucket that begins at a later level than the state's.
+func (v View) bucket(b Bucket) (*bolt.Bucket, error) {
+	if in := v.tx.Bucket([]byte(b)); in != nil {
+		return in, nil
+	}
+	if v.schema != nil && b != LocalBucket {
+		level, err := v.Level()
+		if err != nil || !slices.Contains(v.schema.Buckets(level), b) {
+			return nil, err
+		}
+	}
+	return nil, fmt.Errorf("%w: bucket %q is missing", ErrCorrupt, b)
 }
 
 // Guard turns a panic into ErrCorrupt. bbolt panics on pages that make no sense, and reading a mapped page that the
@@ -68,12 +86,19 @@ func (v View) Value(b Bucket, key []byte) (value []byte, found bool, err error) 
 // stored returns the sealed value that the database has under key, or nil.
 func (v View) stored(b Bucket, key []byte) ([]byte, error) {
 	if v.finders == nil {
-		in := v.tx.Bucket([]byte(b))
+		in, err := v.bucket(b)
+		if in == nil {
+			return nil, err
+		}
 		return unpackValue(new(packed.Unpacker), in, in.Get(packKey(in, key)))
 	}
 	finder := v.finders[b]
 	if finder == nil {
-		finder = v.tx.Bucket([]byte(b)).Cursor()
+		in, err := v.bucket(b)
+		if in == nil {
+			return nil, err
+		}
+		finder = in.Cursor()
 		v.finders[b] = finder
 	}
 	in := finder.Bucket()
@@ -159,7 +184,10 @@ func (v View) Scan(b Bucket, s Span, visit func(rest, value []byte) error) error
 	}
 	records := v.pending.of(b)
 	at, _ := findPending(records, start)
-	in := v.tx.Bucket([]byte(b))
+	in, err := v.bucket(b)
+	if in == nil {
+		return err
+	}
 	c := cursor{stored: in.Cursor(), pending: records, at: at, step: 1, size: v.size}
 	c.moveTo(c.stored.Seek(packKey(in, start)))
 	return v.visitAll(&c, b, s.Prefix, visit)
@@ -169,7 +197,10 @@ func (v View) Scan(b Bucket, s Span, visit func(rest, value []byte) error) error
 func (v View) ScanBack(b Bucket, prefix, end []byte, visit func(rest, value []byte) error) error {
 	records := v.pending.of(b)
 	at, _ := findPending(records, end)
-	in := v.tx.Bucket([]byte(b))
+	in, err := v.bucket(b)
+	if in == nil {
+		return err
+	}
 	c := cursor{stored: in.Cursor(), pending: records, at: at - 1, step: -1}
 	if v.tx.Writable() {
 		c.first, _ = c.stored.First()

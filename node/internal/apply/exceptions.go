@@ -90,7 +90,7 @@ func (p *plan) noteException(action string, ruling *proto.Ruling) *configfile.Co
 
 // takesRoom reports whether a ruling counts towards the limits on exceptions.
 func (p *plan) takesRoom(ruling *proto.Ruling) bool {
-	return gate.InForce(ruling, p.Now()) && (!ruling.GetBan() || !p.Store.CountsBansApart())
+	return gate.InForce(ruling, p.Now()) && !ruling.GetBan()
 }
 
 // checkRoomForExceptions refuses more exceptions than all projects may have together, unless the new ones fit into their reserves.

@@ -63,9 +63,7 @@ func newFixture(t *testing.T) *fixture {
 		CheckMirror:   (&mirror.Mirrors{Guard: guard}).Check,
 	})}
 	f.must(store.PutNode(t.Context(), &proto.Node{Id: "n1", Name: "n1"}, ""))
-	for level := metadata.OldestLevel + 1; level <= metadata.NewestLevel; level++ {
-		f.must(store.RaiseLevel(t.Context(), level, store.LocalNodes()))
-	}
+	membertest.Raise(t, store, metadata.NewestLevel)
 	key := ed25519.NewKeyFromSeed([]byte(testSecret))
 	publicKey, err := x509.MarshalPKIXPublicKey(key.Public())
 	f.must(err)

@@ -19,8 +19,6 @@ import (
 const (
 	// namedSource has these records, in sections that begin with namedPrefix. No file has such a section.
 	namedSource, namedPrefix = "apply-named", "named-"
-	// namedLevel is the level from which a cluster has records of sources.
-	namedLevel = 4
 
 	sparedAsCreated   = "project owners have created these, and no file has named them, so they stay: %s; remove each by itself if it is to go"
 	sparedWithObjects = "these stay, since their owners have created robots or webhooks in them: %s; remove each by itself if it is to go"
@@ -132,7 +130,7 @@ func (p *plan) spares(kind, name string) bool {
 
 // changedNames returns the records that are to be written for a state: of what the files name, and of what is gone.
 func (p *plan) changedNames(s *state) ([]*proto.Provenance, error) {
-	if p.Store.Level() < namedLevel || !p.Store.IsPrimary() {
+	if !p.Store.IsPrimary() {
 		return nil, nil
 	}
 	named, err := p.readNamed()

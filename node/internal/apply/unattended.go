@@ -23,18 +23,15 @@ const (
 	keysPart = "keys "
 	// unattendedSource has these records. No file has their section, so they mean nothing to the runs of other sources.
 	unattendedSource, loginsSection = "apply-watch", "logins"
-	// unattendedLevel is the level from which a cluster has these records.
-	unattendedLevel = 5
-	enabledPart     = "enabled"
-	secretPart      = "secret "
+	enabledPart                     = "enabled"
+	secretPart                      = "secret "
 	// passwordPart is followed by the slow hash that the account had for the password of the files.
 	passwordPart = "password "
 )
 
 // logins is what a plan knows of the ways to log in that unattended runs give.
 type logins struct {
-	// unrecorded is set in the place of unattended below the level.
-	unattended, unrecorded bool
+	unattended bool
 	// earlier is from earlier runs, and given from this one. There, passwordPart lacks its hash if the run has yet to make it.
 	earlier, given parts
 	// pruned are the issuers and signers that this run removes.
@@ -46,8 +43,7 @@ func (e *Engine) readLogins(ctx context.Context, unattended bool) (logins, error
 	if err := e.Store.CatchUp(ctx); err != nil {
 		return l, err
 	}
-	l.unattended = unattended && e.Store.Level() >= unattendedLevel
-	l.unrecorded = unattended && !l.unattended
+	l.unattended = unattended
 	records, err := e.Store.LocalProvenance()
 	for _, record := range records {
 		if record.GetSource() == unattendedSource {
@@ -167,9 +163,6 @@ func (p *plan) withholds(e *accountEdit, revoked bool) bool {
 
 // planLogins plans the write of the records. What is pruned is forgotten, so that the files can bring it back.
 func (p *plan) planLogins() {
-	if p.logins.unrecorded {
-		p.warnings = append(p.warnings, "until the upgrade is final, --watch gives revoked secrets again when it starts: restart it once after that")
-	}
 	next := maps.Clone(p.logins.earlier)
 	maps.DeleteFunc(next, func(o object, _ map[string]bool) bool {
 		if o.section != loginsSection {

@@ -47,12 +47,7 @@ type noFeedError string
 
 func (e noFeedError) Error() string { return string(e) }
 
-func (f *Finder) noFeed() error {
-	if f.Store.Level() < metadata.AdvisoriesLevel {
-		return noFeedError("this cluster can have no advisories until its upgrade is finished: 'atoll upgrade' shows what it is waiting for")
-	}
-	return noFeedError("no advisories are loaded: an operator can load some with 'atoll security advisories load'")
-}
+const errNoFeed = noFeedError("no advisories are loaded: an operator can load some with 'atoll security advisories load'")
 
 // activeFeed returns the feed that is active by this node's state. Errors: noFeedError, and those of feed.
 func (f *Finder) activeFeed(ctx context.Context) (*feed, error) {
@@ -61,7 +56,7 @@ func (f *Finder) activeFeed(ctx context.Context) (*feed, error) {
 		return nil, err
 	}
 	if state.GetActive() == nil {
-		return nil, f.noFeed()
+		return nil, errNoFeed
 	}
 	return f.feed(ctx, state.GetActive().GetDigest())
 }

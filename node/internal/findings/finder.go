@@ -101,7 +101,7 @@ func (f *Finder) Cannot() string {
 	case err != nil:
 		return "this node can't read its state: see 'atoll status'"
 	case state.GetActive() == nil:
-		return f.noFeed().Error()
+		return errNoFeed.Error()
 	case !f.Inventory.On():
 		return "this cluster reads no layers: an operator can turn that on with 'atoll cluster settings set inventory true'"
 	}

@@ -103,7 +103,7 @@ func (r routes) ranking(ctx context.Context, in *vulnerabilities.GetVulnerabilit
 }
 
 func (r routes) startLoad(ctx context.Context, in *struct{ Body vulnerabilities.Load }) (*tasks.Task, error) {
-	if err := cmp.Or(r.Store.CatchUp(ctx), r.requireLevel(), r.operations.CheckAudit()); err != nil {
+	if err := cmp.Or(r.Store.CatchUp(ctx), r.operations.CheckAudit()); err != nil {
 		return nil, err
 	}
 	l, err := r.newLoad(ctx, in.Body)
@@ -164,7 +164,7 @@ func (r routes) newLoad(ctx context.Context, asked vulnerabilities.Load) (l load
 
 func (r routes) unload(ctx context.Context, _ *struct{}) (struct{}, error) {
 	state, err := r.advisories(ctx)
-	if err := cmp.Or(err, r.requireLevel()); err != nil || state.GetActive() == nil {
+	if err != nil || state.GetActive() == nil {
 		api.SettleAudit(ctx)
 		return struct{}{}, err
 	}
@@ -175,11 +175,4 @@ func (r routes) unload(ctx context.Context, _ *struct{}) (struct{}, error) {
 	err = r.Store.ActivateFeed(ctx, &proto.ActivateFeed{Previous: state.GetActive().GetDigest()})
 	api.Record(ctx, state.GetActive().GetDigest(), "", err)
 	return struct{}{}, err
-}
-
-func (f *Finder) requireLevel() error {
-	if f.Store.Level() < metadata.AdvisoriesLevel {
-		return fmt.Errorf("%w: advisories need level %d", metadata.ErrLevel, metadata.AdvisoriesLevel)
-	}
-	return nil
 }

@@ -110,9 +110,6 @@ func (s *Service) change(ctx context.Context, edit func(records) (records, error
 		if err := s.Store.CatchUp(ctx); err != nil {
 			return err
 		}
-		if err := s.Store.CheckFloatingAddresses(); err != nil {
-			return err
-		}
 		next, err := s.Store.LocalFloatingAddresses()
 		if err != nil {
 			return err

@@ -65,9 +65,6 @@ type candidate struct {
 // Preview implements gates.Previewer. An image in use that is served now, and can't be judged in time, counts as stopped,
 // or as unjudged once an urgent change has waited enough.
 func (k *Keeper) Preview(ctx context.Context, change gates.Change) (gates.Effects, error) {
-	if k.Store.Level() < metadata.GatesLevel {
-		return gates.Effects{}, nil
-	}
 	v := k.newSurvey(change)
 	searching := ctx
 	if change.Urgent {

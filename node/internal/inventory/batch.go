@@ -27,7 +27,7 @@ const (
 // pickBatch returns the first layer, and the next ones that may share its batch.
 func (r *Reader) pickBatch(due []metadata.QueuedLayer) []metadata.QueuedLayer {
 	batch := []metadata.QueuedLayer{due[0]}
-	if r.Inventory.store.Level() < metadata.LayerBatchLevel || !r.mayShareBatch(batch[0]) {
+	if !r.mayShareBatch(batch[0]) {
 		return batch
 	}
 	for _, layer := range due[1:] {

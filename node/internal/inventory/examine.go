@@ -118,7 +118,7 @@ func (r *Reader) storeList(ctx context.Context, layer metadata.QueuedLayer, pack
 	if decoded.GetIncomplete() != "" {
 		put.State.Phase, put.Announce = proto.LayerPhase_LAYER_PHASE_NOT_EXAMINED, true
 	}
-	if decoded.bytes == 0 && r.Inventory.store.Level() >= metadata.LayerBatchLevel {
+	if decoded.bytes == 0 {
 		put.State.List = &proto.StoredList{ReaderVersion: readerVersion}
 		return put, nil
 	}

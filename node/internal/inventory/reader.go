@@ -19,8 +19,6 @@ const (
 	readerVersion = 3
 	// completeVersion is the first whose lists have all packages. They don't say yet which are private.
 	completeVersion = 2
-	// readerLevel is the level from which all nodes have readerVersion.
-	readerLevel = 5
 	// maxTries bounds how often nodes begin to read a layer. The pause after a try is firstPause, and four times that after each next.
 	maxTries   = 5
 	firstPause = 30 * time.Second

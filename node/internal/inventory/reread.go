@@ -18,8 +18,6 @@ var rereadPauses = loop.Backoff{First: time.Minute, Max: 24 * time.Hour}
 // rereading is a node's pass over all layers, for those that an older reader has read. Each keeps its list until one command replaces
 // it. So there is no claim: the nodes divide the layers by digest.
 type rereading struct {
-	// version is that of the newest reader that all nodes have. Lists of earlier ones are outdated.
-	version uint32
 	// share is what is left of this node's layers on the last page, which ends at the digest after.
 	share []metadata.QueuedLayer
 	after string
@@ -34,10 +32,7 @@ type rereading struct {
 // reread reads some outdated layers, and reports whether more are due. It returns soon, since new layers come first.
 func (r *Reader) reread(ctx context.Context, c *child) (more bool, err error) {
 	pass := &r.rereading
-	if version := r.commonVersion(); pass.version != version {
-		*pass = rereading{version: version}
-	}
-	if pass.done || !r.Inventory.On() || r.Inventory.store.Level() < metadata.LayerBatchLevel { // Below it, older readers are at work.
+	if pass.done || !r.Inventory.On() {
 		return false, nil
 	}
 	if len(pass.share) == 0 && time.Now().After(pass.nextPage) {
@@ -60,20 +55,13 @@ func (r *Reader) reread(ctx context.Context, c *child) (more bool, err error) {
 	return len(pass.share) > 0, nil
 }
 
-func (r *Reader) commonVersion() uint32 {
-	if r.Inventory.store.Level() < readerLevel {
-		return completeVersion
-	}
-	return readerVersion
-}
-
 func (r *Reader) turnPage(ctx context.Context) error {
 	pass := &r.rereading
 	pass.nextPage = time.Now().Add(lookInterval / 2)
 	if r.Inventory.store.CatchUp(ctx) != nil {
 		return nil //nolint:nilerr // Without a quorum nothing can be recorded, and the status says that.
 	}
-	layers, next, err := r.Inventory.store.LocalOutdatedLayers(pass.version, pass.after)
+	layers, next, err := r.Inventory.store.LocalOutdatedLayers(readerVersion, pass.after)
 	if err != nil {
 		return err
 	}

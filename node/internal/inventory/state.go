@@ -23,10 +23,7 @@ func (i *Inventory) newJudge() judge {
 
 // whyOff says why the cluster reads no layers, and what to do; empty if it does.
 func (i *Inventory) whyOff() string {
-	switch {
-	case i.store.Level() < metadata.InventoryLevel:
-		return "this cluster reads no layers until its upgrade is finished: 'atoll upgrade' shows what it is waiting for"
-	case !i.On():
+	if !i.On() {
 		return "this cluster reads no layers: an operator can turn that on with 'atoll cluster settings set inventory true'"
 	}
 	return ""

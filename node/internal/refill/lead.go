@@ -31,9 +31,6 @@ var retries = loop.Backoff{First: 10 * time.Second, Max: 10 * time.Minute}
 // KeepRecords gives each lost blob a Loss, and drops it afterwards, until ctx ends. It is a duty of the leader.
 func (r *Refiller) KeepRecords(ctx context.Context) {
 	for pause := lookInterval; loop.Poll(ctx, pause) == nil; {
-		if r.Store.Level() < metadata.LossLevel {
-			continue
-		}
 		began := time.Now()
 		outdated, refilled, err := r.findOutdated(ctx)
 		pause = max(lookInterval, restFactor*time.Since(began))

@@ -37,8 +37,6 @@ func (r *Refiller) Register(a *api.API, operations *operator.Operations) {
 func (r *Refiller) checkTask(ctx context.Context, dir string) error {
 	isThisWitness := func(node *proto.Node) bool { return node.Id == r.Peers.Self() && node.Witness }
 	switch {
-	case r.Store.Level() < metadata.LossLevel:
-		return fmt.Errorf("%w: refills require level %d", metadata.ErrLevel, metadata.LossLevel)
 	case dir == "":
 		return nil
 	case api.CallerOf(ctx).Method != login.MethodOperator: // Whoever operates the cluster need not have access to its machines.

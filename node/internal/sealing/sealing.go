@@ -155,9 +155,6 @@ func (s *Sealer) step(ctx context.Context) error {
 
 // obstacles says what keeps a key from taking over. Even a node that is down counts, since it could not start again.
 func (s *Sealer) obstacles(key string, members []*proto.Node) (found []string) {
-	if s.Store.Level() < metadata.SealLevel {
-		found = append(found, "the upgrade is not final: see 'atoll upgrade'")
-	}
 	for _, member := range members {
 		switch report, answers := s.reportOf(member); {
 		case !answers:

@@ -16,7 +16,6 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/outbound"
-	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/refill"
 )
 
@@ -148,7 +147,7 @@ func (d *downloads) fetch(ctx context.Context, blob *download, endTurn func()) e
 	content := &blobReader{ctx: ctx, primary: d.primary, bandwidth: d.bandwidth, blob: blob, endTurn: endTurn}
 	defer content.disconnect()
 	records := d.Store.AsStandby()
-	if d.Store.Level() >= metadata.LossLevel && d.Store.IsLost(blob.digest) {
+	if d.Store.IsLost(blob.digest) {
 		records = d.Store.AsRefill(refill.Primary)
 	}
 	// No client can name this repository, and the blob gets no link there.

@@ -69,7 +69,7 @@ func (s *Site) follow(ctx context.Context, in standbys.PrimaryToFollow) (*listin
 	if in.DryRun {
 		return found, nil
 	}
-	return found, s.beginAnew(ctx, next, primary, found)
+	return found, s.beginAnew(ctx, next, primary)
 }
 
 func (s *Site) warnOfFollowing(ctx context.Context, in standbys.PrimaryToFollow) ([]string, error) {
@@ -101,10 +101,7 @@ func (s *Site) greetPrimary(ctx context.Context, to *proto.SitePartner) (*proto.
 }
 
 func (s *Site) adviseOnStranded(site *proto.Site, primary *proto.SiteGreeting) string {
-	switch {
-	case !s.canRescue():
-		return "push or repeat there what you need, and then add --force"
-	case site.GetRole() == roleFenced && site.GetPartner().GetCluster() == primary.GetCluster():
+	if site.GetRole() == roleFenced && site.GetPartner().GetCluster() == primary.GetCluster() {
 		return "run 'atoll standby rescue' first, or add --force, which keeps them out of service until you do"
 	}
 	return "add --force, which keeps them out of service until 'atoll standby rescue' brings them there"
@@ -147,13 +144,10 @@ func hasSucceeded(primary *proto.SiteGreeting, site *proto.Site) bool {
 }
 
 // beginAnew joins a primary's family. Clients may have pushed since the comparison, so the leader repeats it before it adopts anything.
-func (s *Site) beginAnew(ctx context.Context, next *proto.Site, primary *proto.SiteGreeting, found *listing) error {
+func (s *Site) beginAnew(ctx context.Context, next *proto.Site, primary *proto.SiteGreeting) error {
 	next.Family = primary.GetFamily()
 	next.Epoch = primary.GetEpoch()
 	next.SharesPast = false
 	next.OnlyHere, next.OnlyHereCount = nil, 0
-	if !s.canRescue() {
-		next.OnlyHere, next.OnlyHereCount = found.lines, found.count
-	}
 	return s.Store.PutSite(ctx, &proto.PutSite{Site: next, BeginsAnew: true})
 }

@@ -235,9 +235,6 @@ func (s *Site) warnOfPromotion(ctx context.Context, in standbys.Promotion) (warn
 
 func (s *Site) describePauses() []string {
 	pauses := []string{"retention is paused, since the last pulls are unknown: check 'atoll retention plan', then run 'atoll retention resume'"}
-	if !s.canRescue() {
-		return append(pauses, "mirrors and webhooks go on below level 5: run 'atoll mirror pause NAME', or a mirror may send old tags")
-	}
 	if len(s.Store.LocalMirrors()) > 0 {
 		pauses = append(pauses, "mirrors are paused, since they could move other registries' tags back: after the rescue, run 'atoll mirror resume NAME'")
 	}

@@ -138,7 +138,7 @@ func (r ownReceiver) takeManifest(ctx context.Context, offer *proto.RescueOffer)
 	if err != nil {
 		return nil, err
 	}
-	put := &proto.PutManifest{Repository: repository, Manifest: manifest, MustBeKnown: known && r.Store.Level() >= metadata.RemovalsLevel}
+	put := &proto.PutManifest{Repository: repository, Manifest: manifest, MustBeKnown: known}
 	if tag != "" && manifest.GetDigest() == record.GetDigest() {
 		put.Tags = []string{tag}
 		put.Precondition = &proto.Precondition{Missing: true}

@@ -157,8 +157,6 @@ func (s *Site) comparedSite(ctx context.Context) (*proto.Site, error) {
 	switch site, err := s.currentSite(ctx); {
 	case err != nil:
 		return nil, err
-	case !s.canRescue():
-		return nil, fmt.Errorf("%w: a rescue requires level %d", metadata.ErrLevel, metadata.RescueLevel)
 	case s.isBeingRestored():
 		return nil, refused("the restore of this cluster is unfinished: see 'atoll status'")
 	case site.GetRole() == roleFenced:
@@ -261,7 +259,7 @@ func (r *rescuer) rescueOne(ctx context.Context, record *proto.StrandedRecord, f
 		return standbys.Discarded, "the primary has deleted it", nil
 	case record.GetRemoved() && fate.GetUnchanged():
 		return r.sendRemoval(ctx, record)
-	case record.GetRemoved() && r.Store.Level() >= metadata.RemovalsLevel:
+	case record.GetRemoved():
 		return standbys.Manual, "not removed, since the primary may have changed or used it since: check that, and remove it there", nil
 	case record.GetGrants() != nil:
 		return r.sendRevocations(ctx, record, fate)

@@ -220,7 +220,7 @@ func (s *Site) answerRecords(ctx context.Context, site *proto.Site, request *pro
 		Name: caller.GetCluster(), Token: token, Url: caller.GetUrl(),
 		ServedIndex: answer.GetRecords().GetLogIndex(), Progress: progress, LagMs: request.GetReport().GetLagMs(),
 	}
-	if s.canRescue() && site.GetRole() == rolePrimary {
+	if site.GetRole() == rolePrimary {
 		report.AwaitsRescue = request.GetReport().GetAwaitsRescue()
 		report.Primary = &proto.KnownSite{Cluster: s.Store.ClusterID(), Url: caller.GetPartnerUrl()}
 	}

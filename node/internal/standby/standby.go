@@ -169,9 +169,6 @@ func (s *Site) currentSite(ctx context.Context) (*proto.Site, error) {
 	if err := s.Store.CatchUp(ctx); err != nil {
 		return nil, err
 	}
-	if s.Store.Level() < metadata.StandbyLevel {
-		return nil, fmt.Errorf("%w: standbys require level %d", metadata.ErrLevel, metadata.StandbyLevel)
-	}
 	return pb.CloneOf(cmp.Or(s.Store.LocalSite(), &proto.Site{Family: s.Store.Family()})), nil
 }
 

@@ -24,12 +24,8 @@ func lagOf(progress *proto.StandbyProgress) time.Duration {
 }
 
 func (s *Site) fencedAdvice(primary string) string {
-	first := "run 'atoll standby rescue' for what only it has"
-	if !s.canRescue() {
-		first = "pull the images that only it has"
-	}
 	return "another site was promoted, so this one takes no writes and gets no changes: " +
-		first + ", then run 'atoll standby follow " + cmp.Or(primary, "URL") + "'"
+		"run 'atoll standby rescue' for what only it has, then run 'atoll standby follow " + cmp.Or(primary, "URL") + "'"
 }
 
 // status works without a quorum.
@@ -55,7 +51,7 @@ func (s *Site) briefStatus() (standbys.SiteStatus, error) {
 	site := s.Store.LocalSite()
 	status := standbys.SiteStatus{
 		Role: roleNames[site.GetRole()], Epoch: site.GetEpoch(), BytesPerSecond: site.GetBytesPerSecond(),
-		AwaitsRescue: s.awaitsRescue(), Uncompared: site.GetUncompared() || site.GetRole() == roleFenced && !s.canRescue(),
+		AwaitsRescue: s.awaitsRescue(), Uncompared: site.GetUncompared(),
 		OnlyHere: site.GetOnlyHere(), OnlyHereCount: site.GetOnlyHereCount(), Standbys: []standbys.Standby{}, Tokens: []standbys.StandbyToken{},
 	}
 	for _, token := range s.Store.LocalStandbyTokens() {

@@ -56,9 +56,6 @@ func (s *Site) survey(ctx context.Context, to *proto.SitePartner, found func([]*
 	}
 	parted := s.partedFrom(answer.GetFrom())
 	for _, kind := range listedKinds {
-		if (kind == kindTokens || kind == kindHistory) && s.Store.Level() < metadata.RemovalsLevel {
-			continue
-		}
 		for after, more := []byte(nil), true; more; more = len(after) > 0 {
 			var keys []*proto.FollowedKey
 			if keys, after, err = s.nextDifferences(ctx, primary, kind, after); err != nil {
@@ -181,6 +178,3 @@ func (s *Site) askFates(ctx context.Context, primary receiver, records []*proto.
 	copy(fates, answer.GetFates())
 	return fates, err
 }
-
-// canRescue reports whether the state can list stranded records.
-func (s *Site) canRescue() bool { return s.Store.Level() >= metadata.RescueLevel }

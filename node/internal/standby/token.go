@@ -68,7 +68,7 @@ func (s *Site) removeToken(ctx context.Context, name string) error {
 // forgetOldPrimary ends the wait for it. It is still fenced if it returns.
 func (s *Site) forgetOldPrimary(ctx context.Context, cluster string) error {
 	site, err := s.currentSite(ctx)
-	if err == nil && s.canRescue() {
+	if err == nil {
 		err = s.Store.ForgetSite(ctx, cluster)
 	}
 	if err != nil || site.GetRole() != rolePrimary {

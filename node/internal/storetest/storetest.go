@@ -37,9 +37,7 @@ func Open(t testing.TB) *Registry {
 	r := &Registry{t: t}
 	r.Store, r.Log = membertest.OpenStore(t)
 	r.Must(r.Store.PutNode(t.Context(), &proto.Node{Id: NodeID, Name: NodeID}, ""))
-	for level := metadata.OldestLevel + 1; level <= metadata.NewestLevel; level++ {
-		r.Must(r.Store.RaiseLevel(t.Context(), level, r.Store.LocalNodes()))
-	}
+	membertest.Raise(t, r.Store, metadata.NewestLevel)
 	return r
 }
 

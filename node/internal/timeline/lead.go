@@ -40,7 +40,7 @@ type recorder struct {
 func (s *Service) Lead(ctx context.Context) {
 	r := &recorder{Service: s, term: s.Replica.Status().Term, elected: time.Now()}
 	for loop.Poll(ctx, lookInterval) == nil {
-		if s.Store.CheckTimeline() != nil || r.awaitsMembers() {
+		if r.awaitsMembers() {
 			continue
 		}
 		if err := r.record(ctx); err != nil && ctx.Err() == nil {

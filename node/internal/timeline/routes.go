@@ -26,9 +26,6 @@ func (s *Service) listEntries(ctx context.Context, page *api.Page) (none api.Lis
 	if err := s.Store.CatchUpForContent(ctx); err != nil {
 		return none, err
 	}
-	if err := s.Store.CheckTimeline(); err != nil {
-		return none, err
-	}
 	stored, err := s.Store.LocalTimeline()
 	if err != nil {
 		return none, err

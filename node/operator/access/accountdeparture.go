@@ -19,10 +19,6 @@ import (
 const disableRounds = 10
 
 func (o *Access) depart(ctx context.Context, d access.Departure) (*access.Departed, error) {
-	unrecorded := o.checkOriginLevel("the record of who has seen secrets needs")
-	if d.DisableRobots && unrecorded != nil {
-		return nil, unrecorded
-	}
 	who, missing, err := o.leaver(ctx, d)
 	if err != nil {
 		return nil, err
@@ -42,8 +38,6 @@ func (o *Access) depart(ctx context.Context, d access.Departure) (*access.Depart
 		done.Disabled = left.EnabledRobots()
 	case d.DisableRobots:
 		err = o.disableRobots(ctx, who, done)
-	case d.DryRun && unrecorded != nil:
-		done.Warnings = append(done.Warnings, unrecorded.Error())
 	}
 	if d.Action == access.DepartRemove && !done.Gone {
 		o.markRemoved(done.Leftovers, who)

@@ -47,9 +47,6 @@ func (o *Access) invite(
 	case asked.Life() < 0 || asked.Life() > maxInvitationLife:
 		return socket.Refusal(fmt.Sprintf("an invitation can't be valid for %v: give a positive duration of at most 30 days", asked.TTL))
 	}
-	if err := o.checkOriginLevel("invitations need"); err != nil {
-		return err
-	}
 	address, guessed := o.address(ctx)
 	if address == "" {
 		return socket.Refusal("this node does not know the registry's address for the link: set registry.public-url, or ask a node that serves clients")
@@ -60,14 +57,6 @@ func (o *Access) invite(
 	name, _ := policy.FoldName(record.Name)
 	code, invitation := metadata.NewInvitation(name, time.Now().Add(asked.Life()))
 	record.Invitation, answer.Link = invitation, access.Secret(address+invitationPage+code)
-	return nil
-}
-
-// checkOriginLevel fails below the level from which accounts have invitations and an origin.
-func (o *Access) checkOriginLevel(whatNeeds string) error {
-	if level := o.Store.Level(); level < metadata.AccountOriginLevel {
-		return socket.Refusal(fmt.Sprintf("%s level %d, and the cluster has level %d: 'atoll upgrade' shows what it is waiting for", whatNeeds, metadata.AccountOriginLevel, level))
-	}
 	return nil
 }
 

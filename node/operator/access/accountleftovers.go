@@ -24,11 +24,8 @@ type inquiry struct {
 	theirs map[string]bool
 }
 
-// leftovers returns what somebody leaves behind; nil if there is nothing, or if the level has no record of it.
+// leftovers returns what somebody leaves behind; nil if there is nothing.
 func (o *Access) leftovers(ctx context.Context, who policy.Subject) (*access.Leftovers, error) {
-	if o.Store.Level() < metadata.AccountOriginLevel {
-		return nil, nil
-	}
 	q, err := o.inquire(ctx, who)
 	if err != nil {
 		return nil, err

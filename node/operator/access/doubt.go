@@ -69,7 +69,7 @@ func (o *Access) emptyGroups(ctx context.Context, names []string) (empty []empty
 	}
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		prefix := policy.GroupPrefix(name)
-		return groups.Find(name).Members > 0 || prefix != "" && people.CanHave(name) && !groups.KnowsMembersFrom(prefix) && !people.AwaitsUpgrade(name)
+		return groups.Find(name).Members > 0 || prefix != "" && people.CanHave(name) && !groups.KnowsMembersFrom(prefix)
 	})
 	if len(names) == 0 {
 		return nil

@@ -2,13 +2,11 @@ package access
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/backups"
-	"github.com/atollregistry/atoll/metadata"
 )
 
 // RestoreNote tells the cluster which backup is being restored into it, and whether that is complete.
@@ -20,11 +18,7 @@ type RestoreNote struct {
 
 // NoteRestore records a restore in the cluster's settings.
 func (o *Access) NoteRestore(ctx context.Context, note RestoreNote) error {
-	err := o.Store.NoteRestore(ctx, note.Cluster, note.LogIndex, note.Complete)
-	if errors.Is(err, metadata.ErrLevel) {
-		return nil // At this level only the cluster's content shows a restore.
-	}
-	return err
+	return o.Store.NoteRestore(ctx, note.Cluster, note.LogIndex, note.Complete)
 }
 
 // restoreState needs no quorum.

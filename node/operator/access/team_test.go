@@ -34,9 +34,6 @@ func person(name string, groups ...string) login.Identity {
 func openTeam(t *testing.T) *desk {
 	t.Helper()
 	d := openDesk(t)
-	if err := d.store.RaiseLevel(t.Context(), 2, nil); err != nil {
-		t.Fatal(err)
-	}
 	d.setPolicy(leadsPolicy)
 	return d
 }

@@ -100,7 +100,7 @@ func (o *Access) findOutsider(names, misses []string) (*foundUser, error) {
 	unknown := &api.Error{Status: http.StatusNotFound, Code: "user_unknown"}
 	for _, name := range names {
 		last, err := o.Store.LocalLastLogin(o.outsiders().subject(name).Compared())
-		if err != nil && !errors.Is(err, metadata.ErrLoginUnknown) && !errors.Is(err, metadata.ErrLevel) {
+		if err != nil && !errors.Is(err, metadata.ErrLoginUnknown) {
 			return nil, err
 		}
 		check, askErr := o.askDirectory(name)
@@ -127,8 +127,6 @@ func (o *Access) findOutsider(names, misses []string) (*foundUser, error) {
 			return check, nil
 		case check != nil:
 			return check, nil
-		case errors.Is(err, metadata.ErrLevel):
-			misses = append(misses, fmt.Sprintf("the last login of %q is unknown: %v", name, err))
 		default:
 			misses = append(misses, fmt.Sprintf("no login of %q is on record from the last %.0f days", name, login.RecordLife.Hours()/24))
 		}

@@ -1,0 +1,132 @@
+package nodetest
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"net/http"
+	"sync/atomic"
+	"testing"
+
+	pb "google.golang.org/protobuf/proto"
+
+	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node"
+	atoll "github.com/atollregistry/atoll/proto"
+)
+
+// secondRelease is a log that founds its cluster at level 2, and keeps it there until mayRise is set.
+type secondRelease struct {
+	metadata.Log
+	mayRise *atomic.Bool
+}
+
+func (l secondRelease) Propose(ctx context.Context, encoded []byte) ([]byte, uint64, error) {
+	var command atoll.Command
+	if err := pb.Unmarshal(encoded[:len(encoded)-crc32.Size], &command); err != nil {
+		return nil, 0, err
+	}
+	if command.GetRaiseLevel() != nil && !l.mayRise.Load() {
+		return nil, 0, consensus.ErrNoLeader
+	}
+	if founding := command.GetInitCluster(); founding != nil {
+		founding.Level = 2
+		founding.Policy = nil
+	}
+	encoded, err := pb.Marshal(&command)
+	if err != nil {
+		return nil, 0, err
+	}
+	checksum := crc32.Checksum(encoded, crc32.MakeTable(crc32.Castagnoli))
+	return l.Log.Propose(ctx, binary.BigEndian.AppendUint32(encoded, checksum))
+}
+
+// startOutdated returns three members of a cluster at level 2, whose upgrade an operator holds.
+func startOutdated(t *testing.T) *Cluster {
+	c := &Cluster{t: t}
+	c.Members = c.configure(3, 3, nil)
+	t.Cleanup(c.stopAll)
+	first := c.Members[0]
+	var mayRise atomic.Bool
+	seams := node.Seams{Log: func(log metadata.Log) metadata.Log { return secondRelease{log, &mayRise} }}
+	first.Config.Bootstrap = true
+	first.Options = []node.Option{node.WithSeams(seams)}
+	first.Start()
+	first.awaitStatus("serves nothing until")
+	hold := func(settings *atoll.Settings) { settings.UpgradeHeld = true }
+	if err := first.running().Metadata().ChangeSettings(t.Context(), hold); err != nil {
+		t.Fatal(err)
+	}
+	mayRise.Store(true)
+	for _, m := range c.Members[1:] {
+		m.Start()
+	}
+	c.Eventually(FormTimeout, "all are voters", func() error {
+		status, err := first.Status()
+		if err == nil && (len(status.Nodes) < 3 || !status.Nodes[1].Voter || !status.Nodes[2].Voter) {
+			err = fmt.Errorf("the nodes are %+v", status.Nodes)
+		}
+		return err
+	})
+	return c
+}
+
+func TestOutdatedClusterServesOnceItIsRaised(t *testing.T) {
+	nettest.Run(t, testOutdatedClusterServesOnceItIsRaised)
+}
+
+func testOutdatedClusterServesOnceItIsRaised(t *testing.T) {
+	c := startOutdated(t)
+	first, second, dead := c.Members[0], c.Members[1], c.Members[2]
+	for _, m := range c.Members {
+		m.awaitStatus("serves nothing until", "'atoll upgrade resume' releases it")
+		m.wantStatus(http.StatusServiceUnavailable, http.MethodGet, "/v2/app/tags/list", nil, nil)
+		m.wantStatus(http.StatusServiceUnavailable, http.MethodPost, "/v2/app/blobs/uploads/", nil, nil)
+		if err := m.getOK("http://" + m.Config.Operations.Listen + "/readyz"); err == nil {
+			t.Errorf("node %s is ready", m.Config.Name)
+		}
+		if err := m.getOK("http://" + m.Config.Operations.Listen + "/metrics"); err != nil {
+			t.Errorf("metrics of node %s: %v", m.Config.Name, err)
+		}
+	}
+	if _, err := second.running().Metadata().CollectNow(t.Context(), 0); !errors.Is(err, metadata.ErrOutdated) {
+		t.Errorf("a collection: %v", err)
+	}
+
+	dead.Stop()
+	second.wantAtSocket(http.StatusOK, http.MethodPost, "/upgrade/resume")
+	first.WaitReady()
+	second.WaitReady()
+	if level := first.running().Metadata().Level(); level != metadata.ServedLevel {
+		t.Errorf("the cluster has level %d", level)
+	}
+
+	dead.Start()
+	dead.WaitReady()
+	digest := first.pushSeeded("app", "v1", 1, 100<<10)
+	dead.wantStatus(http.StatusOK, http.MethodGet, "/v2/app/manifests/"+digest, nil, nil)
+}
+
+// wantAtSocket asks the API as the operator.
+func (m *Member) wantAtSocket(status int, method, path string) {
+	t := m.cluster.t
+	t.Helper()
+	request, err := http.NewRequestWithContext(t.Context(), method, "http://node/api/v1"+path, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	transport := m.operator()
+	defer transport.CloseIdleConnections()
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if response.StatusCode != status {
+		t.Errorf("%s %s at the socket of %s: %s, want %d", method, path, m.Config.Name, response.Status, status)
+	}
+}
