@@ -16,11 +16,9 @@ const provedVersion = "v1.5.1"
 const howToProve = `This package writes to bbolt's files behind its back, which was proved safe for bbolt ` + provedVersion + ` only.
 Before another version is used, compare its source with that of ` + provedVersion + `:
   1. internal/common/meta.go, page.go: roots are laid out as root.go says. consensus/internal/logstore/pages.go has the rest of the format.
-  2. internal/freelist, ReleasePendingPages: no page of an open read transaction is reused, whatever was written since.
-  3. tx.go, Commit: all pages are written before the root; NoSync and NoFreelistSync may change between transactions.
-  4. db.go, mmap and grow: the file is mapped anew only beyond InitialMmapSize.
+  2. tx.go, Commit: all pages are written before the root.
 Then lose power often, and set provedVersion:
-  go test -count=50 -run PowerFailure ./consensus/anchor ./metadata/internal/state
+  go test -count=50 -run PowerFailure ./metadata/internal/state
   go run ./jepsen --nemesis power-all --time 10m`
 
 func TestBboltIsTheProvedVersion(t *testing.T) {
@@ -42,18 +40,29 @@ func TestBboltIsTheProvedVersion(t *testing.T) {
 
 // Roots are where root.go looks for them, and have what it says.
 func TestBboltsFormat(t *testing.T) {
-	d := newDatabase(t, 11)
+	path := filepath.Join(t.TempDir(), "db")
+	db, err := bolt.Open(path, 0o600, &bolt.Options{PageSize: PageBytes})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
 	for _, listed := range []bool{true, false} {
-		d.db.NoFreelistSync = !listed
-		d.write(1)
+		db.NoFreelistSync = !listed
+		if err := db.Update(func(*bolt.Tx) error { return nil }); err != nil {
+			t.Fatal(err)
+		}
 		var transaction, pages uint64
-		if err := d.db.View(func(tx *bolt.Tx) error {
+		if err := db.View(func(tx *bolt.Tx) error {
 			transaction, pages = uint64(tx.ID()), uint64(tx.Size()/PageBytes)
 			return nil
 		}); err != nil {
 			t.Fatal(err)
 		}
-		root := d.file("db")[transaction%rootSlots*PageBytes:][:rootBytes]
+		content, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		root := content[transaction%rootSlots*PageBytes:][:rootBytes]
 		number := func(at int) uint64 { return binary.NativeEndian.Uint64(root[at:]) }
 		half := func(at int) uint32 { return binary.NativeEndian.Uint32(root[at:]) }
 		if half(16) != 0xED0CDAED || half(20) != 2 || half(24) != PageBytes || number(0) != transaction%rootSlots ||

@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/atollregistry/atoll/consensus/durable"
 )
@@ -22,7 +21,7 @@ const (
 )
 
 // The file holds two copies, written in turns, so that one of them is whole whatever happens; the one with the higher
-// number counts. The file's length never changes, so it can be written on a full disk.
+// number counts.
 //
 //	offset  bytes
 //	     0      8  magic; its last byte is the format's version
@@ -40,67 +39,21 @@ const (
 	checksumPrefix = "\x06anchor\x00\x00\x00\x00"
 )
 
-// Create makes the file of a database without an anchor, in place of any that is there: it belongs to a database that is gone.
-//
-// Deprecated: atoll syncs each commit, and only calls Remove.
-func Create(dir string) error {
-	content := make([]byte, copies*copySpace)
-	for number := range uint64(copies) {
-		copy(content[number*copySpace:], encode(number, nil))
-	}
-	return durable.WriteFile(filepath.Join(dir, File), content)
-}
-
-// Open opens the anchor beside the database at path, and takes the database back to it. The database must not be open
-// in this process; patience is how long another one may still hold it. The caller sets Limit, opens the database, and calls Move.
-// Errors: ErrCorrupt, ErrLocked.
-//
-// Deprecated: use Remove, and let bbolt sync each commit.
-func Open(path string, patience time.Duration) (*Anchor, error) {
-	name := filepath.Join(filepath.Dir(path), File)
-	file, err := os.OpenFile(name, os.O_RDWR, 0)
+// savedRoot returns the root in the anchor's file; nil if it has none, or there is no such file. Error: ErrCorrupt.
+func savedRoot(dir string) (root []byte, _ error) {
+	file, err := os.Open(filepath.Join(dir, File))
 	if errors.Is(err, fs.ErrNotExist) {
-		if err := Create(filepath.Dir(path)); err != nil {
-			return nil, err
-		}
-		file, err = os.OpenFile(name, os.O_RDWR, 0)
+		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	a := &Anchor{path: path, file: file}
-	if err := a.restore(patience); err != nil {
-		return nil, errors.Join(err, file.Close())
-	}
-	return a, nil
-}
-
-// restore takes the database back to its anchor, if it has one.
-func (a *Anchor) restore(patience time.Duration) error {
-	database, err := os.OpenFile(a.path, os.O_RDWR, 0)
-	if err != nil {
-		return err
-	}
-	if err = lock(database, patience); err == nil {
-		err = a.load() // Only now: until then another process may have moved the anchor.
-	}
-	switch {
-	case err != nil:
-	case a.root != nil:
-		err = putRoot(database, a.root)
-	default:
-		err = checkUnanchored(database)
-	}
-	return errors.Join(err, database.Close())
-}
-
-// load reads the valid copy. Error: ErrCorrupt.
-func (a *Anchor) load() error {
-	found := false
+	defer file.Close()
+	var newest uint64
 	for place := range int64(copies) {
 		content := make([]byte, copyBytes)
-		if _, err := a.file.ReadAt(content, place*copySpace); err != nil {
-			return fmt.Errorf("%w: read %s: %w", ErrCorrupt, a.file.Name(), err)
+		if _, err := file.ReadAt(content, place*copySpace); err != nil {
+			return nil, fmt.Errorf("%w: read %s: %w", ErrCorrupt, file.Name(), err)
 		}
 		body := content[:copyBytes-checksumBytes]
 		if binary.BigEndian.Uint32(content[len(body):]) != checksum(body) {
@@ -108,41 +61,19 @@ func (a *Anchor) load() error {
 		}
 		rest, ok := bytes.CutPrefix(body, []byte(magic))
 		if !ok {
-			return fmt.Errorf("%s has a format that this release does not know", a.file.Name())
+			return nil, fmt.Errorf("%s has a format that this release does not know", file.Name())
 		}
-		if number := binary.BigEndian.Uint64(rest); !found || number > a.number {
-			found, a.number, a.root = true, number, rest[8:]
+		if number := binary.BigEndian.Uint64(rest); root == nil || number > newest {
+			newest, root = number, rest[8:]
 		}
 	}
-	if !found {
-		return fmt.Errorf("%w: both copies in %s are damaged", ErrCorrupt, a.file.Name())
+	if root == nil {
+		return nil, fmt.Errorf("%w: both copies in %s are damaged", ErrCorrupt, file.Name())
 	}
-	if bytes.Equal(a.root, make([]byte, rootBytes)) {
-		a.root = nil
+	if bytes.Equal(root, make([]byte, rootBytes)) {
+		return nil, nil
 	}
-	return nil
-}
-
-// save makes root the anchor, durably; nil for no anchor. After an error or a crash the file has the old anchor or the new one.
-func (a *Anchor) save(root []byte) error {
-	number := a.number + 1
-	if _, err := a.file.WriteAt(encode(number, root), int64(number%copies)*copySpace); err != nil {
-		return err
-	}
-	if err := a.file.Sync(); err != nil {
-		return err
-	}
-	a.number, a.root = number, root
-	return nil
-}
-
-func encode(number uint64, root []byte) []byte {
-	content := make([]byte, 0, copyBytes)
-	content = append(content, magic...)
-	content = binary.BigEndian.AppendUint64(content, number)
-	content = append(content, root...)
-	content = append(content, make([]byte, rootBytes-len(root))...)
-	return binary.BigEndian.AppendUint32(content, checksum(content))
+	return root, nil
 }
 
 func checksum(body []byte) uint32 {

@@ -45,26 +45,6 @@ func isIntact(root []byte) bool {
 	return sum.Sum64() == binary.NativeEndian.Uint64(root[rootChecksumAt:])
 }
 
-// readRoot returns the root of the newest transaction. It may be in either slot: a copy made by bbolt's Tx.WriteTo has it
-// in the first one, whatever the transaction's number.
-func readRoot(path string, transaction int) ([]byte, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	root := make([]byte, rootBytes)
-	for slot := range int64(rootSlots) {
-		if _, err := file.ReadAt(root, slot*PageBytes); err != nil {
-			return nil, err
-		}
-		if rootTransaction(root) == uint64(transaction) {
-			return root, nil
-		}
-	}
-	return nil, fmt.Errorf("%w: %s has no root of transaction %d", ErrCorrupt, path, transaction)
-}
-
 // newestRoot returns the root with the highest transaction number, damaged or not.
 func newestRoot(file *os.File) ([]byte, error) {
 	newest := make([]byte, rootBytes)

@@ -2,37 +2,36 @@ package state
 
 import (
 	"bytes"
+	"compress/gzip"
 	"errors"
-	"math"
+	"io"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/anchor"
 )
 
-// killedWithAnchor writes a history as 0.2.0 did: it anchors the state halfway, and commits the rest without syncs. It returns the
-// folder as it was at the anchor and at the end, and the records at the anchor.
-//
-//nolint:staticcheck // The deprecated part of package anchor is what 0.2.0 ran.
+// killedWithAnchor returns a state as the code of 0.2.0 has written it: anchored after the log entries that
+// applyUpTo(50) makes, and then taken to entry 100 without syncs. It returns the folder as it was at the anchor and at
+// the end, and the records at the anchor.
 func killedWithAnchor(t *testing.T) (anchored, killed stateFiles, records string) {
 	t.Helper()
+	stored := func(name string) []byte {
+		packed, err := os.ReadFile(filepath.Join("testdata", name+".gz"))
+		noError(t, err)
+		reader, err := gzip.NewReader(bytes.NewReader(packed))
+		noError(t, err)
+		content, err := io.ReadAll(reader)
+		noError(t, err)
+		return content
+	}
 	d := open(t, t.TempDir())
 	applyUpTo(t, d, 50)
-	path := d.file.Path()
-	noError(t, d.Close())
-	a, err := anchor.Open(path, lockTimeout)
-	noError(t, err)
-	defer a.Close()
-	a.Limit = math.MaxInt64
-	d.file, err = openDatabase(path, testSchema)
-	noError(t, err)
-	noError(t, a.Move(d.file, func(f func() error) error { return f() }))
-	anchored, records = readState(t, d), dump(t, d)
-	for range 50 {
-		applyUpTo(t, d, d.at.LogIndex+1)
-		noError(t, d.Sync())
-	}
-	return anchored, readState(t, d), records
+	anchored = stateFiles{stateFile: stored("anchored.db")}
+	killed = stateFiles{stateFile: stored("killed.db"), anchor.File: stored("anchor")}
+	return anchored, killed, dump(t, d)
 }
 
 func TestStateWithAnAnchorOpens(t *testing.T) {
