@@ -51,7 +51,7 @@ func TestCommandsWorkOnAnOverloadedNode(t *testing.T) {
 	s.atoll("status", "health ok")
 	s.atoll("cluster repair --concurrency 2")
 	s.atoll("cluster gc --dry-run")
-	s.atoll("node token create")
+	s.atoll("node token list")
 	s.atoll("upgrade hold")
 	s.atoll("robot add ci")
 	s.atoll("robot list", "ci")

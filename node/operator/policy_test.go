@@ -87,7 +87,7 @@ func TestMistakesWithThePolicy(t *testing.T) {
 		{set(access.NewPolicy{Text: "rules:\n- repositories: [a]\n  subjects: [alice]\n  rights: [own]\n"}), `line 3: unknown subject "alice"`},
 		{set(access.NewPolicy{}), "policy is empty"},
 		{set(access.NewPolicy{Text: teamPolicy, Revision: &wrong}), "at revision 0, not 7"},
-		{set(access.NewPolicy{Text: strings.Repeat("#", policy.MaxTextBytes+1)}), "more than the limit"},
+		{set(access.NewPolicy{Text: strings.Repeat("#", policy.MaxTextBytes+1)}), "more than 196608: give rights to groups"},
 		{check("alice"), "user:NAME"},
 		{check("authenticated"), "not a single subject"},
 		{check("group:team-*"), "is a pattern"},
