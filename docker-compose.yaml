@@ -48,7 +48,7 @@ services:
     image: atoll:dev
     pull_policy: never
     build: {context: ., dockerfile: deploy/Dockerfile.source}
-    command: ["certs", "--dir", "/certs", "n1", "n2", "n3"]
+    command: ["cluster", "certs", "--dir", "/certs", "n1", "n2", "n3"]
     network_mode: none
     volumes: ["certs:/certs"]
 

@@ -17,6 +17,6 @@ LABEL org.opencontainers.image.title="atoll" \
       org.opencontainers.image.source="https://github.com/atollregistry/atoll" \
       org.opencontainers.image.licenses="Apache-2.0"
 # A node without a quorum is healthy: it serves pulls by digest, and a restart would not help.
-HEALTHCHECK --interval=10s --timeout=5s --start-period=10m0s CMD ["/atoll","health","--probe=read"]
+HEALTHCHECK --interval=10s --timeout=5s --start-period=10m0s CMD ["/atoll","node","health","--probe=read"]
 ENTRYPOINT ["/atoll"]
 CMD ["serve"]

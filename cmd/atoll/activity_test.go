@@ -21,15 +21,15 @@ func TestDaysAndActivity(t *testing.T) {
 	s.has("an empty cluster", page("usage"), "Nothing here", "!Room on the disks", "!<h2>Pulls")
 	first, second := s.push("team/app", "latest"), s.push("team/app", "latest")
 
-	s.atoll("usage --days", "DAY (UTC) SIZE CHANGE PULLS", "+201 KiB", "needs a week of growth")
-	s.atoll("usage team/app --days", "+201 KiB", "!week")
-	days := s.printed[trends.Days]("usage team --days")
+	s.atoll("repository usage --days", "DAY (UTC) SIZE CHANGE PULLS", "+201 KiB", "needs a week of growth")
+	s.atoll("repository usage team/app --days", "+201 KiB", "!week")
+	days := s.printed[trends.Days]("repository usage team --days")
 	if len(days.Days) != 90 || days.Name != "team/**" || days.Days[0].Bytes != 0 || days.Days[89].Bytes < 2*layerBytes {
 		t.Errorf("the days of a project: %+v", days)
 	}
-	s.refused("usage none --days", "nothing is stored in none")
-	s.refused("usage team/app/** --days", "days are not recorded")
-	s.refused("usage --days --depth 1", "leave out --depth")
+	s.refused("repository usage none --days", "nothing is stored in none")
+	s.refused("repository usage team/app/** --days", "days are not recorded")
+	s.refused("repository usage --days --depth 1", "leave out --depth")
 	began, _ := time.Parse(time.DateOnly, days.Days[88].Date)
 	s.has("usage", page("usage?name=team/**"), "What takes the space", "<title>"+began.Format("Mon, Jan 2")+": 0</title>", days.Days[88].Date)
 

@@ -17,7 +17,7 @@ import (
 // addRelease adds the signer release, and returns its key.
 func (s *site) addRelease() *signtest.Key {
 	key := signtest.NewKey()
-	s.atoll("signer add release --key " + (&gatedSite{site: s}).file(key.PEM))
+	s.atoll("security signer add release --key " + (&gatedSite{site: s}).file(key.PEM))
 	return key
 }
 
@@ -36,18 +36,18 @@ func TestAdmissionsOutlastHarmlessChanges(t *testing.T) {
 	s.policy("rules: []\n" + signedGate("prod/**", "enforce"))
 	s.admitAndUnsign(key, "prod/app", s.push("prod/app", "v1"))
 	s.admitAndUnsign(key, "prod/gone", s.push("prod/gone", "v1"))
-	s.atoll("signer change release --repositories prod/**,dev/**")
+	s.atoll("security signer change release --repositories prod/**,dev/**")
 	s.http(200, "GET", app, "")
 	s.atoll("image delete prod/gone:v1")
 	s.atoll("backup --blobs --to " + folder)
 
 	next := s.another()
-	next.atoll("restore --from " + folder)
+	next.atoll("cluster restore --from " + folder)
 	next.http(200, "GET", app, "")
 	next.http(404, "GET", gone, "")
 	next.atoll("tag restore prod/gone:v1")
 	next.http(200, "GET", gone, "")
-	next.atoll("signer change release --repositories prod/app")
+	next.atoll("security signer change release --repositories prod/app")
 	next.http(200, "GET", app, "")
 	next.http(403, "GET", gone, "")
 }
@@ -129,9 +129,9 @@ func TestWebhooksTellOfBansAndSigners(t *testing.T) {
 	expect(`"action":"ban"`, `"removed":false`, "leaked", digest)
 	g.atoll("gate except team/app:v1 --ttl 1h --reason hotfix")
 	expect(`"action":"exception"`, `"until"`)
-	g.atoll("signer remove release")
+	g.atoll("security signer remove release")
 	expect("atoll.signer.changed", `"name":"release","removed":true`)
-	g.atoll("events --action ban_added,signer_deleted", "team/**", "release")
+	g.atoll("repository events --action ban_added,signer_deleted", "team/**", "release")
 }
 
 func TestAPrivateProjectNamesItsOutlets(t *testing.T) {
@@ -144,5 +144,5 @@ func TestAPrivateProjectNamesItsOutlets(t *testing.T) {
 	s.atoll("mirror add out --repositories team/** --to " + endpoint.URL)
 	mirror := "mirror out sends images to " + endpoint.URL
 	s.atoll("project change team --visibility private --json", mirror, "still get its events (chat)")
-	s.atoll("access team/**", mirror, "webhook chat sends events to "+endpoint.URL, "!webhook all")
+	s.atoll("repository access team/**", mirror, "webhook chat sends events to "+endpoint.URL, "!webhook all")
 }

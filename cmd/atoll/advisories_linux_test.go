@@ -65,7 +65,7 @@ func (s *advised) export(cve, fixed, urgency string) string {
 }
 
 func (s *advised) status() vulnerabilities.Status {
-	return s.site.printed[vulnerabilities.Status]("advisories status")
+	return s.site.printed[vulnerabilities.Status]("security advisories status")
 }
 
 func (s *advised) until(line string, says string) {
@@ -81,7 +81,7 @@ func (s *advised) until(line string, says string) {
 func TestVulnerabilities(t *testing.T) {
 	cluster, nodes := startReadingSite(t, 3, enableLogins)
 	s := &advised{site: cluster, nodes: nodes, date: time.Now().Add(-time.Hour).UTC()}
-	s.atoll("settings set inventory true")
+	s.atoll("cluster settings set inventory true")
 	s.beRobot("ci", "--push **")
 	base, app := debianLayer("3.0.1-1", 3), layerWith("app/package.json", `{"name":"web","version":"1.0.0"}`)
 	s.old = s.pushLayers("team/app", "old", base, app)
@@ -89,7 +89,7 @@ func TestVulnerabilities(t *testing.T) {
 	s.pushLayers("secret/app", "old", base)
 	s.pushLayers("team/junk", "one", base, nodetest.Bytes(1, 2000))
 	s.atoll("project add team")
-	s.until("find --package openssl", "3 images examined, 0 waiting, 1 not examined")
+	s.until("security find --package openssl", "3 images examined, 0 waiting, 1 not examined")
 	nodes[0].Metadata().CountPull("", "team/app", "old", s.old)
 	if err := nodes[0].Metadata().FlushPulls(t.Context()); err != nil {
 		t.Fatal(err)
@@ -104,17 +104,17 @@ func TestVulnerabilities(t *testing.T) {
 
 func checkFirstFeed(s *advised, base []byte) {
 	s.refused("image vulnerabilities team/app:old", "no advisories are loaded")
-	s.refused("find --vulnerability CVE-2026-0001", "it is unknown which images")
+	s.refused("security find --vulnerability CVE-2026-0001", "it is unknown which images")
 	s.export("CVE-2026-0001", "3.0.2-1", "high")
 	s.export("CVE-2026-0002", "3.0.1-1", "low")
 	day := "advisories of " + s.date.Add(time.Minute).Format(time.DateOnly)
-	s.atoll("advisories load "+s.export("CVE-2026-0003", "3.0.3-1", "low"), day, "3 records in 1 table")
+	s.atoll("security advisories load "+s.export("CVE-2026-0003", "3.0.3-1", "low"), day, "3 records in 1 table")
 	s.atoll("image vulnerabilities team/app:old", "CVE-2026-0001 high libssl3 3.0.1-1 3.0.2-1 "+nodetest.Digest(base)[7:19]+" /var/lib/dpkg/status", "!CVE-2026-0002", day,
 		"2 vulnerabilities: 1 high, 1 low", "Not scanned: 1 package (web), since the feed has no advisories for npm")
 	s.atoll("image vulnerabilities team/app:new", "No findings.", day)
 	s.refused("image vulnerabilities team/junk:one", "may have vulnerabilities that are not listed: layer 2")
-	s.atoll("find --vulnerability debian-cve-2026-0001 --limit 1", "team/app:old", "!secret", "3 images have it", "3 images were compared", "1 image has layers")
-	s.atoll("find --vulnerability CVE-2026-0001", "secret/app:old", "team/junk:one", "3.0.2-1 /var/lib/dpkg/status", "!team/app:new")
+	s.atoll("security find --vulnerability debian-cve-2026-0001 --limit 1", "team/app:old", "!secret", "3 images have it", "3 images were compared", "1 image has layers")
+	s.atoll("security find --vulnerability CVE-2026-0001", "secret/app:old", "team/junk:one", "3.0.2-1 /var/lib/dpkg/status", "!team/app:new")
 	s.atoll("project show team", "1 high, 1 low (2 with a fix) in 2 images", day)
 
 	reader := s.Members[len(s.Members)-1]
@@ -142,9 +142,9 @@ func checkFirstFeed(s *advised, base []byte) {
 
 func checkFeedIsSpared(s *advised) {
 	active := s.status().Image
-	s.refused("advisories load "+osvExport(s.t, s.records[:2]...), "older than the active one")
-	s.refused("advisories load "+osvExport(s.t, s.records[2]), "much smaller")
-	s.refused("advisories load team/app:old", "no feed of advisories")
+	s.refused("security advisories load "+osvExport(s.t, s.records[:2]...), "older than the active one")
+	s.refused("security advisories load "+osvExport(s.t, s.records[2]), "much smaller")
+	s.refused("security advisories load team/app:old", "no feed of advisories")
 	s.refused("image delete "+active, "in use")
 	s.refused("delete atoll/advisories", "in use")
 	s.policy(`{rules: [], retention: [{repositories: [atoll/advisories], keep: {tags: [none]}}]}`)
@@ -152,14 +152,14 @@ func checkFeedIsSpared(s *advised) {
 	s.policy(`{rules: []}`)
 	for digest := range strings.FieldsSeq(s.atoll("image list atoll/advisories --untagged")) {
 		if strings.HasPrefix(digest, "sha256:") { // a feed that was refused
-			s.atoll("copy atoll/advisories@" + digest + " atoll/advisories:latest")
+			s.atoll("image copy atoll/advisories@" + digest + " atoll/advisories:latest")
 		}
 	}
 	if now := s.status().Image; now != active {
 		s.t.Fatalf("a push has activated %s", now)
 	}
-	s.atoll("advisories load atoll/advisories:latest --force", "!3 records")
-	s.atoll("advisories load "+active, "3 records")
+	s.atoll("security advisories load atoll/advisories:latest --force", "!3 records")
+	s.atoll("security advisories load "+active, "3 records")
 	s.atoll("log", "advisories_changed")
 }
 
@@ -177,7 +177,7 @@ func checkStatements(s *advised) {
 	const show, totals = "image vulnerabilities team/app:old", "project show team"
 	this := `{"@id":"pkg:oci/other-name@` + strings.Replace(s.old, ":", "%3A", 1) + `"`
 	s.atoll("image delete team/junk:one")
-	s.atoll("signer add security --key " + file)
+	s.atoll("security signer add security --key " + file)
 	say(signtest.NewKey(), 9, "not_affected", this+"}")
 	say(key, 8, "not_affected", `{"@id":"pkg:oci/app@`+nodetest.Digest(nil)+`"}`)
 	say(key, 7, "not_affected", this+`,"subcomponents":[{"@id":"pkg:deb/debian/libssl3@9"}]}`)
@@ -189,7 +189,7 @@ func checkStatements(s *advised) {
 	say(key, 3, "not_affected", this+`,"subcomponents":[{"@id":"pkg:deb/debian/libssl3@3.0.1-1?arch=amd64"}]}`)
 	say(key, 2, "affected", this+"}")
 	s.atoll(show, "suppressed: not affected, says security", "1 vulnerability: 1 low", "1 finding is suppressed")
-	s.atoll("find --vulnerability CVE-2026-0001", "suppressed: not affected")
+	s.atoll("security find --vulnerability CVE-2026-0001", "suppressed: not affected")
 	s.atoll(totals, "1 low", "!high")
 	s.atoll("gate check team/app:old")
 	s.policy(`{rules: []}`)
@@ -197,40 +197,40 @@ func checkStatements(s *advised) {
 	s.atoll(show, "under investigation, says security", "!suppressed")
 	say(key, 5, "fixed", this+"}")
 	s.atoll(totals, "!high")
-	s.atoll("signer remove security")
+	s.atoll("security signer remove security")
 	s.atoll(totals, "1 high")
 }
 
 func checkSchedule(s *advised) {
 	server := httptest.NewServer(http.FileServer(http.Dir(s.export("CVE-2026-0004", "3.0.0-1", "low"))))
 	defer server.Close()
-	s.refused("settings set advisories.every 1s", "at least 1m")
-	s.atoll("settings set advisories.source " + server.URL + "/wrong")
+	s.refused("cluster settings set advisories.every 1s", "at least 1m")
+	s.atoll("cluster settings set advisories.source " + server.URL + "/wrong")
 	s.until("status", "the last refresh of the advisories has failed")
-	s.atoll("advisories status", "no archives", "3 records")
-	s.atoll("settings set advisories.source " + server.URL)
-	s.until("advisories status", "next at")
-	s.atoll("advisories status", "4 records", "by advisories", "!problem")
-	s.atoll("dump", "advisories.source: "+server.URL)
-	s.refused("advisories unload", "unset advisories.source")
-	s.refused("advisories load --ecosystems npm", "no such file")
-	s.atoll("settings unset advisories.source")
-	s.atoll("settings set advisories.max-age 1m")
+	s.atoll("security advisories status", "no archives", "3 records")
+	s.atoll("cluster settings set advisories.source " + server.URL)
+	s.until("security advisories status", "next at")
+	s.atoll("security advisories status", "4 records", "by advisories", "!problem")
+	s.atoll("cluster dump", "advisories.source: "+server.URL)
+	s.refused("security advisories unload", "unset advisories.source")
+	s.refused("security advisories load --ecosystems npm", "no such file")
+	s.atoll("cluster settings unset advisories.source")
+	s.atoll("cluster settings set advisories.max-age 1m")
 	s.until("status", "older than advisories.max-age")
 	s.atoll("image vulnerabilities team/app:new", "outdated advisories")
-	s.atoll("settings unset advisories.max-age")
+	s.atoll("cluster settings unset advisories.max-age")
 }
 
 // checkClosedSite carries the feed to other clusters, by a file and by a backup.
 func checkClosedSite(s *advised) {
 	dir, inner, restored, active := s.t.TempDir(), s.emptySite(enableLogins), s.emptySite(), s.status().Image
-	s.atoll("export atoll/advisories:latest --to " + dir + "/feed.tar")
-	inner.atoll("import " + dir + "/feed.tar --prefix outer/")
-	inner.atoll("advisories status", "none: load one")
-	inner.atoll("settings set advisories.source outer/atoll/advisories")
-	(&advised{site: inner}).until("advisories status", "next at")
+	s.atoll("image export atoll/advisories:latest --to " + dir + "/feed.tar")
+	inner.atoll("image import " + dir + "/feed.tar --prefix outer/")
+	inner.atoll("security advisories status", "none: load one")
+	inner.atoll("cluster settings set advisories.source outer/atoll/advisories")
+	(&advised{site: inner}).until("security advisories status", "next at")
 	inner.atoll("delete outer/atoll/advisories --forever")
-	inner.atoll("advisories status", active, "Debian:99 4")
+	inner.atoll("security advisories status", active, "Debian:99 4")
 	inner.beRobot("ops", "--pull **")
 	inner.policy(`{rules: [{repositories: ["**"], subjects: ["robot:ops"], rights: [operate]}]}`)
 	inner.has("the page", inner.http(200, "GET", "/ui/advisories", ""), "Debian:99", "security tracker")
@@ -239,8 +239,8 @@ func checkClosedSite(s *advised) {
 	inner.atoll("delete atoll/advisories")
 
 	s.atoll("backup --blobs --to " + dir + "/backup")
-	restored.atoll("restore --from " + dir + "/backup")
-	restored.atoll("advisories status", active, "Debian:99 4")
+	restored.atoll("cluster restore --from " + dir + "/backup")
+	restored.atoll("security advisories status", active, "Debian:99 4")
 }
 
 func checkAnnouncements(s *advised) {
@@ -255,12 +255,12 @@ func checkAnnouncements(s *advised) {
 	defer endpoint.Close()
 	got := func(path string) string { mu.Lock(); defer mu.Unlock(); return sent[path] }
 	s.await("all so far is announced", func() bool { return !s.status().Announcing })
-	const events = "events --action vulnerabilities_found"
+	const events = "repository events --action vulnerabilities_found"
 	s.atoll(events, "!CVE-2026-0004", "!secret")
 	s.atoll("webhook add asked " + endpoint.URL + "/asked --repositories team/** --actions vulnerability")
 	s.atoll("webhook add plain " + endpoint.URL + "/plain --repositories team/**")
 
-	s.atoll("advisories load " + s.export("CVE-2026-0005", "3.0.99-1", "medium"))
+	s.atoll("security advisories load " + s.export("CVE-2026-0005", "3.0.99-1", "medium"))
 	leader := s.Leader()
 	leader.Crash()
 	leader.Start()
@@ -272,7 +272,7 @@ func checkAnnouncements(s *advised) {
 	if out := s.atoll(events, "1 new, up to medium: CVE-2026-0005", s.old[:19]); strings.Count(out, "CVE-2026-0005") != 1 {
 		s.t.Errorf("one image is in use, and the events are: %s", out)
 	}
-	s.atoll("events", "!vulnerabilities_found")
+	s.atoll("repository events", "!vulnerabilities_found")
 	s.pushLayers("team/last", "one", debianLayer("3.0.1-1", 3))
 	s.await("the webhooks are told", func() bool { return strings.Contains(got("/plain"), "team/last") && got("/asked") != "" })
 	s.has("the webhook that has asked", got("/asked"), `"action":"vulnerability"`, `"ids":["CVE-2026-0005"]`, `"tags":["old"]`, "!team/last")

@@ -58,11 +58,11 @@ func (e *servedExport) publish(table string, count int, modified time.Time) {
 func TestEachEcosystemIsLoadedByItself(t *testing.T) {
 	cluster, _ := startReadingSite(t, 1)
 	s := &advised{site: cluster}
-	s.atoll("settings set inventory true")
+	s.atoll("cluster settings set inventory true")
 	e := serveExport(t)
 	for _, source := range []string{e.dir, e.url} {
-		s.atoll("advisories unload")
-		checkFailingEcosystem(s, e, "advisories load "+source)
+		s.atoll("security advisories unload")
+		checkFailingEcosystem(s, e, "security advisories load "+source)
 	}
 	checkUnchangedArchives(s, e)
 	checkStandstill(s, e)
@@ -73,20 +73,20 @@ func checkFailingEcosystem(s *advised, e *servedExport, load string) {
 	e.publish("Debian:99", 0, now)
 	e.publish("npm", 1, now)
 	s.refused(load, "Debian: ")
-	s.atoll("advisories status", "npm 1", "no advisories for Debian")
+	s.atoll("security advisories status", "npm 1", "no advisories for Debian")
 	e.publish("Debian:99", 5, now)
 	s.atoll(load, "6 records", "!note")
 
 	e.publish("Debian:99", 0, now)
 	e.publish("npm", 2, now)
 	s.refused(load+" --force", "all others are loaded")
-	s.atoll("advisories status", "Debian:99 5", "npm 2", "7 records")
+	s.atoll("security advisories status", "Debian:99 5", "npm 2", "7 records")
 	s.until("status", "no advisories for Debian")
 
 	e.publish("Debian:99", 2, now)
 	e.publish("npm", 3, now)
 	s.refused(load, "2 records for Debian instead of 5")
-	s.atoll("advisories status", "Debian:99 5", "npm 3", "8 records", "much smaller")
+	s.atoll("security advisories status", "Debian:99 5", "npm 3", "8 records", "much smaller")
 	s.atoll(load+" --force", "5 records", "!note")
 }
 
@@ -94,7 +94,7 @@ func checkUnchangedArchives(s *advised, e *servedExport) {
 	load := func(source, says string, archives int32) {
 		s.t.Helper()
 		e.sent.Store(0)
-		s.atoll("advisories load "+source, says)
+		s.atoll("security advisories load "+source, says)
 		if sent := e.sent.Load(); sent != archives {
 			s.t.Errorf("%d archives were sent, want %d", sent, archives)
 		}
@@ -109,12 +109,12 @@ func checkUnchangedArchives(s *advised, e *servedExport) {
 
 func checkStandstill(s *advised, e *servedExport) {
 	e.publish("npm", 4, time.Now().AddDate(0, -9, 0))
-	s.atoll("advisories load --force "+e.url, "outdated for npm")
+	s.atoll("security advisories load --force "+e.url, "outdated for npm")
 	s.until("status", "the advisories for npm are of")
 	base := debianLayer("3.0.1-1", 3)
 	s.pushLayers("plain", "one", base)
 	s.pushLayers("web", "one", base, layerWith("app/node_modules/web/package.json", `{"name":"web","version":"1.0.0"}`))
-	s.until("find --package openssl", "2 images examined")
+	s.until("security find --package openssl", "2 images examined")
 	s.atoll("image vulnerabilities web:one", "outdated for npm")
 	s.atoll("image vulnerabilities plain:one", "!outdated")
 	s.has("the tags of web", s.http(200, "GET", "/ui/repository?name=web", ""), "outdated")

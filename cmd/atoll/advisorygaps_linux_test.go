@@ -20,8 +20,8 @@ func TestWhatCannotBeCompared(t *testing.T) {
 	for i := range 1000 { // The table must have shards.
 		s.records = append(s.records, debianAdvisory(fmt.Sprint("CVE-2020-", 1000+i), nodetest.Digest(fmt.Append(nil, i))[7:], "1", "low", s.date))
 	}
-	s.atoll("settings set inventory true")
-	s.atoll("advisories load " + s.export("CVE-2026-0001", "3.0.2-1", "high"))
+	s.atoll("cluster settings set inventory true")
+	s.atoll("security advisories load " + s.export("CVE-2026-0001", "3.0.2-1", "high"))
 
 	s.pushLayers("arch/app", "one", layerWith("etc/os-release", "ID=arch\nPRETTY_NAME=\"Arch Linux\"\n"))
 	s.until("image vulnerabilities arch/app:one", "Not scanned: the system's packages, since the image is built on Arch Linux")
@@ -31,9 +31,9 @@ func TestWhatCannotBeCompared(t *testing.T) {
 	// Only folding shows that an image has too many layers, if they repeat. It does not wait for anything.
 	base := debianLayer("3.0.1-1", 3)
 	s.pushLayers("deep/app", "one", slices.Repeat([][]byte{base}, 257)...)
-	s.until("find --vulnerability CVE-2026-0001", "1 image has layers that were not examined")
-	s.atoll("find --vulnerability CVE-2026-0001", "deep/app:one", "!waiting")
-	s.atoll("find --package openssl", "0 waiting, 1 not examined")
+	s.until("security find --vulnerability CVE-2026-0001", "1 image has layers that were not examined")
+	s.atoll("security find --vulnerability CVE-2026-0001", "deep/app:one", "!waiting")
+	s.atoll("security find --package openssl", "0 waiting, 1 not examined")
 
 	checkLostFeed(s, s.pushLayers("used/app", "one", base))
 }
@@ -69,17 +69,17 @@ func checkLostFeed(s *advised, used string) {
 	move(shard, aside)
 	defer move(aside, shard)
 	for _, cve := range []string{"CVE-2026-0002", "CVE-2026-0003"} {
-		s.atoll("advisories load " + s.export(cve, "3.0.2-1", "high"))
+		s.atoll("security advisories load " + s.export(cve, "3.0.2-1", "high"))
 		s.await("the feed is announced", func() bool { return !s.status().Announcing })
 	}
-	s.atoll("events --action vulnerabilities_found", "CVE-2026-0003")
+	s.atoll("repository events --action vulnerabilities_found", "CVE-2026-0003")
 }
 
 func TestLayersOfAnOlderReaderAreReadAgain(t *testing.T) {
 	cluster, nodes := startReadingSite(t, 1)
 	s := &advised{site: cluster, nodes: nodes, date: time.Now().Add(-time.Hour).UTC()}
-	s.atoll("settings set inventory true")
-	s.atoll("advisories load " + s.export("CVE-2026-0001", "3.0.2-1", "high"))
+	s.atoll("cluster settings set inventory true")
+	s.atoll("security advisories load " + s.export("CVE-2026-0001", "3.0.2-1", "high"))
 	update := debianLayer("3.0.1-1", 3)
 	s.pushLayers("prod/app", "one", debianLayer("3.0.2-1", 3), update, layerWith("srv/server", "\x7fELF"))
 	s.until("image vulnerabilities prod/app:one", "CVE-2026-0001")
@@ -91,7 +91,7 @@ func TestLayersOfAnOlderReaderAreReadAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.atoll("settings set inventory false")
+	s.atoll("cluster settings set inventory false")
 	state.List = &proto.StoredList{ReaderVersion: 1}
 	if err := store.PutLayerState(t.Context(), &proto.PutLayerState{Digest: nodetest.Digest(update), State: state}); err != nil {
 		t.Fatal(err)
@@ -103,7 +103,7 @@ func TestLayersOfAnOlderReaderAreReadAgain(t *testing.T) {
 	s.Members[0].Stop()
 	s.Members[0].Start()
 	s.Members[0].WaitReady()
-	s.atoll("settings set inventory true")
+	s.atoll("cluster settings set inventory true")
 	s.until("image vulnerabilities prod/app:one", "CVE-2026-0001")
 	s.atoll("gate check prod/app:one", "admitted")
 	s.policy(`{rules: [], gates: [{repositories: [prod/app], vulnerabilities: {severity: critical, gaps: refuse}}]}`)

@@ -24,10 +24,10 @@ func TestAdvisorySpeed(t *testing.T) {
 		t.Skip("this measures: run it with -advised-images")
 	}
 	s, _ := startReadingSite(t, 1)
-	s.atoll("settings set inventory true")
+	s.atoll("cluster settings set inventory true")
 	pushManyImages(s, *advisedImages)
 	s.Eventually(time.Hour, "all layers are read", func() error {
-		if status := s.printed[packages.Status]("inventory status"); status.Waiting+status.Reading > 0 {
+		if status := s.printed[packages.Status]("security inventory status"); status.Waiting+status.Reading > 0 {
 			return fmt.Errorf("%+v", status)
 		}
 		return nil
@@ -40,10 +40,10 @@ func TestAdvisorySpeed(t *testing.T) {
 		}
 		records = append(records, debianAdvisory(fmt.Sprintf("CVE-2025-%05d", i), source, fixed, "low", time.Now()))
 	}
-	s.atoll("advisories load " + osvExport(t, records...))
+	s.atoll("security advisories load " + osvExport(t, records...))
 	began, cpu := time.Now(), processCPUTime()
 	s.Eventually(time.Hour, "all images are compared", func() error {
-		if found := s.printed[vulnerabilities.Search]("find --vulnerability CVE-2026-9999"); found.Coverage.Compared != *advisedImages {
+		if found := s.printed[vulnerabilities.Search]("security find --vulnerability CVE-2026-9999"); found.Coverage.Compared != *advisedImages {
 			return fmt.Errorf("%+v", found.Coverage)
 		}
 		return nil
@@ -51,7 +51,7 @@ func TestAdvisorySpeed(t *testing.T) {
 	t.Logf("the feed showed in all %d images after %s, with %s of CPU time", *advisedImages, time.Since(began), processCPUTime()-cpu)
 	for range 3 {
 		began, cpu = time.Now(), processCPUTime()
-		s.atoll("find --vulnerability CVE-2026-0001", "images were compared")
+		s.atoll("security find --vulnerability CVE-2026-0001", "images were compared")
 		t.Logf("a search took %s, with %s of CPU time", time.Since(began), processCPUTime()-cpu)
 	}
 }

@@ -3,7 +3,7 @@ package main
 // TestCommandsWorkRemotely runs these, and TestEveryCommandIsListed fails for a command without a row.
 func init() {
 	capabilityCommands = append(capabilityCommands, []remoteCommand{
-		{command: "dump"},
-		{command: "apply", args: "-f {policy}", refused: `unknown key "rules"`},
+		{command: "cluster dump"},
+		{command: "cluster apply", args: "-f {policy}", refused: `unknown key "rules"`},
 	}...)
 }

@@ -31,7 +31,7 @@ func TestApplyDropsNothingSilently(t *testing.T) {
 	})
 	check("a project that only counts as internal is named", func(s *site) {
 		s.apply("projects: {base: {visibility: public}}", "", "1 change made")
-		s.atoll("settings set projects.public false")
+		s.atoll("cluster settings set projects.public false")
 		s.apply("projects: {base: {visibility: internal}}", "", "nothing to change", "are public again once", "base")
 	})
 	check("only unknown members are doubted", func(s *site) {

@@ -83,9 +83,9 @@ func testGatedArtifacts(s *site) {
 			s.has(route+" of "+tag, s.http(http.StatusOK, http.MethodGet, route+"?repository=team/things&reference="+tag, ""), says...)
 		}
 	}
-	s.atoll("copy team/things:chart team/things:latest")
+	s.atoll("image copy team/things:chart team/things:latest")
 	shows("chart", "shop/values.yaml", "shop/README.md")
-	s.atoll("signer add release --key testdata/signer.pub")
+	s.atoll("security signer add release --key testdata/signer.pub")
 	s.atoll("policy set --stop-images " + (&gatedSite{site: s}).file("rules: []\n"+signedGate("team/**", "enforce")))
 	shows("chart", "has not admitted it", "!shop/values.yaml", "!shop/README.md")
 	shows("sbom", "!not shown")

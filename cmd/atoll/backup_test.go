@@ -74,8 +74,8 @@ func TestEncryptedBackups(t *testing.T) {
 		next := s.emptySite()
 		for flag, says := range map[string]string{"": "the backup is encrypted", " --key-file " + wrong: "the key is not the one", " --key-file=": "is empty"} {
 			s.refused("backup --blobs --to "+place+flag, says)
-			next.refused("restore --from "+place+flag, says)
-			next.refused("import "+place+flag, says)
+			next.refused("cluster restore --from "+place+flag, says)
+			next.refused("image import "+place+flag, says)
 			s.alone("backup list --from "+place+flag, says)
 			s.alone("backup check --from "+place+flag, says)
 		}
@@ -95,10 +95,10 @@ func TestEncryptedBackups(t *testing.T) {
 		}
 		s.alone("backup check --from "+keyed, "confidential/app@"+nodetest.Digest(layer), "would leave out", "!would succeed")
 		s.atoll("backup --blobs --reread --to "+keyed, "1 blobs in the backup were damaged")
-		next.atoll("restore --from "+keyed, "1 tags")
-		next.atoll("import --as again "+keyed, "imported 1 tag")
+		next.atoll("cluster restore --from "+keyed, "1 tags")
+		next.atoll("image import --as again "+keyed, "imported 1 tag")
 		next.serves("confidential/app", "v1", image)
-		next.atoll("verify", "read 2 blobs")
+		next.atoll("cluster verify", "read 2 blobs")
 	}
 
 	plain, file := t.TempDir(), filepath.Join(t.TempDir(), "state.atoll")
@@ -110,7 +110,7 @@ func TestEncryptedBackups(t *testing.T) {
 	s.refused("backup --blobs=false --reread --to "+plain, "leave out --blobs=false")
 	s.atoll("backup --blobs=false --key-file " + key + " --to " + file)
 	s.refused("backup --blobs=false --to "+file, "the backup is encrypted")
-	s.refused("import "+file, "the backup is encrypted")
+	s.refused("image import "+file, "the backup is encrypted")
 
 	gone, credentials := httptest.NewServer(nil), filepath.Join(t.TempDir(), "credentials")
 	gone.Close()
@@ -135,7 +135,7 @@ func TestUnfinishedRestore(t *testing.T) {
 
 	unfinished := func() *site {
 		s := old.emptySite(func(cfg *settings.Config) { cfg.Auth.EverybodyOperates = true })
-		s.refused("restore --from "+dir, "atoll cluster restore abandon")
+		s.refused("cluster restore --from "+dir, "atoll cluster restore abandon")
 		s.has("the page", s.http(http.StatusOK, http.MethodGet, "/ui/cluster", ""), "Abandon the restore")
 		s.has("a pull", s.http(http.StatusServiceUnavailable, http.MethodGet, "/v2/team/app/manifests/latest", ""), "being restored", "Retry-After")
 		s.http(http.StatusOK, http.MethodGet, "/v2/library/base/manifests/latest?ns=docker.io", "")
@@ -153,10 +153,10 @@ func TestUnfinishedRestore(t *testing.T) {
 	if err := os.Rename(lost+".away", lost); err != nil {
 		t.Fatal(err)
 	}
-	resumed.atoll("restore --resume --from " + dir)
+	resumed.atoll("cluster restore --resume --from " + dir)
 	resumed.serves("team/app", "latest", own)
-	resumed.refused("restore abandon", "no restore is unfinished")
-	abandoned.atoll("restore abandon", "what it has restored stays")
+	resumed.refused("cluster restore abandon", "no restore is unfinished")
+	abandoned.atoll("cluster restore abandon", "what it has restored stays")
 	abandoned.http(http.StatusNotFound, http.MethodGet, "/v2/team/app/manifests/latest", "")
 	abandoned.atoll("cluster tombstone lift team/app")
 	abandoned.has("a pull", abandoned.http(http.StatusOK, http.MethodGet, "/v2/team/app/manifests/latest", ""), stranger)
@@ -172,10 +172,10 @@ func TestResumingACompleteRestore(t *testing.T) {
 	old.atoll("robot add leaked")
 	old.atoll("backup --blobs --to " + dir)
 	s := old.emptySite()
-	s.atoll("restore --from " + dir)
+	s.atoll("cluster restore --from " + dir)
 	s.atoll("robot remove leaked")
 	s.atoll("retention resume")
-	s.atoll("restore --resume --from "+dir, "sent 0 blobs")
+	s.atoll("cluster restore --resume --from "+dir, "sent 0 blobs")
 	s.atoll("robot list", "!leaked")
 	s.atoll("retention run")
 }
@@ -189,12 +189,12 @@ func TestRestoreBesideOwnSettings(t *testing.T) {
 
 	s := old.emptySite()
 	s.atoll("upstream add hub " + registrytest.New(t, registrytest.Options{}).URL)
-	s.refused("restore --from "+dir, "hub/app would be a cached one here")
+	s.refused("cluster restore --from "+dir, "hub/app would be a cached one here")
 	s.atoll("status", "!unfinished")
 	s.atoll("upstream remove hub")
 	s.policy(`rules: [{subjects: [anonymous], repositories: ["hub/**"], rights: [pull]}]`)
-	s.refused("restore --from "+dir, "lets anonymous clients pull in hub/**")
+	s.refused("cluster restore --from "+dir, "lets anonymous clients pull in hub/**")
 	s.policy(`rules: [{subjects: [authenticated], repositories: ["hub/**"], rights: [push]}]`)
-	s.has("warnings", fmt.Sprint(s.printed[backup.RestoreSummary]("restore --from "+dir).Warnings), "user:ann comes back disabled", "pull, push in hub/**")
+	s.has("warnings", fmt.Sprint(s.printed[backup.RestoreSummary]("cluster restore --from "+dir).Warnings), "user:ann comes back disabled", "pull, push in hub/**")
 	s.atoll("user list", "ann disabled")
 }

@@ -90,6 +90,6 @@ func TestBuildKitInAGuardedProject(t *testing.T) {
 	s.has("the cache's page", s.http(200, "GET", "/ui/image?repository=shop/app&reference=cache-index", ""), "Build cache", "Layers")
 	s.atoll("image show shop/app:cache-manifest", "!not admitted")
 	s.atoll("edge token --group hosts")
-	s.atoll("warm rule add shop/** --newest 1 --group hosts")
-	s.atoll("warm list --group hosts", "shop/app:1.2")
+	s.atoll("edge warm rule add shop/** --newest 1 --group hosts")
+	s.atoll("edge warm list --group hosts", "shop/app:1.2")
 }

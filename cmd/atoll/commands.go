@@ -59,11 +59,12 @@ The manual is built in: 'atoll help topics' lists it, and 'atoll help WORDS' sea
 
 // newRootCommand returns the program with all its commands.
 func newRootCommand() *cobra.Command {
-	var short shortNames
-	sections := []cli.Section{imageSection(&short), teamSection(&short), clientSection(&short), machineSection(), clusterSection(&short), siteSection(&short)}
 	manPages := manual.NewCommand()
 	manPages.Hidden = true // It is for those who make packages.
-	sections = append(sections, cli.Section{Title: others, Commands: append(short, manPages, newVersionCommand())})
+	sections := []cli.Section{
+		imageSection(), teamSection(), clientSection(), machineSection(), clusterSection(), siteSection(),
+		{Title: others, Commands: append(ungroupedCommands(), manPages, newVersionCommand())},
+	}
 
 	root := cli.NewRoot(versionLine(), sections...)
 	root.Long = introduction
@@ -74,45 +75,60 @@ func newRootCommand() *cobra.Command {
 	return root
 }
 
-// shortNames are commands that the help lists in a group, and that also work without its name, as released scripts call them.
-type shortNames []*cobra.Command
-
-// into adds commands to a group, and keeps a hidden copy of each for the top level. It returns the group.
-func (s *shortNames) into(group *cobra.Command, constructors ...func() *cobra.Command) *cobra.Command {
-	for _, construct := range constructors {
-		group.AddCommand(construct())
-		hidden := construct()
-		hidden.Hidden = true
-		*s = append(*s, hidden)
+// ungroupedCommands returns hidden copies of the commands that also work without the name of their group.
+func ungroupedCommands() []*cobra.Command {
+	commands := []*cobra.Command{
+		// docs/commands.md shows these.
+		cluster.NewDrainCommand(), newCollectCommand(), access.NewWhoamiCommand(),
+		// The upgrade steps in CHANGELOG.md show these.
+		cluster.NewSettingsCommand(), cluster.NewRebalanceCommand(), moving.NewImportCommand(), pull.NewCommand(),
+		// The chart and the units of 0.7.0 run these, and people may use them with a newer program.
+		cluster.NewCertsCommand(), apply.NewCommand(), newRecoverCommand(), addresses.NewCommand(),
 	}
-	return group
+	for _, command := range commands {
+		command.Hidden = true
+	}
+	return commands
 }
 
-func imageSection(short *shortNames) cli.Section {
+func newCollectCommand() *cobra.Command { return freeze.Mention(cluster.NewCollectCommand()) }
+
+func imageSection() cli.Section {
+	repository := contents.NewRepositoryCommand()
+	repository.AddCommand(contents.NewUsageCommand(), uploads.NewCommand())
+	repository.AddCommand(access.NewAccessCommand(), events.NewCommand())
+
 	image := contents.NewImageCommand()
 	image.AddCommand(gates.NewTraceCommand(), moving.NewLayersCommand())
+	image.AddCommand(contents.NewCopyCommand(), moving.NewImportCommand(), moving.NewExportCommand(), pull.NewCommand())
+
 	return cli.Section{Title: "Work with images", Commands: []*cobra.Command{
-		short.into(contents.NewRepositoryCommand(), contents.NewUsageCommand, uploads.NewCommand, access.NewAccessCommand, events.NewCommand),
-		short.into(image, contents.NewCopyCommand, moving.NewImportCommand, moving.NewExportCommand, pull.NewCommand),
-		contents.NewTagCommand(), contents.NewSearchCommand(), contents.NewDeleteCommand(), reporter.NewCommand(), events.NewLogCommand(), why.NewCommand(),
+		repository, image, contents.NewTagCommand(), contents.NewSearchCommand(), contents.NewDeleteCommand(),
+		reporter.NewCommand(), events.NewLogCommand(), why.NewCommand(),
 	}}
 }
 
-func teamSection(short *shortNames) cli.Section {
-	security := cli.NewGroup("security", "Find vulnerabilities and packages, and manage advisories and signers", "")
+func teamSection() cli.Section {
+	policy := access.NewPolicyCommand()
+	policy.AddCommand(access.NewGroupCommand())
+
+	security := cli.NewGroup("security", "Find vulnerabilities and packages, and manage advisories and signers", "",
+		contents.NewFindCommand(), advisories.NewCommand(), contents.NewInventoryCommand(), signers.NewCommand())
+
 	return cli.Section{Title: "Run projects and control access", Commands: []*cobra.Command{
-		projects.NewCommand(), access.NewUserCommand(), access.NewRobotCommand(), issuers.NewCommand(),
-		short.into(access.NewPolicyCommand(), access.NewGroupCommand),
-		short.into(security, contents.NewFindCommand, advisories.NewCommand, contents.NewInventoryCommand, signers.NewCommand),
-		gates.NewCommand(), cluster.NewRetentionCommand(), rules.NewImmutableCommand(), events.NewWebhookCommand(),
+		projects.NewCommand(), access.NewUserCommand(), access.NewRobotCommand(), issuers.NewCommand(), policy,
+		security, gates.NewCommand(), cluster.NewRetentionCommand(), rules.NewImmutableCommand(),
+		events.NewWebhookCommand(),
 	}}
 }
 
-func clientSection(short *shortNames) cli.Section {
-	account := cli.NewGroup("account", "Show who you are, change your password, and create access tokens", "")
+func clientSection() cli.Section {
+	account := cli.NewGroup("account", "Show who you are, change your password, and create access tokens", "",
+		access.NewWhoamiCommand(), access.NewPasswdCommand(), access.NewSecretCommand())
+
 	return cli.Section{Title: "Connect to a registry", Commands: []*cobra.Command{
-		trust.NewCommand(), access.NewLoginCommand(), access.NewLogoutCommand(), check.NewCommand(), kubelet.NewCommand(),
-		short.into(account, access.NewWhoamiCommand, access.NewPasswdCommand, access.NewSecretCommand),
+		trust.NewCommand(), access.NewLoginCommand(), access.NewLogoutCommand(), check.NewCommand(),
+		kubelet.NewCommand(), account,
 	}}
 }
 
@@ -122,32 +138,38 @@ func machineSection() cli.Section {
 	}}
 }
 
-func clusterSection(short *shortNames) cli.Section {
+func clusterSection() cli.Section {
 	node := nodes.NewCommand()
-	node.AddCommand(cluster.NewNodeListCommand())
-	short.into(node, cluster.NewDrainCommand, cluster.NewRemoveCommand, cluster.NewTokenCommand, newHealthCommand, newRescueCommand)
-
-	whole := cli.NewGroup("cluster", "Manage settings, garbage collection, repair and keys; freeze, restore or recover", "")
-	short.into(whole, cluster.NewSettingsCommand, apply.NewDumpCommand, apply.NewCommand, addresses.NewCommand)
-	short.into(whole, func() *cobra.Command { return freeze.Mention(cluster.NewCollectCommand()) })
-	short.into(whole, cluster.NewRepairCommand, cluster.NewRebalanceCommand, cluster.NewScrubCommand, cluster.NewVerifyCommand)
-	whole.AddCommand(cluster.NewRefillCommand(), freeze.NewFreezeCommand(), freeze.NewUnfreezeCommand())
-	short.into(whole, cluster.NewAuthorityCommand, cluster.NewCertsCommand, access.NewKeysCommand)
-	whole.AddCommand(sealkeys.NewCommand(), tombstones.NewCommand())
-	short.into(whole, cluster.NewRestoreCommand, newRecoverCommand, cluster.NewContinueCommand, refuse.NewCommand)
-	short.into(whole, cluster.NewTaskCommand, debug.NewCommand, benchmark.NewCommand)
-	cli.Divide(whole, "Daily work", "settings dump apply address gc task tombstone")
-	cli.Divide(whole, "Check and tune", "verify scrub repair rebalance bench debug")
-	cli.Divide(whole, "Keys and certificates", "ca certs keys seal")
-	cli.Divide(whole, "After a disaster (read 'atoll help recover' first)", "freeze unfreeze refill restore recover continue refuse")
+	node.AddCommand(cluster.NewNodeListCommand(), cluster.NewDrainCommand(), cluster.NewRemoveCommand())
+	node.AddCommand(cluster.NewTokenCommand(), newHealthCommand(), newRescueCommand())
 
 	return cli.Section{Title: "Look after a cluster", Commands: []*cobra.Command{
-		cluster.NewStatusCommand(), node, whole, cluster.NewBackupCommand(), cluster.NewUpgradeCommand(),
+		cluster.NewStatusCommand(), node, newClusterCommand(), cluster.NewBackupCommand(), cluster.NewUpgradeCommand(),
 	}}
 }
 
-func siteSection(short *shortNames) cli.Section {
+func newClusterCommand() *cobra.Command {
+	const short = "Manage settings, garbage collection, repair and keys; freeze, restore or recover"
+	group := cli.NewGroup("cluster", short, "")
+	cli.AddSection(group, "Daily work",
+		cluster.NewSettingsCommand(), apply.NewDumpCommand(), apply.NewCommand(), addresses.NewCommand(),
+		newCollectCommand(), cluster.NewTaskCommand(), tombstones.NewCommand())
+	cli.AddSection(group, "Check and tune",
+		cluster.NewVerifyCommand(), cluster.NewScrubCommand(), cluster.NewRepairCommand(),
+		cluster.NewRebalanceCommand(), benchmark.NewCommand(), debug.NewCommand())
+	cli.AddSection(group, "Keys and certificates",
+		cluster.NewAuthorityCommand(), cluster.NewCertsCommand(), access.NewKeysCommand(), sealkeys.NewCommand())
+	cli.AddSection(group, "After a disaster (read 'atoll help recover' first)",
+		freeze.NewFreezeCommand(), freeze.NewUnfreezeCommand(), cluster.NewRefillCommand(), cluster.NewRestoreCommand(),
+		newRecoverCommand(), cluster.NewContinueCommand(), refuse.NewCommand())
+	return group
+}
+
+func siteSection() cli.Section {
+	edge := edges.NewCommand()
+	edge.AddCommand(edges.NewWarmCommand())
+
 	return cli.Section{Title: "Cache and replicate", Commands: []*cobra.Command{
-		upstreams.NewCommand(), mirrors.NewCommand(), short.into(edges.NewCommand(), edges.NewWarmCommand), standbys.NewCommand(),
+		upstreams.NewCommand(), mirrors.NewCommand(), edge, standbys.NewCommand(),
 	}}
 }

@@ -26,8 +26,8 @@ const commandsIntroduction = `# Command reference
 
 This page has the same text as ` + "`atoll COMMAND --help`. A command that asks a cluster takes `--data DIR` on a node, or `--server URL` " +
 	"[from another machine](remote.md). The flags that stand for a node's settings are in [configuration.md](configuration.md).\n\n" +
-	"The usual words work too: `ls`, `rm`, `inspect`, `repo`, and both `delete` and `remove` within a group. Many commands also work without " +
-	"their group, like `atoll drain`, `atoll gc` and `atoll whoami`.\n"
+	"The usual words work too: `ls`, `rm`, `inspect`, `repo`, and both `delete` and `remove` within a group. " +
+	"`atoll drain`, `atoll gc` and `atoll whoami` also work without their group.\n"
 
 // TestCommandsPage compares docs/commands.md with the commands' help.
 func TestCommandsPage(t *testing.T) {

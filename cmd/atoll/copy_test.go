@@ -29,16 +29,16 @@ func TestCopiesByANode(t *testing.T) {
 	}
 
 	shards := s.Members[0].ShardFiles()
-	if copied := s.printed[copies.Copied]("copy dev/app:v1 prod/app"); copied.Bytes != 0 || copied.Manifests != 4 || len(s.Members[0].ShardFiles()) != len(shards) {
+	if copied := s.printed[copies.Copied]("image copy dev/app:v1 prod/app"); copied.Bytes != 0 || copied.Manifests != 4 || len(s.Members[0].ShardFiles()) != len(shards) {
 		t.Errorf("bytes were moved: %+v", copied)
 	}
 	isWhole("prod/app", "v1")
-	s.atoll("copy dev/app:v1 prod/app:v1", "nothing was changed")
-	s.refused("copy dev/app:amd64 prod/app:v1", "immutable")
-	s.refused("copy dev/app:v1 other.invalid:5000/prod/app", "stays inside")
-	s.atoll("copy dev/app:v1 dev/app:amd64", "moved dev/app:amd64: from "+platform)
-	s.refused("copy dev/app:none prod/app", "there is no image none")
-	s.atoll("copy dev/app@" + image[7:19] + " secret/app:v1")
+	s.atoll("image copy dev/app:v1 prod/app:v1", "nothing was changed")
+	s.refused("image copy dev/app:amd64 prod/app:v1", "immutable")
+	s.refused("image copy dev/app:v1 other.invalid:5000/prod/app", "stays inside")
+	s.atoll("image copy dev/app:v1 dev/app:amd64", "moved dev/app:amd64: from "+platform)
+	s.refused("image copy dev/app:none prod/app", "there is no image none")
+	s.atoll("image copy dev/app@" + image[7:19] + " secret/app:v1")
 	s.http(403, "POST", "/api/v1/image/copy?repository=secret/app&reference=v1&to=dev/stolen", "")
 	const page = "copy?repository=dev/app&reference=v1"
 	s.has("the page", s.submit(403, page, "do=copy&target=secret/app&image="+image), "no permission to push")
@@ -51,7 +51,7 @@ func TestCopiesByANode(t *testing.T) {
 	if err != nil || os.WriteFile(file, tar, 0o600) != nil || len(tar) < 2*layerBytes {
 		t.Fatalf("%v: %.200s", err, tar)
 	}
-	s.atoll("import " + file + " --prefix prod/")
+	s.atoll("image import " + file + " --prefix prod/")
 	isWhole("prod/dev/app", "v1")
 
 	source := registrytest.New(t, registrytest.Options{User: "ann", Password: "s3cret"})
@@ -59,22 +59,21 @@ func TestCopiesByANode(t *testing.T) {
 	source.Image("secret/old", "v1", []byte("layer"))
 	s.has("the page", s.submit(400, "import", "do=save&url="+source.URL), "401")
 	s.has("the page", s.submit(200, "import", "do=save&user=ann&password=s3cret&url="+source.URL), "Import started")
-	s.awaitOutput("task list", "failed")
-	s.atoll("task show "+s.printed[[]tasks.Task]("task list")[0].ID, "copied 1 tag", "secret/old:v1",
-		"lacks the permission")
+	s.awaitOutput("cluster task list", "failed")
+	s.atoll("cluster task show "+s.printed[[]tasks.Task]("cluster task list")[0].ID, "copied 1 tag", "secret/old:v1", "lacks the permission")
 	s.awaitImage("dev/old", "v1", imported.Digest.String())
 
 	hub := registrytest.New(t, registrytest.Options{})
 	signed := cosignTag(hub.Image("team/base", "v1", []byte("base")).Digest.String())
 	hubSignature := hub.Image("team/base", signed, []byte("signature"))
 	s.atoll("upstream add hub.invalid " + hub.URL)
-	s.atoll("copy hub.invalid/team/base:v1 dev/base")
+	s.atoll("image copy hub.invalid/team/base:v1 dev/base")
 	s.has("a signature that nobody had pulled", s.http(200, "HEAD", "/v2/dev/base/manifests/"+signed, ""), hubSignature.Digest.String())
 
 	source.On("/tags/list", registrytest.Hang())
 	s.submit(200, "import", "do=save&user=ann&password=s3cret&url="+source.URL)
 	s.atoll("robot disable ci --force")
-	s.awaitOutput("task list --json", "disabled or removed")
+	s.awaitOutput("cluster task list --json", "disabled or removed")
 	s.atoll("robot enable ci")
 
 	if !needtest.All() {

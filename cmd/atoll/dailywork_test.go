@@ -184,7 +184,7 @@ func TestFilesPastTheirLimitGetThatLimit(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.refused("running report big "+file, "at most 120000 different images")
-	s.refused("signer add release --key "+file, "more than 131072 bytes")
+	s.refused("security signer add release --key "+file, "more than 131072 bytes")
 	for _, line := range []string{"policy set ", "project rules shop ", "repository describe shop/web --readme "} {
 		s.refused(line+file, "the limit")
 	}

@@ -29,7 +29,7 @@ func debugArchive(t *testing.T, args ...string) map[string]string {
 		}
 		return plain
 	}
-	out, err := runCommand(t, append([]string{"debug", "--to=-"}, args...)...)
+	out, err := runCommand(t, append([]string{"cluster", "debug", "--to=-"}, args...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,8 +79,7 @@ func TestDebugHasNoSecrets(t *testing.T) {
 	}
 
 	t.Run("running", func(t *testing.T) {
-		n := startOffered(t)
-		n.work(t)
+		n := startSecureNode(t)
 		made := func(line string) string {
 			out, err := runCommand(t, append(strings.Fields(line), "--data", n.data)...)
 			if err != nil {
@@ -91,9 +90,13 @@ func TestDebugHasNoSecrets(t *testing.T) {
 		endpoint := httptest.NewServer(http.NotFoundHandler())
 		defer endpoint.Close()
 		made("webhook add ci " + endpoint.URL + "/hunter2 --header Key=hunter2")
-		password, robot, token := made("user add ann"), made("robot add ci"), made("token create")
+		password, robot, token := made("user add ann"), made("robot add ci"), made("node token create")
 		login := base64.StdEncoding.EncodeToString([]byte("ann:" + password))
 		secrets = append(secrets, password, login, robot, token[len(token)-20:])
+		const tokenPath = "/token?service=atoll&scope=repository:app:pull"
+		for secret, status := range map[string]int{robot: http.StatusOK, "hunter2": http.StatusUnauthorized} {
+			expectAnswer(t, n.client, http.MethodGet, "https://ci:"+secret+"@"+n.registry+tokenPath, nil, status)
+		}
 		n.send(t, http.MethodPut, "/v2/app/manifests/two", []byte(index()), http.StatusCreated)
 
 		// All private keys of the node are in a careless program's log, too.
@@ -118,7 +121,7 @@ func TestDebugHasNoSecrets(t *testing.T) {
 			"node/heap.pprof": "inuse_space", "node/cpu.pprof": "samples",
 			"logs/node.txt": "/v2/app/manifests/two", "logs/1-proxy.log": "PRIVATE KEY-----(hidden)",
 		})
-		if _, err := runCommand(t, "debug", "--data", n.data, "--to", log); !errors.Is(err, fs.ErrExist) {
+		if _, err := runCommand(t, "cluster", "debug", "--data", n.data, "--to", log); !errors.Is(err, fs.ErrExist) {
 			t.Errorf("into a file that exists: %v", err)
 		}
 		// The node's folder goes with this subtest.

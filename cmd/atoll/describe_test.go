@@ -12,7 +12,7 @@ import (
 func TestRepositoriesAreDescribedAndFound(t *testing.T) {
 	s := startSite(t, 1)
 	image := s.push("shop/api", "main-9fceb02")
-	s.atoll("copy shop/api:main-9fceb02 shop/api:latest")
+	s.atoll("image copy shop/api:main-9fceb02 shop/api:latest")
 	s.push("shop/api", strings.Replace(image, ":", "-", 1)+".sig")
 	s.push("lib", "1")
 	page := func(address string, says ...string) {

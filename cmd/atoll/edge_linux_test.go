@@ -82,8 +82,8 @@ func TestEdgesOpenOnlyWhatWasAskedFor(t *testing.T) {
 	s.atoll("edge group set gpu --open **")
 	e.pulls("", app)
 	e.get("", secret.tag, "status 401")
-	s.atoll("access team/app", "everybody who reaches an edge of the group gpu")
-	s.atoll("access secret/app", "!edge")
+	s.atoll("repository access team/app", "everybody who reaches an edge of the group gpu")
+	s.atoll("repository access secret/app", "!edge")
 	s.has("past the edge", s.as("other", s.Members[0], "GET", "/v2/"+app.tag, ""), "status 403")
 	s.has("without a pass", s.as("other", s.Members[0], "GET", "/v2/"+app.tag, "", "Atoll-Edge", "gpu"), "status 403")
 	s.atoll("edge group set gpu --open secret/app")
@@ -164,11 +164,11 @@ func TestForeverReachesEdges(t *testing.T) {
 func TestEdgeGroupsInFilesAndPages(t *testing.T) {
 	s := startEdgeSite(t, 1)
 	file := s.write("edges.yaml", `edge-groups: {gpu: {open: ["apps/**"], offline: 7d, warm: [{repositories: "apps/**"}]}}`)
-	s.atoll("apply -f "+file, "the newest 1 of apps/**:*")
-	s.atoll("apply -f "+file, "!gpu")
+	s.atoll("cluster apply -f "+file, "the newest 1 of apps/**:*")
+	s.atoll("cluster apply -f "+file, "!gpu")
 	s.atoll("edge group list", "gpu apps/** 7d - 1 1")
-	s.atoll("dump", "edge-groups:", "offline: 7d", "newest: 1")
-	s.refused("apply -f "+s.write("wrong.yaml", `edge-groups: {ship: {offline: 7d}}`), "opens no repository")
+	s.atoll("cluster dump", "edge-groups:", "offline: 7d", "newest: 1")
+	s.refused("cluster apply -f "+s.write("wrong.yaml", `edge-groups: {ship: {offline: 7d}}`), "opens no repository")
 
 	s.push("apps/web", "v1")
 	post := func(status int, form string) string {
@@ -186,7 +186,7 @@ func TestEdgeGroupsInFilesAndPages(t *testing.T) {
 	}
 	e.isRefused("was revoked")
 	s.atoll("edge group list", "gpu - - robot:ci 1 0")
-	s.atoll("apply --prune -f "+s.write("none.yaml", "edge-groups: {ship: {}}"), "gpu")
+	s.atoll("cluster apply --prune -f "+s.write("none.yaml", "edge-groups: {ship: {}}"), "gpu")
 	s.has("the groups", s.http(200, "GET", "/ui/edges", ""), "group=ship", "!group=gpu")
 	s.atoll("edge group remove ship")
 	s.has("the page", s.http(200, "GET", "/ui/edges", ""), "No edges")

@@ -24,7 +24,7 @@ func TestEdgeFollowsItsFiles(t *testing.T) {
 	}
 	newCertificate := func() (ca string) {
 		dir := t.TempDir()
-		e.must(runProcess(t.Context(), []string{"certs", "--registry", "--dir", dir, "127.0.0.1"}))
+		e.must(runProcess(t.Context(), []string{"cluster", "certs", "--registry", "--dir", dir, "127.0.0.1"}))
 		s.write("edge.crt", read(dir, "registry.crt"))
 		s.write("edge.key", read(dir, "registry.key"))
 		return read(dir, "ca.crt")

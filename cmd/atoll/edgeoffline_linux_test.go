@@ -23,7 +23,7 @@ func TestEdgeThatIsCutOff(t *testing.T) {
 	e.stop() // Without a lease, it is ready only when it has the new orders.
 	s.atoll("edge group set gpu --offline 1d")
 	e.start()
-	s.atoll("warm apps/db:v1 --group gpu --wait")
+	s.atoll("edge warm apps/db:v1 --group gpu --wait")
 	e.pulls("", pulled, "!Warning")
 	e.pulls("", banned)
 	e.pulls("kubelet", closed)
@@ -47,7 +47,7 @@ func TestEdgeThatIsCutOff(t *testing.T) {
 	s.setCut(false)
 	s.await("the edge is back", func() bool { return strings.Contains(e.send("", "HEAD", moved.tag), moved.digest) })
 	s.atoll("edge group set gpu --offline 1s")
-	s.await("the edge has the new orders", func() bool { _, err := s.try("warm apps/db:v1 --group gpu --wait"); return err == nil })
+	s.await("the edge has the new orders", func() bool { _, err := s.try("edge warm apps/db:v1 --group gpu --wait"); return err == nil })
 	s.setCut(true)
 	s.await("its time is over", func() bool { return strings.Contains(e.send("", "GET", warmed.tag), "status 503") })
 }
@@ -107,7 +107,7 @@ func TestEdgeWarmingMovesNoTagBack(t *testing.T) {
 	s, e := startShip(t)
 	s.image("apps/web", "v1")
 	asked, release := s.holdFrames()
-	s.atoll("warm apps/web:v1 --group gpu")
+	s.atoll("edge warm apps/web:v1 --group gpu")
 	<-asked
 	moved := s.image("apps/web", "v1")
 	e.get("", moved.tag, moved.digest)
@@ -131,7 +131,7 @@ func TestEdgesKeepWhatASignerStillVouchesFor(t *testing.T) {
 		return image
 	}
 	kept, dropped := admit("team/app"), admit("team/old")
-	s.atoll("signer change release --repositories team/app")
+	s.atoll("security signer change release --repositories team/app")
 	s.await("the edge has dropped one image", func() bool { return !e.stores([]byte(dropped.digest)) })
 	s.setCut(true)
 	e.pulls("", kept)

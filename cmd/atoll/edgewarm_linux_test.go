@@ -15,9 +15,9 @@ func TestEdgesAreWarmed(t *testing.T) {
 	const indexType = "application/vnd.oci.image.index.v1+json"
 	s := startEdgeSite(t, 1)
 	intel, arm := s.image("team/model", "intel"), s.image("team/model", "arm")
-	s.refused("warm team/model:intel --group gpu --wait", "no edge of group gpu is running")
-	s.atoll("warm stop team/model:intel --group gpu")
-	s.refused("warm team/model:none --group gpu", "there is no image team/model:none")
+	s.refused("edge warm team/model:intel --group gpu --wait", "no edge of group gpu is running")
+	s.atoll("edge warm stop team/model:intel --group gpu")
+	s.refused("edge warm team/model:none --group gpu", "there is no image team/model:none")
 	one, two := s.newEdge("one").start(), s.newEdge("two")
 	two.cfg.Platform = "linux/arm64"
 	two.start()
@@ -29,19 +29,19 @@ func TestEdgesAreWarmed(t *testing.T) {
 	s.http(201, "PUT", "/v2/team/model/manifests/other", platforms.Replace(index(arm.digest)), "Content-Type", indexType)
 	halves := index(nodetest.Digest([]byte(platforms.Replace(index(intel.digest)))), nodetest.Digest([]byte(platforms.Replace(index(arm.digest)))))
 	s.http(201, "PUT", "/v2/team/model/manifests/nested", halves, "Content-Type", indexType)
-	s.atoll("warm team/model:7 --group gpu --wait --keep 30d", "on 2 of 2 edges")
-	s.atoll("warm team/model:nested --group gpu --wait", "on 2 of 2 edges")
-	if until := s.site.printed[edges.WarmImage]("warm team/model:7 --group gpu").Until; time.Until(until) < 29*24*time.Hour {
+	s.atoll("edge warm team/model:7 --group gpu --wait --keep 30d", "on 2 of 2 edges")
+	s.atoll("edge warm team/model:nested --group gpu --wait", "on 2 of 2 edges")
+	if until := s.site.printed[edges.WarmImage]("edge warm team/model:7 --group gpu").Until; time.Until(until) < 29*24*time.Hour {
 		t.Errorf("after a second warming, the image is kept only until %s", until)
 	}
-	s.atoll("access team/model", "the edges of the group gpu fetch")
+	s.atoll("repository access team/model", "the edges of the group gpu fetch")
 	if !one.stores(intel.layer) || !two.stores(arm.layer) || one.stores(arm.layer) || two.stores(intel.layer) {
 		t.Error("the edges don't have just their own platforms")
 	}
 	one.get("", intel.blob, "status 401")
 	fails := func(image string, says ...string) {
 		t.Helper()
-		out, err := s.try("warm --group gpu --wait " + image)
+		out, err := s.try("edge warm --group gpu --wait " + image)
 		s.has(image, fmt.Sprint(out, err), append(says, "the image is missing")...)
 	}
 	fails("team/model:half", "on 1 of 2", "not on two: team/model: the image has nothing for linux/arm64")
@@ -69,17 +69,17 @@ func TestEdgesAreWarmed(t *testing.T) {
 func TestEdgeRulesWarmAndSpare(t *testing.T) {
 	s := startEdgeSite(t, 1)
 	e := s.newEdge("one").start()
-	s.atoll("warm rule add team/** --tags v* --newest 2 --group gpu")
+	s.atoll("edge warm rule add team/** --tags v* --newest 2 --group gpu")
 	for _, tag := range []string{"v1", "v2", "v3"} {
 		image := s.image("team/app", tag)
 		s.await(tag+" is warm", func() bool { return e.stores(image.layer) })
 	}
 	s.image("team/app", "nightly")
-	s.atoll("warm list --group gpu", "team/app:v2", "team/app:v3", "!app:v1", "!nightly")
+	s.atoll("edge warm list --group gpu", "team/app:v2", "team/app:v3", "!app:v1", "!nightly")
 	s.policy(edgeRights + `retention: [{repositories: ["**"], keep: {newest: 1}}]`)
 	s.atoll("retention run")
 	e.get("ci", "team/app/tags/list", `["nightly","v2","v3"]`)
-	s.atoll("warm rule remove team/** --tags v* --group gpu")
+	s.atoll("edge warm rule remove team/** --tags v* --group gpu")
 	s.atoll("retention plan", "tag v2", "tag v3")
 }
 
@@ -88,9 +88,9 @@ func TestEdgesWarmImagesOfUpstreams(t *testing.T) {
 	e, own, layer := s.newEdge("one").start(), s.image("team/app", "v1"), nodetest.Bytes(99, layerBytes)
 	hub.Image("team/app", "v1", layer)
 	s.atoll("upstream add hub.invalid " + hub.URL)
-	s.refused("warm hub.invalid/team/app:none --group gpu", "there is no image")
-	s.refused("warm other.invalid/team/app:v1 --group gpu", "there is no image")
-	s.atoll("warm hub.invalid/team/app:v1 --group gpu --wait", "on 1 of 1")
+	s.refused("edge warm hub.invalid/team/app:none --group gpu", "there is no image")
+	s.refused("edge warm other.invalid/team/app:v1 --group gpu", "there is no image")
+	s.atoll("edge warm hub.invalid/team/app:v1 --group gpu --wait", "on 1 of 1")
 	if !e.stores(layer) || e.stores(own.layer) {
 		t.Error("the edge does not have just the upstream's image")
 	}
@@ -105,7 +105,7 @@ func TestWarmWaitsForTheEdgesOfAFailedNode(t *testing.T) {
 	near.start()
 	far.start()
 	failing.Crash()
-	s.await("the cluster takes writes", func() bool { _, err := s.try("warm team/app:v1 --group gpu"); return err == nil })
+	s.await("the cluster takes writes", func() bool { _, err := s.try("edge warm team/app:v1 --group gpu"); return err == nil })
 	s.await("one edge is warm", func() bool { return near.stores(image.layer) })
-	s.refused("warm team/app:v1 --group gpu --wait --timeout 3s", failing.Config.Name)
+	s.refused("edge warm team/app:v1 --group gpu --wait --timeout 3s", failing.Config.Name)
 }

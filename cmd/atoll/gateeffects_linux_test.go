@@ -35,7 +35,7 @@ func TestCachedIndexHidesNoPlatform(t *testing.T) {
 	vulnerable := origin.pushAlpine("v1", "3.20.0", "1.2.5-r0")
 	origin.http(201, "PUT", "/v2/prod/app/manifests/v1", index(origin.pushAlpine("v1", "3.20.0", "1.2.5-r1"), vulnerable))
 	const gate = "rules: []\ngates:\n- repositories: [hub/**]\n  vulnerabilities: {severity: high}\n  mode: "
-	cache.atoll("settings set inventory true")
+	cache.atoll("cluster settings set inventory true")
 	cache.loadMuslAdvisories("1.2.5-r1")
 	cache.atoll("upstream add hub " + origin.Members[0].URL())
 	cache.policy(gate + "report")
@@ -67,12 +67,12 @@ func TestSignersAndPagesTellTheirEffects(t *testing.T) {
 	key := signtest.NewKey()
 	registry := strings.Replace(g.Members[0].URL(), "://", "://"+g.Members[0].User.String()+"@", 1)
 	key.Sign(g.push("prod/app", "v1")).Push(t, http.DefaultClient, registry, "prod/app")
-	add := "signer add release --json --key " + g.file(key.PEM)
+	add := "security signer add release --json --key " + g.file(key.PEM)
 	g.atoll(add, "lets clients pull prod/app:v1")
 	g.http(200, "GET", "/v2/prod/app/manifests/v1", "")
-	g.atoll("signer remove release --dry-run", "nothing was changed", "!no image")
+	g.atoll("security signer remove release --dry-run", "nothing was changed", "!no image")
 
-	g.atoll("apply --prune --json -f "+g.file("signers: {}\nprojects: {team: {}}"), "the gates stop prod/app:v1") // It needs no --stop-images.
+	g.atoll("cluster apply --prune --json -f "+g.file("signers: {}\nprojects: {team: {}}"), "the gates stop prod/app:v1") // It needs no --stop-images.
 	g.refused("gate check prod/app:v1", "is not admitted")
 	g.atoll(add)
 	g.refused("gate except prod/app --ttl 1d --reason x --package=", "--package is empty")

@@ -24,7 +24,7 @@ func TestEnforcingNamesTheIndexOfAPinnedPlatform(t *testing.T) {
 
 func TestGatesRefuseWhatTheyCannotExamine(t *testing.T) {
 	s, _ := startReadingSite(t, 1)
-	s.atoll("settings set inventory true")
+	s.atoll("cluster settings set inventory true")
 	s.loadMuslAdvisories("1.2.5-r1")
 	pushed := s.pushAlpine("vulnerable", "3.20.0", "1.2.5-r0")
 	_, manifest, err := s.Members[0].Do("GET", "/v2/prod/app/manifests/vulnerable", nil, nil)
@@ -77,7 +77,7 @@ func TestRestoreWarnsOfLostGates(t *testing.T) {
 	s.atoll("backup --blobs --to " + folder)
 	next := s.another()
 	next.policy("rules: []\n" + signedGate("prod/**", "report"))
-	next.atoll("restore --json --from "+folder, "has other gates than the backup's")
+	next.atoll("cluster restore --json --from "+folder, "has other gates than the backup's")
 }
 
 func TestStatusTellsOfAMissingFeed(t *testing.T) {
@@ -97,7 +97,7 @@ func TestStatusTellsOfAFailingReader(t *testing.T) {
 	m.Options = append(m.Options, node.WithLayerReader(t.TempDir()+"/missing"))
 	m.Start()
 	m.WaitReady()
-	s.atoll("settings set inventory true")
+	s.atoll("cluster settings set inventory true")
 	s.pushAlpine("v1", "3.20.0", "1.2.5-r0")
 	(&advised{site: s}).until("status", "start the reader")
 }

@@ -42,7 +42,7 @@ func gatedOn(s *site) *gatedSite {
 		m.User = url.UserPassword("ci", g.secrets["ci"])
 	}
 	g.succeeds("cosign", "generate-key-pair")
-	s.atoll("signer add release --key " + filepath.Join(g.dir, "cosign.pub"))
+	s.atoll("security signer add release --key " + filepath.Join(g.dir, "cosign.pub"))
 	s.policy(gateRights)
 	return g
 }
@@ -159,7 +159,7 @@ func gatesBeginToEnforce(g *gatedSite) {
 	signed := g.push("prod/app", "signed")
 	g.policy(gateRights + signedGate("prod/**", "report"))
 	g.cosign("sign", "prod/app@"+signed)
-	g.awaitOutput("events", "manifest_admitted") // Nobody has asked for a verdict.
+	g.awaitOutput("repository events", "manifest_admitted") // Nobody has asked for a verdict.
 	for _, tag := range []string{"signed", "unsigned"} {
 		g.has("pull", g.pull("prod/app:"+tag), "pulled")
 	}
@@ -168,7 +168,7 @@ func gatesBeginToEnforce(g *gatedSite) {
 	g.atoll("gate check prod/app:signed", "admitted", "relying on release")
 
 	enforcing := gateRights + signedGate("prod/**", "enforce")
-	for _, line := range []string{"policy set " + g.file(enforcing), "apply -f " + g.file("policy:\n  "+strings.ReplaceAll(enforcing, "\n", "\n  "))} {
+	for _, line := range []string{"policy set " + g.file(enforcing), "cluster apply -f " + g.file("policy:\n  "+strings.ReplaceAll(enforcing, "\n", "\n  "))} {
 		_, err := g.try(line)
 		g.has(line, fmt.Sprint(err), "prod/app:unsigned, last pulled", "--stop-images", "!prod/app:unused", "!prod/app:signed")
 	}
@@ -178,7 +178,7 @@ func gatesBeginToEnforce(g *gatedSite) {
 	g.atoll("policy set --stop-images "+g.file(enforcing), "the gates stop prod/app:unsigned")
 	g.has("pull", g.pull("prod/app:unsigned"), "denied: gate 1 of the policy has not admitted prod/app@", notSigned+": sign it")
 	g.has("pull", g.pull("prod/app:signed"), "pulled")
-	g.atoll("dump", "signed-by: [release]")
+	g.atoll("cluster dump", "signed-by: [release]")
 	g.has("page", g.http(200, "GET", "/ui/gates", ""), "prod/app:unsigned", "signed by release")
 	g.has("page", g.http(200, "GET", "/ui/image?repository=prod/app&reference=unsigned", ""), "It "+notSigned)
 }
@@ -246,8 +246,8 @@ func gatesAdmitParts(g *gatedSite) {
 	g.cosign("sign", "prod/multi@"+whole)
 	g.gets("kubelet", "prod/multi", "v1", served)
 	g.gets("kubelet", "prod/multi", part, served)
-	g.refused("copy prod/multi:amd64 prod/single", notSigned)
-	g.atoll("copy prod/multi:v1 prod/whole")
+	g.refused("image copy prod/multi:amd64 prod/single", notSigned)
+	g.atoll("image copy prod/multi:v1 prod/whole")
 	stranger := g.push("prod/multi", "stranger")
 	g.http(201, "PUT", "/v2/prod/multi/manifests/v2", index(part, stranger))
 	g.gets("kubelet", "prod/multi", "v2", "status 403")
@@ -256,18 +256,18 @@ func gatesAdmitParts(g *gatedSite) {
 
 func gatesJudgeCopies(g *gatedSite) {
 	digest := g.push("dev/app", "v1")
-	g.refused("copy dev/app:v1 prod/promoted", notSigned)
+	g.refused("image copy dev/app:v1 prod/promoted", notSigned)
 	g.has("copy", g.as("ci", g.Members[1], "POST", "/api/v1/image/copy?repository=dev/app&reference=v1&to=prod/promoted", ""), "status 403")
 	g.atoll("repository list", "!prod/promoted")
 	g.cosign("sign", "dev/app@"+digest)
-	g.atoll("copy dev/app:v1 prod/promoted")
+	g.atoll("image copy dev/app:v1 prod/promoted")
 	g.gets("kubelet", "prod/promoted", "v1", served)
 
 	g.push("prod/promoted", "fresh")
 	g.has("copy by the first pusher", g.as("ci", g.Members[1], "POST", "/api/v1/image/copy?repository=prod/promoted&reference=fresh&to=dev/out", ""), "status 403", notSigned)
 	g.has("export", g.as("kubelet", g.Members[1], "GET", "/api/v1/image/export?repository=prod/app&reference=unsigned", ""), "status 403", notSigned)
-	g.refused("copy prod/app:unsigned dev/out", notSigned)
-	g.atoll("copy prod/app:signed dev/out", "is attached to the image, and is left out", "copied")
+	g.refused("image copy prod/app:unsigned dev/out", notSigned)
+	g.atoll("image copy prod/app:signed dev/out", "is attached to the image, and is left out", "copied")
 }
 
 func gatesOfProjects(g *gatedSite) {
@@ -332,7 +332,7 @@ func gatesAndRulings(g *gatedSite) {
 	g.push("dev/bad", "v1")
 	g.atoll("gate ban dev/bad:v1 --reason leaked")
 	g.gets("kubelet", "dev/bad", "v1", "is banned")
-	g.refused("copy dev/bad:v1 dev/out", "is banned")
+	g.refused("image copy dev/bad:v1 dev/out", "is banned")
 	g.atoll("log", "ban_added", "exception_removed")
 }
 
@@ -342,10 +342,10 @@ func gatesAfterARestore(g *gatedSite) {
 	g.gets("kubelet", "prod/old", "v1", served)
 	g.atoll("tag delete prod/old:" + cosignTag(digest)) // From now on only the admission lets it pass.
 	folder := g.t.TempDir()
-	g.atoll("verify")
+	g.atoll("cluster verify")
 	g.atoll("backup --blobs --to " + folder)
 	next := &gatedSite{g.another(enableLogins), g.dir, g.secrets}
-	next.atoll("restore --from " + folder)
+	next.atoll("cluster restore --from " + folder)
 	next.gets("kubelet", "prod/old", "v1", served)
 	next.gets("kubelet", "prod/app", "unsigned", notSigned)
 	next.gets("scanner", "prod/app", "unsigned", served)
@@ -364,7 +364,7 @@ func gatesWithoutAQuorum(g *gatedSite) {
 }
 
 func gatesLoseTheirSigner(g *gatedSite) {
-	g.atoll("signer remove release")
+	g.atoll("security signer remove release")
 	g.gets("kubelet", "prod/app", "signed", "status 403", "there is no such signer")
 	g.gets("kubelet", "prod/multi", "amd64", "status 403")
 	g.atoll("status", "gate 1 of the policy can admit no new image")
@@ -378,7 +378,7 @@ func TestGatesBetweenRegistries(t *testing.T) {
 	origin.push("team/app", "unsigned")
 
 	cache := origin.another()
-	cache.atoll("signer add release --key " + filepath.Join(origin.dir, "cosign.pub"))
+	cache.atoll("security signer add release --key " + filepath.Join(origin.dir, "cosign.pub"))
 	cache.atoll("upstream add origin.invalid " + origin.Members[0].URL() + " --repositories ** --user kubelet --password-file " + origin.file(origin.secrets["kubelet"]))
 	cache.policy("rules: []\n" + signedGate("origin.invalid/**", "enforce") + "- {repositories: [own], signed-by: [release], mode: enforce}")
 	cache.has("first pull", cache.http(403, "GET", "/v2/origin.invalid/team/app/manifests/unsigned", ""), notSigned)

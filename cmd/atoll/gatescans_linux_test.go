@@ -43,7 +43,7 @@ func (s *site) loadMuslAdvisories(fixes ...string) {
 	if err := errors.Join(records.Close(), os.Mkdir(folder, 0o700), os.WriteFile(filepath.Join(folder, "all.zip"), archive.Bytes(), 0o600)); err != nil {
 		s.t.Fatal(err)
 	}
-	s.atoll("advisories load " + filepath.Dir(folder))
+	s.atoll("security advisories load " + filepath.Dir(folder))
 }
 
 func TestGatesOnVulnerabilities(t *testing.T) {
@@ -56,7 +56,7 @@ func TestGatesOnVulnerabilities(t *testing.T) {
 		})
 		s.has(reference, s.http(status, "GET", "/v2/prod/app/manifests/"+reference, ""), says...)
 	}
-	s.atoll("settings set inventory true")
+	s.atoll("cluster settings set inventory true")
 	s.policy(`{rules: [], gates: [{repositories: ["prod/**"], vulnerabilities: {severity: high, fixed: true}, mode: enforce}]}`)
 	fixed := s.pushAlpine("fixed", "3.20.0", "1.2.5-r1")
 	vulnerable := s.pushAlpine("vulnerable", "3.20.0", "1.2.5-r0")
@@ -66,7 +66,7 @@ func TestGatesOnVulnerabilities(t *testing.T) {
 	s.atoll("status", "gate 1 of the policy can admit no new image")
 
 	s.loadMuslAdvisories("1.2.5-r1")
-	s.awaitOutput("events", "manifest_admitted")
+	s.awaitOutput("repository events", "manifest_admitted")
 	gets(200, "fixed")
 	gets(403, "vulnerable", "CVE-2025-1000 (critical) in musl, fixed in 1.2.5-r1")
 	gets(403, "uncovered", "exception")

@@ -164,13 +164,13 @@ func (w *gateWalk) changeSigner() {
 	key := " --key " + w.file(w.drawn(w.keys...).PEM)
 	switch {
 	case !w.signers[name]:
-		w.change("signer add " + name + key)
+		w.change("security signer add " + name + key)
 		w.signers[name] = true
 	case w.IntN(3) == 0:
-		w.change("signer remove " + name)
+		w.change("security signer remove " + name)
 		w.signers[name] = false
 	default:
-		w.change("signer change " + name + w.drawn(key, " --repositories "+w.drawn("**", "prod/**", "dev/**")))
+		w.change("security signer change " + name + w.drawn(key, " --repositories "+w.drawn("**", "prod/**", "dev/**")))
 	}
 }
 
@@ -196,7 +196,7 @@ func (w *gateWalk) restoreBackup() {
 	w.Members[0].Stop()
 	w.site = w.another()
 	w.readLayers()
-	w.atoll("restore --from " + folder)
+	w.atoll("cluster restore --from " + folder)
 }
 
 func (w *gateWalk) isServed(digest string) bool {
@@ -266,8 +266,8 @@ func TestGatesNeverSurprise(t *testing.T) {
 			s, _ := startReadingSite(t, 1)
 			w := &gateWalk{gatedSite: &gatedSite{site: s}, Rand: rand.New(rand.NewPCG(seed, 0)), signers: map[string]bool{"release": true}}
 			w.keys = []*signtest.Key{signtest.NewKey(), signtest.NewKey()}
-			w.atoll("settings set inventory true")
-			w.atoll("signer add release --key " + w.file(w.keys[0].PEM))
+			w.atoll("cluster settings set inventory true")
+			w.atoll("security signer add release --key " + w.file(w.keys[0].PEM))
 			kinds := []func(){
 				w.pushImage, w.sign, w.attestNotAffected, w.loadFeed, w.addRuling, w.addRuling, w.revokeRuling,
 				w.changeSigner, w.changeSigner, w.changeGate, w.deleteAndUndo,

@@ -71,10 +71,10 @@ func TestCostGrowsAsTheWork(t *testing.T) {
 		source, target := &site{Cluster: nodetest.Start(t, 1), t: t}, &site{Cluster: nodetest.Start(t, 1), t: t}
 		source.fill("app", images)
 		export := filepath.Join(t.TempDir(), "export")
-		source.atoll("export app --to " + export)
+		source.atoll("image export app --to " + export)
 		source.policy(`{rules: [], retention: [{repositories: [app], keep: {newest: 1}}]}`)
 		costs := map[string]time.Duration{
-			"import":    processorTime(t, func() { target.atoll("import " + export) }),
+			"import":    processorTime(t, func() { target.atoll("image import " + export) }),
 			"retention": processorTime(t, func() { t.Log(source.atoll("retention run --forever")) }),
 		}
 		if left, imported := len(source.tags("app")), len(target.tags("app")); left != 1 || imported != images {

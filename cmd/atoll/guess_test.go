@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -18,26 +19,18 @@ func everyCommand(parent *cobra.Command) (all []*cobra.Command) {
 	return all
 }
 
-// shortNamed returns the hidden copy that a command of a group has at the top level, or nil.
-func shortNamed(cmd *cobra.Command) *cobra.Command {
-	for _, top := range cmd.Root().Commands() {
-		if top.Hidden && top != cmd && top.Use == cmd.Use && top.Short == cmd.Short {
-			return top
-		}
-	}
-	return nil
+// isGroup reports whether a command takes any argument for the name of another one.
+func isGroup(cmd *cobra.Command) bool {
+	const many = 4
+	return cmd.HasSubCommands() && cmd.ValidateArgs(make([]string, many)) == nil
 }
 
-// distinctCommands returns the program with each command once, under its short name if it has one.
+// distinctCommands returns the program without the copies that work without their group.
 func distinctCommands() *cobra.Command {
 	root := newRootCommand()
-	for _, cmd := range everyCommand(root) {
-		if group := cmd.Parent(); shortNamed(cmd) != nil {
-			group.RemoveCommand(cmd)
-			if !group.HasSubCommands() {
-				root.RemoveCommand(group)
-			}
-		}
+	for _, ungrouped := range ungroupedCommands() {
+		cmd, _, _ := root.Find([]string{ungrouped.Name()}) // The root takes any word.
+		root.RemoveCommand(cmd)
 	}
 	return root
 }
@@ -49,11 +42,57 @@ func TestHelpListsFewCommands(t *testing.T) {
 	}
 }
 
+// The manual, the upgrade steps, the chart or the units of 0.7.0 call these without their group.
+func TestSomeCommandsWorkWithoutTheirGroup(t *testing.T) {
+	root := newRootCommand()
+	for _, path := range []string{
+		"node drain", "cluster gc", "account whoami", "cluster settings", "cluster rebalance", "image import",
+		"image pull", "cluster certs", "cluster apply", "cluster recover", "cluster address",
+	} {
+		words := strings.Fields(path)
+		grouped, _, _ := root.Find(words) // Groups take any word.
+		ungrouped, _, _ := root.Find(words[1:])
+		if ungrouped.Use != grouped.Use || ungrouped.Long != grouped.Long || !ungrouped.Hidden {
+			t.Errorf("'atoll %s' is no hidden copy of 'atoll %s'", words[1], path)
+		}
+	}
+}
+
 // A flag that a command inherits from its group would be accepted, and have no effect.
-func TestGroupsAddNoFlagsToShortNamedCommands(t *testing.T) {
-	for _, cmd := range everyCommand(newRootCommand()) {
-		if shortNamed(cmd) != nil && cmd.HasInheritedFlags() && !isGroup(cmd) {
+func TestMixedGroupsPassOnNoFlags(t *testing.T) {
+	root := newRootCommand()
+	for _, path := range []string{
+		"repository usage", "repository access", "repository events",
+		"image copy", "image import", "image export", "image pull",
+	} {
+		cmd, _, _ := root.Find(strings.Fields(path)) // Groups take any word.
+		if cmd.HasInheritedFlags() {
 			t.Errorf("%s inherits:\n%s", cmd.CommandPath(), cmd.InheritedFlags().FlagUsages())
+		}
+	}
+	for _, name := range []string{"policy", "security", "account", "node", "cluster", "edge"} {
+		group, _, _ := root.Find([]string{name})
+		if group.HasPersistentFlags() {
+			t.Errorf("the commands of %s inherit:\n%s", name, group.PersistentFlags().FlagUsages())
+		}
+	}
+}
+
+func TestASubcommandAsFirstWordLeadsToAllItsGroups(t *testing.T) {
+	root := newRootCommand()
+	paths := map[string][]string{}
+	for _, cmd := range everyCommand(distinctCommands()) {
+		if atTop, _, _ := root.Find([]string{cmd.Name()}); atTop == root {
+			paths[cmd.Name()] = append(paths[cmd.Name()], strconv.Quote(cmd.CommandPath()))
+		}
+	}
+	if len(paths["restore"]) < 4 || len(paths["remove"]) < 10 {
+		t.Fatalf("restore is in %q, and remove in %q", paths["restore"], paths["remove"])
+	}
+	for name, says := range paths {
+		for _, line := range []string{name, name + " n1 --force"} {
+			_, err := runCommand(t, strings.Fields(line)...)
+			(&site{t: t}).has("atoll "+line, fmt.Sprint(err), says...)
 		}
 	}
 }
@@ -62,8 +101,9 @@ func TestUsualWordsAreCommands(t *testing.T) {
 	for typed, want := range map[string]string{
 		"repo ls": "repository list", "images inspect": "image show", "tag remove": "tag delete", "tag undelete": "tag restore",
 		"node rm": "node remove", "nodes ls": "node list", "project delete": "project remove", "project members rm": "project member remove",
-		"robot rm": "robot remove", "edge delete": "edge remove", "secret rm": "secret revoke", "repo describe": "repository describe",
-		"policy get": "policy show", "edge tokens": "edge tokens", "remove": "remove", "delete": "delete",
+		"robot rm": "robot remove", "edge delete": "edge remove", "repo describe": "repository describe",
+		"account secret rm": "account secret revoke",
+		"policy get":        "policy show", "edge tokens": "edge tokens", "delete": "delete",
 	} {
 		cmd, rest, err := newRootCommand().Find(strings.Fields(typed))
 		if err != nil || len(rest) > 0 || cmd.CommandPath() != "atoll "+want {
@@ -74,46 +114,48 @@ func TestUsualWordsAreCommands(t *testing.T) {
 
 func TestWrongCallsLeadToRightOnes(t *testing.T) {
 	for line, says := range map[string][]string{
-		"undelete":                         {`"atoll tag restore"`, `!"delete"`},
-		"inspect":                          {`"atoll image show"`},
-		"cluster status":                   {`did you mean "atoll status"`},
-		"get nodes":                        {`did you mean "atoll node list"`},
-		"get pods":                         {"!did you mean"},
-		"storage verify":                   {"cluster verify", "!signatures"},
-		"describe node n1":                 {`did you mean "node"?`},
-		"cordon n1":                        {"operations.md#maintenance"},
-		"tag rollback a:1":                 {"undo.md", "!upgrade.md"},
-		"create user ann":                  {`"atoll user add"`},
-		"storage":                          {"atoll help space.md"},
-		"password":                         {"account passwd"},
-		"dashboard":                        {"atoll help monitoring.md"},
-		"pull-secret":                      {"atoll help pull-secrets.md"},
-		"s3":                               {"atoll help backup.md#s3"},
-		"tag protect":                      {"immutable"},
-		"restore shop/web:1.0":             {"atoll tag restore shop/web:1.0"},
-		"retention set shop":               {"atoll retention add"},
-		"project change shop --immutable":  {"atoll help projects.md#immutable-tags-and-retention"},
-		"delete":                           {"--dry-run", "!--forever", "!--history"},
-		"token create --data /nonexistent": {"atoll account secret add"},
-		"remote":                           {"atoll --help", "!remove"},
-		"node undrain":                     {"'atoll node' has", "!did you mean"},
-		"node delete-all":                  {"!did you mean"},
-		"retention delete":                 {"!did you mean"},
-		"tag delete a --format":            {"nothing was done", "!--forever"},
-		"retention run --dry-run":          {"!for example"},
-		"account delete":                   {"!did you mean"},
-		"user restore":                     {"!did you mean"},
-		"tag list a --format":              {"for example: atoll tag list"},
-		"node remove n1 --format":          {"!--force"},
-		"rebalance --unpause":              {"!did you mean"},
-		"project member add shop":          {"for example: atoll project member add"},
-		"backup create":                    {"--to is missing"},
-		"image import a.tar --as app:1":    {"atoll image copy"},
-		"trust a --ca b":                   {"certs.d"},
-		"backup create folder":             {"for example: atoll backup"},
-		"log a --repository b":             {"give only one"},
-		"find openssl --package a":         {"say what to find"},
-		"help zzyzx":                       {"atoll help topics"},
+		"undelete":                        {`"atoll tag restore"`, `!"delete"`},
+		"inspect":                         {`"atoll image show"`},
+		"cluster status":                  {`did you mean "atoll status"`},
+		"get nodes":                       {`did you mean "atoll node list"`},
+		"get pods":                        {"!did you mean"},
+		"storage verify":                  {"cluster verify", "!signatures"},
+		"describe node n1":                {`did you mean "atoll repository describe" or "node"?`},
+		"cordon n1":                       {"operations.md#maintenance"},
+		"tag rollback a:1":                {"undo.md", "!upgrade.md"},
+		"create user ann":                 {`"atoll user add"`},
+		"storage":                         {"atoll help space.md"},
+		"password":                        {"account passwd"},
+		"dashboard":                       {"atoll help monitoring.md"},
+		"pull-secret":                     {"atoll help pull-secrets.md"},
+		"s3":                              {"atoll help backup.md#s3"},
+		"tag protect":                     {"immutable"},
+		"restore shop/web:1.0":            {`"atoll tag restore"`, `"atoll cluster restore"`},
+		"cluster restore shop/web:1.0":    {"atoll tag restore shop/web:1.0"},
+		"retention set shop":              {"atoll retention add"},
+		"project change shop --immutable": {"atoll help projects.md#immutable-tags-and-retention"},
+		"delete":                          {"--dry-run", "!--forever", "!--history"},
+		"token create":                    {`"atoll node token"`, `"atoll account secret"`},
+		"node token create --data /none":  {"atoll account secret add"},
+		"remote":                          {"atoll --help", "!remove"},
+		"node undrain":                    {"'atoll node' has", "!did you mean"},
+		"node delete-all":                 {"!did you mean"},
+		"retention delete":                {"!did you mean"},
+		"tag delete a --format":           {"nothing was done", "!--forever"},
+		"retention run --dry-run":         {"!for example"},
+		"account delete":                  {"!did you mean"},
+		"user restore":                    {"!did you mean"},
+		"tag list a --format":             {"for example: atoll tag list"},
+		"node remove n1 --format":         {"!--force"},
+		"cluster rebalance --unpause":     {"!did you mean"},
+		"project member add shop":         {"for example: atoll project member add"},
+		"backup create":                   {"--to is missing"},
+		"image import a.tar --as app:1":   {"atoll image copy"},
+		"trust a --ca b":                  {"certs.d"},
+		"backup create folder":            {"for example: atoll backup"},
+		"log a --repository b":            {"give only one"},
+		"security find ssl --package a":   {"say what to find"},
+		"help zzyzx":                      {"atoll help topics"},
 	} {
 		_, err := runCommand(t, strings.Fields(line)...)
 		if err == nil {

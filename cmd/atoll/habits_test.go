@@ -53,7 +53,7 @@ func TestMirrorToALimitOfBodies(t *testing.T) {
 	if far.serves("app", "v1", digest); refused.Load() == 0 {
 		t.Error("no request was too large")
 	}
-	far.atoll("verify", "read 3 blobs")
+	far.atoll("cluster verify", "read 3 blobs")
 	s.atoll("mirror remove out")
 }
 

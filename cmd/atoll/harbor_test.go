@@ -27,7 +27,7 @@ func harborLogin(t *testing.T, h *harbortest.Server, folder string) string {
 // TestMoveFromHarbor takes the steps of docs/harbor.md.
 func TestMoveFromHarbor(t *testing.T) {
 	const secret = "q7Zk2LwP9xTb4VnR8cHy3JdM6sFg5AeU"
-	n, h, folder, s := startOffered(t), harbortest.New(t), t.TempDir(), &site{t: t}
+	n, h, folder, s := startSecureNode(t), harbortest.New(t), t.TempDir(), &site{t: t}
 	atoll := func(line string, says ...string) (stdout string) {
 		t.Helper()
 		var out, errs bytes.Buffer
@@ -38,7 +38,7 @@ func TestMoveFromHarbor(t *testing.T) {
 		return out.String()
 	}
 	from := harborLogin(t, h, folder)
-	file := atoll("import --login-prefix sso: "+from, "supply secrets/robot-payments-ci: the secret of robot$payments+ci", "6 secrets to supply")
+	file := atoll("image import --login-prefix sso: "+from, "supply secrets/robot-payments-ci: the secret of robot$payments+ci", "6 secrets to supply")
 	files := map[string]string{"harbor.yaml": file}
 	for _, name := range regexp.MustCompile(`secrets/[\w-]+`).FindAllString(file, -1) {
 		if files[name] = secret; strings.HasSuffix(name, "-url") {
@@ -46,7 +46,7 @@ func TestMoveFromHarbor(t *testing.T) {
 		}
 	}
 	files["secrets/robot-backup"] = "B" + secret
-	files["first.yaml"] = atoll("import --login-prefix sso: --no-webhooks " + from)
+	files["first.yaml"] = atoll("image import --login-prefix sso: --no-webhooks " + from)
 	for name, content := range files {
 		_ = os.Mkdir(filepath.Join(folder, "secrets"), 0o700)
 		if err := os.WriteFile(filepath.Join(folder, name), []byte(content), 0o600); err != nil {
@@ -54,7 +54,7 @@ func TestMoveFromHarbor(t *testing.T) {
 		}
 	}
 	atoll("retention pause")
-	atoll("apply -f " + folder + "/first.yaml")
+	atoll("cluster apply -f " + folder + "/first.yaml")
 	if list := atoll("mirror list"); strings.Count(list, "paused") != 3 {
 		t.Errorf("the mirrors run: %s", list)
 	}
@@ -72,13 +72,13 @@ func TestMoveFromHarbor(t *testing.T) {
 	forgotten := h.Artifact("payments/api", ago(110), ago(40)).Digest.String()
 	h.Artifact("payments/tools/lint", ago(13), never, "fresh")
 	h.Artifact("payments/tools/lint", ago(15), never, "stale")
-	atoll("import --images "+from, "imported 11 tags and 12 manifests into 2 repositories", "hub is a proxy cache")
+	atoll("image import --images "+from, "imported 11 tags and 12 manifests into 2 repositories", "hub is a proxy cache")
 	plan := []string{"abandoned", "stale", forgotten[7:19], "!newest", "!twin", "!second", "!in-use", "!beside", "!fresh", "!" + pinned[7:19]}
 	atoll("retention plan", append(plan, "revived")...)
 
 	h.Pull("payments/api", revived, ago(1))
-	atoll("import --images "+from, "11 tags here already")
-	atoll("import --images "+from, "imported nothing")
+	atoll("image import --images "+from, "11 tags here already")
+	atoll("image import --images "+from, "imported nothing")
 	status := func(method, path string) int {
 		request, _ := http.NewRequestWithContext(t.Context(), method, "https://"+n.registry+"/v2/"+path, nil)
 		request.SetBasicAuth("robot$payments+ci", secret)
@@ -104,7 +104,7 @@ func TestMoveFromHarbor(t *testing.T) {
 		}
 	}
 	atoll("retention plan", append(plan, "!revived")...)
-	atoll("apply -f "+folder+"/harbor.yaml", "payments+deploy-to-staging", "!robot$", "!mirror")
+	atoll("cluster apply -f "+folder+"/harbor.yaml", "payments+deploy-to-staging", "!robot$", "!mirror")
 	atoll("policy check user:sso:kim payments/api", "pull", "!push")
 	atoll("policy check user:somebody payments/api --group developers", "!pull")
 }
@@ -126,7 +126,7 @@ func TestHarborFlags(t *testing.T) {
 		from + " --harbor " + h.URL + "/harbor/projects":     "give the address of its web UI",
 		from + " --harbor https://admin:s3cret@127.0.0.1:1/": "the URL has a login in it",
 	} {
-		out, err := runCommand(t, strings.Fields("import "+line)...)
+		out, err := runCommand(t, strings.Fields("image import "+line)...)
 		if err == nil || out != "" || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "s3cret") {
 			t.Errorf("%s: %q, %v, want %q", line, out, err, want)
 		}
@@ -141,7 +141,7 @@ func TestPlainImportPointsToHarborFlag(t *testing.T) {
 		}
 		return q.URL.Path == "/service/token"
 	})
-	err := run(t.Context(), strings.Fields(strings.Replace(harborLogin(t, h, t.TempDir()), "--harbor", "import", 1)), &bytes.Buffer{}, errs)
+	err := run(t.Context(), strings.Fields(strings.Replace(harborLogin(t, h, t.TempDir()), "--harbor", "image import", 1)), &bytes.Buffer{}, errs)
 	if !strings.Contains(errs.String(), "'atoll image import --harbor "+h.URL+" --images' also brings") {
 		t.Errorf("%v: %s", err, errs)
 	}

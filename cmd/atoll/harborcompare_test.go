@@ -19,7 +19,7 @@ import (
 type move struct {
 	t      *testing.T
 	harbor *harbortest.Server
-	node   *offeredNode
+	node   *secureNode
 	from   string
 }
 
@@ -32,9 +32,9 @@ const (
 
 // startMove returns a move whose sites agree.
 func startMove(t *testing.T) *move {
-	m := &move{t: t, harbor: harbortest.New(t), node: startOffered(t)}
+	m := &move{t: t, harbor: harbortest.New(t), node: startSecureNode(t)}
 	t.Chdir(t.TempDir())
-	m.from = "import " + harborLogin(t, m.harbor, ".")
+	m.from = "image import " + harborLogin(t, m.harbor, ".")
 	for _, route := range []string{"/robots", "/replication/policies", "/projects/payments/webhook/policies", "/projects/payments/immutabletagrules"} {
 		m.harbor.Set(route, "[]")
 	}
@@ -86,7 +86,7 @@ func (m *move) differs(says ...string) {
 func (m *move) apply() {
 	m.t.Helper()
 	m.write("harbor.yaml", m.atoll(m.from))
-	m.atoll("apply --sync --stop-images -f harbor.yaml")
+	m.atoll("cluster apply --sync --stop-images -f harbor.yaml")
 }
 
 // mend wants the comparison to fail, and to pass after the manual's steps.
@@ -114,7 +114,7 @@ func (m *move) wantPull(status int, path, secret string) {
 func TestHarborsAccessIsFollowed(t *testing.T) {
 	m := startMove(t)
 	m.write("own.yaml", "{users: {max: {}}, projects: {payments: {members: {user:max: reader}}}}")
-	m.atoll("apply -f own.yaml")
+	m.atoll("cluster apply -f own.yaml")
 
 	m.harbor.Set("/users", "[{user_id: 3, username: lea}, {user_id: 4, username: omar}]")
 	m.mend("user omar", "admins", "user kim: Harbor no longer has it")
@@ -152,7 +152,7 @@ func TestHarborsRulesAreFollowed(t *testing.T) {
 	m.harbor.Set("/retentions/1", strings.Replace(moveRules, "action:", "disabled: true, action:", 1))
 	m.mend("retention may delete what Harbor keeps, in payments/api")
 	m.atoll("retention plan", "!first")
-	m.atoll("settings set collect.untagged 7d")
+	m.atoll("cluster settings set collect.untagged 7d")
 	m.mend("collect.untagged")
 
 	m.setMetadata(`enable_content_trust_cosign: "true"`)
@@ -161,7 +161,7 @@ func TestHarborsRulesAreFollowed(t *testing.T) {
 	m.differs("there is no signer cosign-payments")
 	m.wantPull(403, "api/manifests/first", moveSecret)
 	m.write("cosign.pub", signtest.NewKey().PEM)
-	m.atoll("signer add cosign-payments --key cosign.pub")
+	m.atoll("security signer add cosign-payments --key cosign.pub")
 	m.differs("gate payments/api:idle: Harbor serves it, and atoll does not")
 	m.harbor.Block(t, "payments/api", idle.Descriptor)
 	m.atoll(m.from+" --compare", "note payments/api:first: Harbor serves it")
@@ -182,7 +182,7 @@ func TestHarborsImagesAreFollowed(t *testing.T) {
 	m.run(false, m.from+" --images", "refused by Harbor's check", "--storage")
 	m.atoll(m.from+" --images --sync --storage "+h.Storage, "1 manifest", "!removed")
 
-	m.atoll("copy payments/api:first payments/api:mine")
+	m.atoll("image copy payments/api:first payments/api:mine")
 	for _, digest := range append(index, signature) {
 		h.Delete("payments/api", digest)
 	}
@@ -198,9 +198,9 @@ func TestHarborsImagesAreFollowed(t *testing.T) {
 	})
 	m.run(false, m.from+" --images --sync", "nothing was removed")
 	h.Hook(nil)
-	m.atoll("settings set retention.history 0")
+	m.atoll("cluster settings set retention.history 0")
 	m.run(false, m.from+" --images --sync", "keeps no history")
-	m.atoll("settings set retention.history 7d")
+	m.atoll("cluster settings set retention.history 7d")
 	m.wantPull(200, "api/manifests/multi", moveSecret)
 	m.mend("payments/api:multi: Harbor has deleted it")
 	for reference, status := range map[string]int{"multi": 404, index[1]: 404, signature: 404, "mine": 200, sbom.Digest.String(): 200} {
@@ -231,14 +231,14 @@ func TestHarborsDescriptionsAndProjectsAreFollowed(t *testing.T) {
 func TestHarborOpensNoProjectOfTheCluster(t *testing.T) {
 	m := startMove(t)
 	m.atoll("project add library")
-	m.atoll("copy payments/api:first library/secret:1")
+	m.atoll("image copy payments/api:first library/secret:1")
 	for _, public := range []string{"true", "false"} {
 		m.harbor.Set("/projects", `[{project_id: 1, name: library, metadata: {public: "`+public+`"}}]`)
 		m.differs("would refuse it: project library: a project of this name was made here")
 	}
 	cut, _, _ := strings.Cut(m.atoll(m.from), "\nusers:")
 	m.write("cut.yaml", cut)
-	m.run(false, "apply --sync -f cut.yaml", "see that the file is whole")
+	m.run(false, "cluster apply --sync -f cut.yaml", "see that the file is whole")
 }
 
 func TestHarborsSignaturesAreFollowed(t *testing.T) {
@@ -260,7 +260,7 @@ func TestHarborsSignaturesAreFollowed(t *testing.T) {
 	m.atoll(m.from+" --compare", "!and more")
 
 	m.atoll("tag delete " + api + ":" + tag)
-	m.atoll("copy payments/api:first " + api + ":" + tag)
+	m.atoll("image copy payments/api:first " + api + ":" + tag)
 	m.differs("--overwrite")
 	m.atoll(m.from + " --images --overwrite")
 	m.atoll(m.from + " --images --sync")
@@ -289,7 +289,7 @@ func TestHarborsProjectIsMadeAgain(t *testing.T) {
 	makeAgain := func() {
 		m.harbor.Set("/projects", `[{project_id: 9, name: payments, metadata: {public: "true"}}]`)
 		m.write("harbor.yaml", m.atoll(m.from))
-		m.run(false, "apply --sync -f harbor.yaml", "project payments: the source has deleted it")
+		m.run(false, "cluster apply --sync -f harbor.yaml", "project payments: the source has deleted it")
 		m.run(false, m.from+" --images", "nothing was imported")
 	}
 	makeAgain()

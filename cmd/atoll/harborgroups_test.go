@@ -35,7 +35,7 @@ func TestHarborsGroupIsToldFromItsNamesakes(t *testing.T) {
 		h.Set(route, "[]")
 	}
 	var file strings.Builder
-	if err := run(t.Context(), strings.Fields("import --no-webhooks "+harborLogin(t, h, t.TempDir())), &file, io.Discard); err != nil {
+	if err := run(t.Context(), strings.Fields("image import --no-webhooks "+harborLogin(t, h, t.TempDir())), &file, io.Discard); err != nil {
 		t.Fatal(err)
 	}
 	s.apply(file.String(), "")

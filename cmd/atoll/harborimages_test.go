@@ -18,7 +18,7 @@ func TestHarborsIndexesAndTimesLast(t *testing.T) {
 	s.atoll("retention pause")
 	s.policy(`{rules: [], retention: [{repositories: ["**"], keep: {pushed-within: 14d, pulled-within: 30d, by-image: true}, untagged-after: 30d}]}`)
 	s.atoll("project add payments")
-	s.atoll("import --images --repositories payments/api "+harborLogin(t, h, t.TempDir()), "imported 3 tags and 10 manifests")
+	s.atoll("image import --images --repositories payments/api "+harborLogin(t, h, t.TempDir()), "imported 3 tags and 10 manifests")
 	plan := []string{"abandoned", "!in-use", "!fresh"}
 	for i := range abandoned {
 		plan = append(plan, abandoned[i], "!"+used[i], "!"+pinned[i])
@@ -27,7 +27,7 @@ func TestHarborsIndexesAndTimesLast(t *testing.T) {
 
 	dir, next := t.TempDir(), s.emptySite()
 	s.atoll("backup --blobs --to " + dir)
-	next.atoll("restore --from " + dir)
+	next.atoll("cluster restore --from " + dir)
 	next.atoll("retention plan --json", plan...)
 	for _, digest := range append(used, pinned...) {
 		next.http(200, "GET", "/v2/payments/api/manifests/"+digest, "")
@@ -37,7 +37,7 @@ func TestHarborsIndexesAndTimesLast(t *testing.T) {
 func TestHarborsPrivateImagesNeedAPrivateProjectWhereThereAreLogins(t *testing.T) {
 	s, h := startSite(t, 1, enableLogins), harbortest.New(t)
 	h.Artifact("payments/api", time.Now(), time.Time{}, "1")
-	command := "import --images --repositories payments/api " + harborLogin(t, h, t.TempDir())
+	command := "image import --images --repositories payments/api " + harborLogin(t, h, t.TempDir())
 	s.refused(command, "1 fault")
 	s.emptySite().atoll(command, "imported 1 tag")
 }

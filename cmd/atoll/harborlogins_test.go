@@ -107,7 +107,7 @@ func TestWhoReliesOnStaleLogins(t *testing.T) {
 	s := startSite(t, 3, withLogins, func(cfg *settings.Config) { cfg.Audit.File = audit + cfg.Name })
 	s.apply("projects: {base: {visibility: public}}\n"+robotWithHash("ci", oldSecret, "expires: 2001-01-01"), "", "2 changes made")
 	s.askToken(401, "ci", oldSecret, "repository:base/app:pull")
-	s.atoll("settings set auth.stale-as-anonymous true")
+	s.atoll("cluster settings set auth.stale-as-anonymous true")
 	s.askToken(200, "ci", oldSecret, "repository:base/app:pull")
 	s.await("the note at another node", func() bool {
 		status, _ := s.try("status")

@@ -25,7 +25,7 @@ func TestAccessCommandsHelp(t *testing.T) {
 		{[]string{"user", "add", "alice", "hunter22"}, "wrong number of arguments (2): use atoll user add NAME"},
 		{[]string{"robot", "revoke", "ci"}, "atoll robot revoke NAME SECRET-ID"},
 		{[]string{"policy", "show", "hunter22"}, "atoll policy show"},
-		{[]string{"token", "revok", "x"}, "has create, list, revoke"},
+		{[]string{"node", "token", "revok", "x"}, "has create, list, revoke"},
 		{[]string{"user", "add", "alice", "--data", "/nonexistent"}, "folder /nonexistent does not exist"},
 		{[]string{"policy", "set", "/nonexistent"}, "read policy"},
 		{[]string{"robot", "create", "ci", "--ttl", "soon"}, "90d"},

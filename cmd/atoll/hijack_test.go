@@ -92,7 +92,7 @@ func TestWithdrawalsAreNoticed(t *testing.T) {
 	s.has("stderr", s.warnings("image export hub/app:v2 --to "+t.TempDir()), "has withdrawn")
 	s.has("the page", s.http(200, "GET", "/ui/image?repository=hub/app&reference=v2", ""), ">withdrawn<")
 	s.has("the list's page", s.http(200, "GET", "/ui/waiting?withdrawn", ""), "served, withdrawn soon")
-	if events := s.atoll("events --action image_withdrawn"); strings.Count(events, "image_withdrawn") != 1 {
+	if events := s.atoll("repository events --action image_withdrawn"); strings.Count(events, "image_withdrawn") != 1 {
 		t.Errorf("the events are %s", events)
 	}
 	mend := hub.Inject(t, ".", registrytest.Status(503))
@@ -282,6 +282,6 @@ func TestRestoredProjectKeepsTheBanOfItsBase(t *testing.T) {
 	s.atoll("gate ban tool:bad --with-derived --reason hijacked")
 	s.atoll("backup --blobs --to " + folder)
 	restored := s.emptySite()
-	restored.atoll("restore --project pay --from " + folder)
+	restored.atoll("cluster restore --project pay --from " + folder)
 	restored.http(403, "GET", "/v2/pay/app/manifests/v1", "")
 }

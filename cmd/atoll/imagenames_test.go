@@ -30,20 +30,20 @@ var namingCommands = []namedUse{
 	{"image show", "NAME:v1", "DIGEST"}, {"image list", "NAME", "DIGEST"}, {"tag list", "NAME", "DIGEST"}, {"tag history", "NAME:v1", "DIGEST"},
 	{"image compare", "NAME:v1 NAME:v1 --json", "DIGEST"}, {"image packages", "NAME:v1 --json", "DIGEST"},
 	{"image vulnerabilities", "NAME:v1 --json", "DIGEST"}, {"repository show", "NAME", "REPO"}, {"repository describe", "NAME words", "REPO"},
-	{"search", "NAME:v1", "REPO:v1"}, {"usage", "NAME", "REPO"}, {"access", "NAME", "REPO"}, {"policy check", "robot:root NAME:v1", "REPO"},
-	{"log", "--repository NAME", "REPO"}, {"events", "--repository NAME", "REPO"},
+	{"search", "NAME:v1", "REPO:v1"}, {"repository usage", "NAME", "REPO"}, {"repository access", "NAME", "REPO"}, {"policy check", "robot:root NAME:v1", "REPO"},
+	{"log", "--repository NAME", "REPO"}, {"repository events", "--repository NAME", "REPO"},
 	{"retention plan", "NAME --json", "LISTED"}, {"retention run", "NAME --json", `"manifests": COUNT`},
-	{"upload list", "NAME", "LISTED"}, {"upload cancel", "NAME", "cancelled COUNT"},
+	{"repository upload list", "NAME", "LISTED"}, {"repository upload cancel", "NAME", "cancelled COUNT"},
 	{"why", "NAME:v1 --json", "REPO:v1"},
 	{"retention add", "NAME --keep-newest 9 --dry-run", "REPO"}, {"immutable add", "NAME --tags v9 --dry-run", "REPO"},
 	{"gate add", "NAME --signed-by release --dry-run", "REPO"},
 	{"retention remove", "NAME", "for REPO, so"}, {"immutable remove", "NAME", "for REPO, so"}, {"gate remove", "NAME", "for REPO, so"},
 	{"gate check", "NAME:v1", "REPO@sha256:DIGEST"}, {"gate report", "NAME", "REPO:v1"},
 	{"gate ban", "NAME:v1 --reason test --dry-run --json", "DIGEST"}, {"gate except", "NAME:v1 --reason test --ttl 1h --dry-run --json", "DIGEST"},
-	{"warm", "NAME:v1 --group hosts", "REPO:v1"}, {"warm stop", "NAME:v1 --group hosts", "REPO:v1"},
-	{"warm rule add", "NAME --group hosts", "REPO"}, {"warm rule remove", "NAME --group hosts", "REPO"},
-	{"copy", "NAME:v1 copies", "DIGEST"}, {"export", "NAME@sha256:WHOLE --to DIR/all.tar", "1 manifest"}, {"pull", "NAME@sha256:WHOLE --to DIR", "container"},
-	{"advisories load", "NAME:v1", "from REPO:v1"},
+	{"edge warm", "NAME:v1 --group hosts", "REPO:v1"}, {"edge warm stop", "NAME:v1 --group hosts", "REPO:v1"},
+	{"edge warm rule add", "NAME --group hosts", "REPO"}, {"edge warm rule remove", "NAME --group hosts", "REPO"},
+	{"image copy", "NAME:v1 copies", "DIGEST"}, {"image export", "NAME@sha256:WHOLE --to DIR/all.tar", "1 manifest"}, {"image pull", "NAME@sha256:WHOLE --to DIR", "container"},
+	{"security advisories load", "NAME:v1", "from REPO:v1"},
 	{"tag delete", "NAME:v1", "REPO:v1"}, {"tag restore", "NAME:v1", "REPO"}, {"image delete", "NAME:v1", "DIGEST"},
 	{"image restore", "NAME@sha256:WHOLE", "REPO"}, {"delete", "NAME:v*", "REPO:v1"},
 	{"repository delete", "NAME", "REPO"}, {"repository restore", "NAME", "REPO"},
@@ -99,7 +99,7 @@ func TestOneNameMeansOneImage(t *testing.T) {
 	s.tryNames(namedUse{"check", "NAME@sha256:WHOLE", "manifest.*REPO"}, func(_, args string) string { return s.checkUntil(t.Context(), "root", args) })
 	s.tryNames(namedUse{"the form that warms", "NAME:v1", "REPO:v1"}, func(_, image string) string {
 		answer := s.request("POST /ui/edges", "group=hosts&do=warm&number=1&unit=hours&image="+url.QueryEscape(image))
-		return answer + s.atoll("warm list --group hosts")
+		return answer + s.atoll("edge warm list --group hosts")
 	})
 	for _, use := range namingCommands {
 		if use.what == "running list" {
@@ -121,7 +121,7 @@ func TestADeletionHitsNoOtherRepository(t *testing.T) {
 	digest := s.push(ownName, "v1")
 	s.push("registry.invalid/"+ownName, "v1")
 	const stray = "https://registry.invalid/registry.invalid/" + ownName
-	for _, command := range []string{"delete", "repository delete", "retention run", "upload cancel"} {
+	for _, command := range []string{"delete", "repository delete", "retention run", "repository upload cancel"} {
 		s.refused(command+" registry.invalid/"+ownName, stray)
 	}
 	for _, command := range []string{"delete", "tag delete", "image delete"} {
@@ -287,6 +287,6 @@ func TestAWarmRuleKeepsImagesThatAreTaggedLikeCaches(t *testing.T) {
 	s.push("app", "v1")
 	s.push("app", commit)
 	s.atoll("edge token --group hosts")
-	s.atoll("warm rule add app --newest 1 --group hosts")
-	s.atoll("warm list --group hosts --json", commit, `"v1"`)
+	s.atoll("edge warm rule add app --newest 1 --group hosts")
+	s.atoll("edge warm list --group hosts --json", commit, `"v1"`)
 }

@@ -57,7 +57,7 @@ func TestPodsGetOnlyWhatNamesThem(t *testing.T) {
 	s.pullWith(shopPod(lab), 403, "shop")
 	s.pullWith(prod.PodToken("blog", "web", podAudience), 403, "shop")
 	s.has("another audience", s.askToken(401, "_oidc", prod.PodToken("shop", "web", "api"), ""), "ask for a token for")
-	s.atoll("settings set projects.self-service true")
+	s.atoll("cluster settings set projects.self-service true")
 	s.callAs("Bearer "+shopPod(prod), 403, "POST", "/projects", `{"name": "mine"}`)
 
 	s.checkToken(shopPod(prod), "user:prod:shop:web", "project:reader")
@@ -69,7 +69,7 @@ func TestPodsGetOnlyWhatNamesThem(t *testing.T) {
 	s.refused("user logout prod:shop", "NAMESPACE:SERVICEACCOUNT")
 	s.has("a member", s.warnings("project member add shop group:prod:system:serviceaccounts:shop --role reader"), "names no pod")
 	s.has("another name", s.askToken(401, "oidc", shopPod(prod), ""), "_oidc")
-	s.atoll("group list", "prod:shop", "!nobody")
+	s.atoll("policy group list", "prod:shop", "!nobody")
 	s.atoll("project member add base group:lab:system:serviceaccounts --role reader")
 	s.pullWith(shopPod(lab), 200, "base")
 
@@ -129,7 +129,7 @@ func TestIssuersInFiles(t *testing.T) {
 	s.has("the dump", s.dump(), "token: (hidden)")
 	s.apply(s.dump(), "--prune", "nothing to change")
 	s.pullWith(shopPod(prod), 200, "shop")
-	s.atoll("keys list", "issuer prod")
+	s.atoll("cluster keys list", "issuer prod")
 
 	s.apply("issuers: {prod: {keys: {file: "+lab.KeysFile+"}}}", "--dry-run", "can't be told apart")
 	s.apply("issuers: {prod: {url: '"+lab.URL+"', token: (hidden)}}", "", "no such secret to keep")
@@ -151,7 +151,7 @@ func TestPodsPullAfterADisaster(t *testing.T) {
 	s.push("shop/app", "v1")
 	folder := folderOf(t, "token", s.atoll("standby token --name second"))
 	s.atoll("backup --blobs --to " + folder + "/backup")
-	restored.atoll("restore --from " + folder + "/backup")
+	restored.atoll("cluster restore --from " + folder + "/backup")
 	restored.pullWith(shopPod(prod), 200, "shop")
 
 	standby.atoll("standby follow --token-file " + folder + "/token " + s.Members[0].URL())

@@ -10,10 +10,10 @@ func TestTokenCommandFaults(t *testing.T) {
 		args []string
 		want string
 	}{
-		{[]string{"token", "create", "--data", t.TempDir()}, "is not a data folder"},
-		{[]string{"token", "create", "--ttl", "never"}, "never"},
-		{[]string{"token", "revoke"}, "atoll token revoke ID"},
-		{[]string{"ca", "rotate", "--data", "/nowhere"}, "/nowhere"},
+		{[]string{"node", "token", "create", "--data", t.TempDir()}, "is not a data folder"},
+		{[]string{"node", "token", "create", "--ttl", "never"}, "never"},
+		{[]string{"node", "token", "revoke"}, "atoll node token revoke ID"},
+		{[]string{"cluster", "ca", "rotate", "--data", "/nowhere"}, "/nowhere"},
 		{[]string{"serve", "--name=n1", "--data=" + t.TempDir(), "--registry-plain-http", "--join=n2:5100", "--token=atoll1.secret-part"}, "the join token is incomplete"},
 		{[]string{"serve", "--name=n1", "--data=" + t.TempDir(), "--registry-plain-http", "--token-file=/nowhere"}, "no address given: a join token needs"},
 		{[]string{"serve", "--name=n1", "--data=" + t.TempDir(), "--registry-plain-http", "--join=n2:5100", "--token-file=/nowhere"}, "token-file: open /nowhere"},

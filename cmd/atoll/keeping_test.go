@@ -104,7 +104,7 @@ func (k *keeping) copyImages() {
 		offered = append(offered, image.tag, tagAfter(image.digest, ".att"))
 	}
 	if k.IntN(2) == 0 {
-		k.atoll("import --overwrite " + k.source.URL)
+		k.atoll("image import --overwrite " + k.source.URL)
 		k.taken["an import"] = true
 	} else {
 		k.atoll("mirror add other --repositories app --from " + k.source.URL)
@@ -183,7 +183,7 @@ func (k *keeping) moveOn() {
 	k.atoll("backup --blobs --to " + dir)
 	k.Members[0].Stop()
 	k.site = k.emptySite()
-	k.atoll("restore --from " + dir)
+	k.atoll("cluster restore --from " + dir)
 }
 
 // check looks at all that the model has, with its configs. It uses the API, since a pull would keep images.

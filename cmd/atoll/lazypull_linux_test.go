@@ -165,7 +165,7 @@ func TestEStargzReadsThroughAnEdge(t *testing.T) {
 // With its blobs in other storage, an image of nydus has only a table, which reads as a layer without packages.
 func TestNydusIsNotCalledExamined(t *testing.T) {
 	s, _ := startReadingSite(t, 1)
-	s.atoll("settings set inventory true")
+	s.atoll("cluster settings set inventory true")
 	table := s.layer("team/things", ocispec.MediaTypeImageLayerGzip, "", layerWith("image/image.boot", "a table"))
 	table.Annotations = map[string]string{"containerd.io/snapshot/nydus-bootstrap": "true"}
 	s.artifact("nydus", ocispec.MediaTypeImageConfig, ocispec.Image{}, table)

@@ -48,8 +48,8 @@ func TestCommandFaults(t *testing.T) {
 		{[]string{"dev", "--nodes=10"}, "--nodes: 10 is not between 1 and 9"},
 		{[]string{"dev", "--listen=nonsense"}, `--listen: "nonsense" is not HOST:PORT`},
 		{[]string{"dev", "--data=~/atoll"}, `--data: "~/atoll" has a ~`},
-		{[]string{"certs", "n1"}, `"dir"`},
-		{[]string{"certs", "--dir=~/certs", "n1"}, `--dir: "~/certs" has a ~`},
+		{[]string{"cluster", "certs", "n1"}, `"dir"`},
+		{[]string{"cluster", "certs", "--dir=~/certs", "n1"}, `--dir: "~/certs" has a ~`},
 		{[]string{"backup", "--to=~/backup"}, `--to: "~/backup" has a ~`},
 		{[]string{"status", "--data=" + t.TempDir()}, "is not a data folder"},
 		{[]string{"status", "--data=/nowhere"}, "/nowhere"},
@@ -74,7 +74,7 @@ func TestVersion(t *testing.T) {
 func TestCertsCommand(t *testing.T) {
 	dir := t.TempDir()
 	for _, want := range []string{"made " + dir + "/n1/node.crt\n", "kept " + dir + "/n1/node.crt\n"} {
-		out, err := runCommand(t, "certs", "--dir", dir, "n1")
+		out, err := runCommand(t, "cluster", "certs", "--dir", dir, "n1")
 		if err != nil || out != want {
 			t.Errorf("certs prints %q, %v, want %q", out, err, want)
 		}

@@ -37,18 +37,18 @@ func TestMinutesAreQuestionedWhereTheyDelete(t *testing.T) {
 	}
 	file := func(text string) string { return folderOf(t, "f.yaml", text) + "/f.yaml" }
 
-	s.refused("settings set collect.untagged 6m", doubtOfMinutes)
-	accepts("apply --dry-run -f "+file("settings: {retention.history: 6m}"), "retention.history"+doubtOfMinutes)
-	accepts("settings set retention.history 6m", "retention.history"+doubtOfMinutes)
+	s.refused("cluster settings set collect.untagged 6m", doubtOfMinutes)
+	accepts("cluster apply --dry-run -f "+file("settings: {retention.history: 6m}"), "retention.history"+doubtOfMinutes)
+	accepts("cluster settings set retention.history 6m", "retention.history"+doubtOfMinutes)
 	s.has("the page", s.http(200, "GET", "/ui/settings", ""), "retention.history"+doubtOfMinutes)
-	accepts("settings set retention.history 1h30m", "!minutes")
+	accepts("cluster settings set retention.history 1h30m", "!minutes")
 	accepts("gc --skip-grace --spare 6m --dry-run", "spare"+doubtOfMinutes)
 
 	const rules = `retention: [{repositories: ["team/**"], keep: {pushed-within: 6m, pulled-within: 6m}, untagged-after: 6m}]`
 	all := []string{"keep.pushed-within" + doubtOfMinutes, "keep.pulled-within" + doubtOfMinutes, "untagged-after" + doubtOfMinutes}
 	s.atoll("project add team")
-	accepts("apply --dry-run --force -f "+file(fmt.Sprintf("policy:\n  rules: []\n  %s\n", rules)), all...)
-	accepts("apply --dry-run -f "+file(fmt.Sprintf("projects:\n  team:\n    rules:\n      %s\n", rules)), all...)
+	accepts("cluster apply --dry-run --force -f "+file(fmt.Sprintf("policy:\n  rules: []\n  %s\n", rules)), all...)
+	accepts("cluster apply --dry-run -f "+file(fmt.Sprintf("projects:\n  team:\n    rules:\n      %s\n", rules)), all...)
 	accepts("project rules team "+file(rules), all...)
 	accepts("policy set --dry-run "+file("rules: []\n"+rules), all...)
 }

@@ -119,7 +119,7 @@ func TestMirrorsOfTheManual(t *testing.T) {
 	east.awaitImage("team/app", referrer, referrer)
 	east.awaitImage("team/app", cosignTag(v1), west.push("team/app", cosignTag(v1)))
 	east.http(404, "GET", "/v2/team/app/manifests/"+unwanted, "")
-	east.atoll("events", "mirror:west", "!nightly")
+	east.atoll("repository events", "mirror:west", "!nightly")
 	if last := east.printed[mirrors.Mirror]("mirror show west").Last; !last.Started.Equal(before.Started) {
 		t.Errorf("it took a run to copy the changes: %+v", last)
 	}
@@ -151,7 +151,7 @@ func TestMirrorOfARestoredCluster(t *testing.T) {
 	east.awaitImage("pushed/app", "latest", newer)
 	east.awaitImage("pulled/app", "latest", newer)
 
-	restored.atoll("restore --from "+dir, "1 mirror, paused")
+	restored.atoll("cluster restore --from "+dir, "1 mirror, paused")
 	behind.Store(restored)
 	west.Members[0].Stop()
 	east.Eventually(nodetest.FormTimeout, "the mirror notices by itself", func() error {

@@ -44,9 +44,9 @@ func moveBesideUpstream(s *site) {
 	s.atoll("upstream add hub.example " + r.URL + " --default")
 	s.http(http.StatusOK, http.MethodGet, "/v2/hub.example/library/base/manifests/pulled", "")
 	for line, says := range map[string]string{
-		"export hub.example/library/base --to " + s.t.TempDir():           "exported 1 tag ",
-		"export hub.example/library/signed:1 --to " + s.t.TempDir():       "exported 2 tags",
-		"import --prefix own/ --repositories library/base:other " + r.URL: "imported 1 tag and 1 manifest",
+		"image export hub.example/library/base --to " + s.t.TempDir():           "exported 1 tag ",
+		"image export hub.example/library/signed:1 --to " + s.t.TempDir():       "exported 2 tags",
+		"image import --prefix own/ --repositories library/base:other " + r.URL: "imported 1 tag and 1 manifest",
 	} {
 		out, err := runCommand(s.t, append(strings.Fields(line), "--server="+s.Members[0].URL())...)
 		s.has(line, fmt.Sprint(out, err), says)
@@ -150,9 +150,9 @@ func importTraps(s *site) {
 	f.image("small", "big", strings.Repeat("x", 2000))
 
 	found := []string{"damaged a:emptied", "damaged a:short", "damaged a:empty", "missing a:gone", "unsupported a:schema1", "missing a:collected", "partial a@" + partial}
-	s.finds("import --dry-run "+f.dir, found...)
+	s.finds("image import --dry-run "+f.dir, found...)
 	s.http(http.StatusNotFound, http.MethodGet, "/v2/a/tags/list", "")
-	report := s.finds("import "+f.dir, append(found, "damaged a:rotten", "failed small:big")...)
+	report := s.finds("image import "+f.dir, append(found, "damaged a:rotten", "failed small:big")...)
 	s.has("findings", fmt.Sprint(report.Findings), "its history is "+likely, "quota")
 	s.has("tags", s.http(http.StatusOK, http.MethodGet, "/v2/a/tags/list", ""), `["foreign","good","partial","sha512"]`)
 	s.http(http.StatusNotFound, http.MethodGet, "/v2/a/blobs/"+sum("untagged"), "") // which a:foreign only names
@@ -160,7 +160,7 @@ func importTraps(s *site) {
 	s.http(http.StatusNotFound, http.MethodGet, "/v2/a/manifests/"+deleted, "")
 	s.http(http.StatusOK, http.MethodGet, "/v2/a/blobs/"+long, "")
 
-	s.atoll("import "+f.dir+"/docker/registry --prefix one --repositories a:good,a:emptied@"+likely, "2 tags and 3 manifests into one/a; sent 0 blobs")
+	s.atoll("image import "+f.dir+"/docker/registry --prefix one --repositories a:good,a:emptied@"+likely, "2 tags and 3 manifests into one/a; sent 0 blobs")
 	s.has("referrers", s.http(http.StatusOK, http.MethodGet, "/v2/one/a/referrers/"+good, ""), referrer)
 }
 
@@ -175,13 +175,13 @@ func importHistory(s *site) {
 	for _, tag := range order[2:] {
 		f.image("past", tag, tag)
 	}
-	s.finds("import " + f.dir)
+	s.finds("image import " + f.dir)
 	s.serves("past", "fixed", pushed[3])
 	var history, events []string
 	for _, change := range slices.Backward(s.printed[[]contents.TagChange]("tag history past:latest")) {
 		history = append(history, change.Digest)
 	}
-	for word := range strings.FieldsSeq(s.atoll("events --repository past --action tag_moved")) {
+	for word := range strings.FieldsSeq(s.atoll("repository events --repository past --action tag_moved")) {
 		if tag, found := strings.CutPrefix(word, "past:"); found {
 			events = append(events, tag)
 		}
@@ -191,7 +191,7 @@ func importHistory(s *site) {
 	}
 	s.atoll("tag restore past:latest")
 	f.image("past", "fixed", "5")
-	s.finds("import "+f.dir, "kept past:latest", "failed past:fixed")
+	s.finds("image import "+f.dir, "kept past:latest", "failed past:fixed")
 	s.serves("past", "latest", pushed[2])
 	s.http(http.StatusBadRequest, http.MethodPut, "/v2/past/manifests/new", index(), "X-Atoll-Import", "1", "X-Atoll-Earlier", "yesterday")
 }
@@ -199,8 +199,8 @@ func importHistory(s *site) {
 func importAgain(s *site) {
 	r := registrytest.New(s.t, registrytest.Options{TLS: true, User: "ann", Password: "open sesame"})
 	f := &oldFolder{t: s.t, dir: s.t.TempDir()}
-	s.refused("import "+r.URL, "--ca FILE")
-	line := "import " + r.URL + " --ca " + f.write("ca", r.CA)
+	s.refused("image import "+r.URL, "--ca FILE")
+	line := "image import " + r.URL + " --ca " + f.write("ca", r.CA)
 	first := r.Image("live", "follows", []byte("first"))
 	s.refused(line, "give --user")
 	line += " --user ann --password-file " + f.write("password", "open sesame\r\n")
@@ -253,7 +253,7 @@ func copyKeepsSignatures(s *site) {
 	sign("prod", "builder", "releaser")
 	for _, signers := range []string{"builder", "builder tester", "builder tester"} {
 		sign("dev", strings.Fields(signers)...)
-		s.atoll("copy dev:1 prod:1")
+		s.atoll("image copy dev:1 prod:1")
 		list := s.http(http.StatusOK, http.MethodGet, "/v2/prod"+path, "")
 		for signer := range strings.FieldsSeq(signers + " releaser") {
 			if strings.Count(list, signer) != 1 {
@@ -276,7 +276,7 @@ func importZot(s *site) {
 	}
 	f.write("zot/c/index.json", "{")
 	f.write("cache.db", "")
-	s.atoll("import --repositories zot/a "+f.dir, "1 tag and 2 manifests into zot/a; sent 1 blob")
+	s.atoll("image import --repositories zot/a "+f.dir, "1 tag and 2 manifests into zot/a; sent 1 blob")
 	s.serves("zot/a", "v1", long)
 	needtest.Programs(s.t, "tar")
 	packed := filepath.Join(s.t.TempDir(), "zot.tar")
@@ -284,16 +284,16 @@ func importZot(s *site) {
 		s.t.Fatalf("%v: %s", err, out)
 	}
 	for _, source := range []string{packed, f.dir} {
-		if report := s.finds("import "+source, "damaged zot/c"); report.Repositories != 3 || report.Tags+report.TagsUnchanged != 2 {
+		if report := s.finds("image import "+source, "damaged zot/c"); report.Repositories != 3 || report.Tags+report.TagsUnchanged != 2 {
 			s.t.Errorf("%+v", report)
 		}
 	}
-	s.atoll("import "+f.dir+"/zot/a/b", "into b;")
+	s.atoll("image import "+f.dir+"/zot/a/b", "into b;")
 	links := s.t.TempDir()
 	if os.Symlink(f.dir+"/zot/a/b", links+"/linked") != nil || os.Symlink(links, links+"/circle") != nil {
 		s.t.Fatal("can't make links")
 	}
-	s.atoll("import "+links, "into linked;")
+	s.atoll("image import "+links, "into linked;")
 }
 
 func exportSince(s *site) {
@@ -302,25 +302,25 @@ func exportSince(s *site) {
 	for i := range 3 {
 		last = s.push("site.example/app", fmt.Sprint(i))
 		file := fmt.Sprintf("%s/%d.tar", dir, i)
-		s.finds("export site.example/app --to " + file + since)
+		s.finds("image export site.example/app --to " + file + since)
 		if info, err := os.Stat(file); err != nil || info.Size()/layerBytes != 1 {
 			s.t.Fatalf("%s should have one layer: %+v, %v", file, info, err)
 		}
 		since = " --since " + file
 	}
-	other.finds("import " + dir + "/0.tar")
-	other.finds("import "+dir+"/2.tar", "missing site.example/app:1")
-	other.finds("import " + dir + "/1.tar")
-	other.atoll("import --prefix copy/ "+dir+"/2.tar", "3 tags", "0 blobs")
+	other.finds("image import " + dir + "/0.tar")
+	other.finds("image import "+dir+"/2.tar", "missing site.example/app:1")
+	other.finds("image import " + dir + "/1.tar")
+	other.atoll("image import --prefix copy/ "+dir+"/2.tar", "3 tags", "0 blobs")
 	other.serves("site.example/app", "2", last)
 
-	s.refused("export site.example/app --to "+dir+"/2.tar"+since, "it exists")
-	s.finds("export site.example/app:0 site.example/app:typo typo --to "+dir+"/3.tar", "missing site.example/app:typo", "missing typo")
-	other.atoll("import "+dir+"/2.tar", "3 tags here already")
+	s.refused("image export site.example/app --to "+dir+"/2.tar"+since, "it exists")
+	s.finds("image export site.example/app:0 site.example/app:typo typo --to "+dir+"/3.tar", "missing site.example/app:typo", "missing typo")
+	other.atoll("image import "+dir+"/2.tar", "3 tags here already")
 	if files, _ := os.ReadDir(dir); len(files) != 3 || os.Truncate(dir+"/0.tar", layerBytes/2) != nil {
 		s.t.Fatalf("a failed export has left %v", files)
 	}
-	other.refused("import "+dir+"/0.tar", "cut off")
+	other.refused("image import "+dir+"/0.tar", "cut off")
 }
 
 func importBackup(s *site) {
@@ -330,13 +330,13 @@ func importBackup(s *site) {
 	s.push("saved", "v2")
 	s.atoll("backup --blobs --to " + dir)
 	s.atoll("repository delete saved")
-	s.atoll("import --repositories saved:v1 "+dir, "1 tag and 2 manifests")
+	s.atoll("image import --repositories saved:v1 "+dir, "1 tag and 2 manifests")
 	s.serves("saved", "v1", newer)
-	s.atoll("import --repositories saved:v1 "+dir, "here already")
-	s.atoll("import --repositories saved --as rescued "+dir, "2 tags and 4 manifests")
+	s.atoll("image import --repositories saved:v1 "+dir, "here already")
+	s.atoll("image import --repositories saved --as rescued "+dir, "2 tags and 4 manifests")
 	s.atoll("tag restore rescued:v1")
 	s.serves("rescued", "v1", older)
-	s.finds("import --repositories saved:v3,typo "+dir, "missing saved:v3", "missing typo")
+	s.finds("image import --repositories saved:v3,typo "+dir, "missing saved:v3", "missing typo")
 }
 
 func movingMistakes(s *site) {
@@ -344,24 +344,24 @@ func movingMistakes(s *site) {
 	f.image("x", "1", "x")
 	f.image("y", "1", "y")
 	for line, says := range map[string]string{
-		"import DIR/none":                           "write https:// in front",
-		"import " + s.t.TempDir():                   "has no images",
-		"import " + f.write("notes", "hello"):       "has no images",
-		"import " + f.write("a.tgz", "\x1f\x8b..."): "gunzip",
-		"import DIR --prefix Old":                   "a prefix like old/",
-		"import DIR --as z":                         "the source has 2",
-		"import DIR --repositories x,z/**":          "no image matches",
-		"import DIR --repositories x,*:2":           "no image matches",
-		"import DIR --repositories=":                "is empty",
-		"import DIR --repositories x:":              "names no images",
-		"import DIR --user ann":                     "atoll login",
-		"import http://ann:secret@127.0.0.1:1":      "has a login in it",
-		"import DIR --wait=false":                   "only from a registry",
-		"import DIR --settings config.yml":          "give it alone",
-		"export x":                                  "give --to",
-		"export x --to DIR":                         "is not empty",
-		"export none/** --to DIR/a.tar":             "no image matches",
-		"export x --to DIR/a.tar --since DIR/b.tar": "--since",
+		"image import DIR/none":                           "write https:// in front",
+		"image import " + s.t.TempDir():                   "has no images",
+		"image import " + f.write("notes", "hello"):       "has no images",
+		"image import " + f.write("a.tgz", "\x1f\x8b..."): "gunzip",
+		"image import DIR --prefix Old":                   "a prefix like old/",
+		"image import DIR --as z":                         "the source has 2",
+		"image import DIR --repositories x,z/**":          "no image matches",
+		"image import DIR --repositories x,*:2":           "no image matches",
+		"image import DIR --repositories=":                "is empty",
+		"image import DIR --repositories x:":              "names no images",
+		"image import DIR --user ann":                     "atoll login",
+		"image import http://ann:secret@127.0.0.1:1":      "has a login in it",
+		"image import DIR --wait=false":                   "only from a registry",
+		"image import DIR --settings config.yml":          "give it alone",
+		"image export x":                                  "give --to",
+		"image export x --to DIR":                         "is not empty",
+		"image export none/** --to DIR/a.tar":             "no image matches",
+		"image export x --to DIR/a.tar --since DIR/b.tar": "--since",
 	} {
 		s.refused(strings.ReplaceAll(line, "DIR", f.dir), says)
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -21,19 +22,21 @@ var (
 	newJoinCommand    = needsLinux("join")
 	newServeCommand   = needsLinux("serve")
 	newConfigCommand  = needsLinux("config")
-	newHealthCommand  = needsLinux("health")
-	newRecoverCommand = needsLinux("recover")
-	newRescueCommand  = needsLinux("rescue")
+	newHealthCommand  = needsLinux("node health")
+	newRecoverCommand = needsLinux("cluster recover")
+	newRescueCommand  = needsLinux("node rescue")
 	newDevCommand     = needsLinux("dev")
 )
 
 // needsLinux returns the constructor of a command that says why it doesn't work here.
-func needsLinux(name string) func() *cobra.Command {
+func needsLinux(path string) func() *cobra.Command {
+	name := path[strings.LastIndex(path, " ")+1:]
 	return func() *cobra.Command {
 		return &cobra.Command{
 			Use: name, Short: "Needs Linux", Args: cobra.ArbitraryArgs, DisableFlagParsing: true,
 			RunE: func(*cobra.Command, []string) error {
-				return fmt.Errorf("%w: run 'atoll %s' on a Linux machine or in a container; from here, use a registry with 'atoll login'", linux.ErrNeeded, name)
+				return fmt.Errorf("%w: run 'atoll %s' on a Linux machine or in a container; "+
+					"from here, use a registry with 'atoll login'", linux.ErrNeeded, path)
 			},
 		}
 	}

@@ -4,8 +4,8 @@ package main
 func init() {
 	capabilityCommands = append(capabilityCommands, []remoteCommand{
 		{command: "image packages", args: "nowhere:one", refused: "nowhere:one"},
-		{command: "find", args: "--package openssl"},
-		{command: "inventory status"},
-		{command: "inventory retry", refused: "reads no layers"},
+		{command: "security find", args: "--package openssl"},
+		{command: "security inventory status"},
+		{command: "security inventory retry", refused: "reads no layers"},
 	}...)
 }

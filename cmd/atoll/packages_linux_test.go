@@ -86,7 +86,7 @@ func (s *site) pushLayers(repository, tag string, layers ...[]byte) string {
 func (s *site) awaitInventory(want packages.Status) {
 	s.t.Helper()
 	want.On = true
-	s.await(fmt.Sprintf("the inventory is %+v", want), func() bool { return s.printed[packages.Status]("inventory status") == want })
+	s.await(fmt.Sprintf("the inventory is %+v", want), func() bool { return s.printed[packages.Status]("security inventory status") == want })
 }
 
 func (s *site) foundImages(line string) (names string) {
@@ -103,7 +103,7 @@ func TestPackages(t *testing.T) {
 	old := s.pushLayers("team/app", "old", base, app)
 	s.atoll("image packages team/app:old", "0 packages, not examined", "atoll cluster settings set inventory true")
 	s.refused("image packages team/app:old --sbom spdx", "not examined")
-	s.atoll("settings set inventory true")
+	s.atoll("cluster settings set inventory true")
 	s.atoll("image packages team/app:old --wait 2m", "libssl3", "3.0.1-1", "102 packages, examined")
 
 	s.pushLayers("team/app", "new", base, upgrade)
@@ -115,20 +115,20 @@ func TestPackages(t *testing.T) {
 	s.atoll("image packages team/app:new --sbom spdx", "SPDX-2.3", "OPERATING_SYSTEM", "pkg:deb/debian/libssl3@3.0.11-1")
 	s.refused("image packages team/app:new --platform linux/arm64", "choose one of linux/amd64")
 	s.atoll("image compare team/app:old team/app:new", "3.0.1-1 -> 3.0.11-1", "npm <web>")
-	s.atoll("events --action layer_not_examined --json", "team/junk", "damaged")
+	s.atoll("repository events --action layer_not_examined --json", "team/junk", "damaged")
 
 	store := nodes[0].Metadata()
 	store.CountPull("", "team/app", "old", old)
 	if err := store.FlushPulls(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if got := s.foundImages("find --package openssl@3.0.1"); got != "team/app[old]team/junk[one]secret/app[back]" {
+	if got := s.foundImages("security find --package openssl@3.0.1"); got != "team/app[old]team/junk[one]secret/app[back]" {
 		t.Errorf("found %s", got)
 	}
-	s.atoll("find --package libssl3 --limit 1", "team/app:old", "more images", "3 images examined, 0 waiting, 1 not examined")
-	s.atoll("find --package openssl@1", "no examined image has")
+	s.atoll("security find --package libssl3 --limit 1", "team/app:old", "more images", "3 images examined, 0 waiting, 1 not examined")
+	s.atoll("security find --package openssl@1", "no examined image has")
 
-	s.atoll("inventory retry", "2 layers")
+	s.atoll("security inventory retry", "2 layers")
 	s.awaitInventory(packages.Status{Examined: 3, NotExamined: 2})
 	checkPackageRights(s)
 	checkTakeover(s, nodes, nodetest.Digest(base))
@@ -170,7 +170,7 @@ func checkTakeover(s *site, nodes []*node.Node, layer string) {
 		}
 		s.awaitInventory(round.want)
 	}
-	s.atoll("inventory status", "5 tries have failed")
+	s.atoll("security inventory status", "5 tries have failed")
 }
 
 // TestFindSpeed measures searches among images that have one of 20 systems with 400 packages, and one of 100 layers with 300.
@@ -179,7 +179,7 @@ func TestFindSpeed(t *testing.T) {
 		t.Skip("measures only with -find-images")
 	}
 	s, _ := startReadingSite(t, 1)
-	s.atoll("settings set inventory true")
+	s.atoll("cluster settings set inventory true")
 	var pushes errgroup.Group
 	pushes.SetLimit(16)
 	const repositories = 100
@@ -206,14 +206,14 @@ func TestFindSpeed(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Eventually(10*time.Minute, "all layers are read", func() error {
-		if status := s.printed[packages.Status]("inventory status"); status.Examined < 120 {
+		if status := s.printed[packages.Status]("security inventory status"); status.Examined < 120 {
 			return fmt.Errorf("%+v", status)
 		}
 		return nil
 	})
 	for _, wanted := range []string{"openssl", "openssl@3.0.7", "openssl@1", "m200@1.50.0", "m200@2", "missing"} {
 		began, before := time.Now(), processCPUTime()
-		found := s.printed[packages.Matches]("find --package " + wanted)
+		found := s.printed[packages.Matches]("security find --package " + wanted)
 		t.Logf("%-14s %3d of %d images in %s, with %s of CPU time", wanted, len(found.Items), found.Coverage.Examined,
 			time.Since(began).Round(time.Millisecond), (processCPUTime() - before).Round(time.Millisecond))
 	}

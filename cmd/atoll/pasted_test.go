@@ -56,7 +56,7 @@ func TestPastedValuesAndSecretsAreExplained(t *testing.T) {
 		"issuer change none --token-file pasted NODE":                 ofToken,
 		"standby follow https://127.0.0.1:1 --token-file pasted NODE": ofToken,
 		"issuer change none --keys pasted NODE":                       {"{“keys”: []}": "curly quotes", fenced: "code fence", "{\t\"keys\"": "!tab"},
-		"signer add s --key pasted NODE":                              {fenced: "code fence", quoted: "curly quotes"},
+		"security signer add s --key pasted NODE":                     {fenced: "code fence", quoted: "curly quotes"},
 		"cluster apply --dry-run pasted NODE": {
 			"projects:\n  shop: {description: “a”}\n":               "line 2 is in curly quotes",
 			"users:\n  lea: {password:" + secret + "}":              "plain space",

@@ -17,7 +17,7 @@ const permissionsPolicy = `rules:
 // TestWhoHasAccess has an operator set up two private projects, and then an owner and a developer ask from another machine.
 func TestWhoHasAccess(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-	n := startOffered(t)
+	n := startSecureNode(t)
 	s, where := &site{t: t}, "--data="+n.data
 	// atoll runs a command, and looks for parts in all that it says, with single spaces.
 	atoll := func(line string, parts ...string) (stdout string) {
@@ -55,7 +55,7 @@ func TestWhoHasAccess(t *testing.T) {
 	atoll("project member add hidden group:audtiors --role reader", "nobody is in group:audtiors: did you mean group:auditors?")
 	atoll("robot add hidden+ci --pull=pay/**")
 	atoll("robot add pay+ci --push=pay/web")
-	atoll("group list", "payers 1 - pay -", "auditors 1 2 - -", "audtiors 0 - hidden nobody is in", "auditor 1 - - no rule or project names")
+	atoll("policy group list", "payers 1 - pay -", "auditors 1 2 - -", "audtiors 0 - hidden nobody is in", "auditor 1 - - no rule or project names")
 	setPolicy("rules: [{repositories: [a], subjects: ['group:payer'], rights: [pull]}]", "did you mean group:payers?", "!no rule grants anything")
 	setPolicy(permissionsPolicy)
 
@@ -65,8 +65,8 @@ func TestWhoHasAccess(t *testing.T) {
 	atoll("policy check group:payers pay/api", "a user in the group payers may do in pay/api: pull, push", "project:developer group:payers pay/**")
 	atoll("policy check user:sam hidden/app", "nothing", "rule 3 lets authenticated pull in **, but does not count here, since project hidden is private")
 	atoll("user check sam", "developer of project pay, as group:payers", "does not count in private projects: hidden developer")
-	atoll("access pay/*", "name one repository")
-	atoll("access other/app", "other/app is in no project", "authenticated pull ** rule 3", "!user:lea")
+	atoll("repository access pay/*", "name one repository")
+	atoll("repository access other/app", "other/app is in no project", "authenticated pull ** rule 3", "!user:lea")
 
 	login := func(name string) {
 		t.Helper()
@@ -77,11 +77,11 @@ func TestWhoHasAccess(t *testing.T) {
 		where = "--server=https://" + n.registry
 	}
 	login("lea")
-	atoll("access pay", "pay/** is in the private project pay", "user:sam pull, push role developer as group:payers",
+	atoll("repository access pay", "pay/** is in the private project pay", "user:sam pull, push role developer as group:payers",
 		"robot:audit (disabled) partly pull rule 2 as group:auditors in pay/api", "robot:pay+ci partly pull, push own rule in pay/web", "!hidden", "!authenticated")
-	atoll("access pay/api --json", `"subject": "robot:audit"`, `"disabled": true`, "!pay+ci", "!hidden")
+	atoll("repository access pay/api --json", `"subject": "robot:audit"`, `"disabled": true`, "!pay+ci", "!hidden")
 	for _, name := range []string{"hidden", "hidden/**", "absent", "absent/**"} {
-		atoll("access "+name, "user:lea may not see who has access to "+name+": ask an operator")
+		atoll("repository access "+name, "user:lea may not see who has access to "+name+": ask an operator")
 	}
 	atoll("project member add pay group:auditros --role reader", "nobody is in group:auditros: check the spelling")
 	atoll("project member add pay group:payer --role reader", "did you mean group:payers?")
@@ -91,5 +91,5 @@ func TestWhoHasAccess(t *testing.T) {
 	atoll("policy check pay/api", "may do in pay/api: pull, push", "project:developer")
 	atoll("policy check user:sam hidden/app", "may do in hidden/app: nothing", "!private")
 	atoll("policy check user:lea pay/api", "may not operate the cluster")
-	atoll("access pay", "administers no repository")
+	atoll("repository access pay", "administers no repository")
 }

@@ -20,9 +20,9 @@ func TestPlainCommandWords(t *testing.T) {
 		{[]string{"start"}, `unknown command "start": did you mean "serve"?`},
 		{[]string{"serve", "a.yaml"}, "pass the configuration file with --config: atoll serve --config a.yaml"},
 		{[]string{"status", "--data=" + dir + "/none"}, "set --data to the data folder of a node or of 'atoll dev'"},
-		{[]string{"repair", "--concurrency=-1"}, `--concurrency: "-1" is not a whole number, 0 or more`},
-		{[]string{"token", "create", "--ttl=x"}, `--ttl: "x" is not a duration, like`},
-		{[]string{"rebalance", "--pause", "--resume"}, "--pause and --resume can't be used together"},
+		{[]string{"cluster", "repair", "--concurrency=-1"}, `--concurrency: "-1" is not a whole number, 0 or more`},
+		{[]string{"node", "token", "create", "--ttl=x"}, `--ttl: "x" is not a duration, like`},
+		{[]string{"cluster", "rebalance", "--pause", "--resume"}, "--pause and --resume can't be used together"},
 		{[]string{"dev", "--data=" + dir}, "is the data folder of a single node of 'atoll serve': choose another folder"},
 	} {
 		_, err := runCommand(t, test.args...)

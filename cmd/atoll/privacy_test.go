@@ -166,7 +166,7 @@ func TestBackupInTheClearHasNoSecretsForOtherServers(t *testing.T) {
 		t.Errorf("the backup lacks the servers' addresses, or has their secret: %v", err)
 	}
 	next := s.emptySite()
-	next.has("the restore", next.warnings("restore --from "+folder),
+	next.has("the restore", next.warnings("cluster restore --from "+folder),
 		"atoll upstream change hub --password-file", "atoll mirror change west --password-file", "atoll webhook change chat --url")
 	next.atoll("status", "upstream hub fetches nothing")
 	next.refused("mirror resume west", "not in the backup")

@@ -10,7 +10,7 @@ import (
 
 // The log says what has changed. Owners see that for their own project, but not for an earlier one of its name.
 func TestLogTellsWhatChanged(t *testing.T) {
-	n := startOffered(t)
+	n := startSecureNode(t)
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	run := func(stdin, line string) (string, error) {
 		var out, errs bytes.Buffer
@@ -63,7 +63,7 @@ func TestLogTellsWhatChanged(t *testing.T) {
 	if own != filtered || strings.Contains(all, strings.TrimSpace(secret)) || strings.Contains(all, strings.TrimSpace(password)) {
 		t.Errorf("the owner's log has more than the project's, or a log has a secret:\n%s\n%s", own, all)
 	}
-	for _, name := range []string{"secret", "absent"} {
+	for _, name := range []string{"account", "secret", "absent"} {
 		if _, err := run("", "log --project="+name+lea); err == nil || !strings.Contains(err.Error(), "there is no project "+name) {
 			t.Errorf("the log of project %s: %v", name, err)
 		}

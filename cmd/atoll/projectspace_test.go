@@ -94,7 +94,7 @@ func TestRetentionOfProjects(t *testing.T) {
 
 	// The leader applies a project's rules if the policy has none.
 	s.policy(`{rules: [], immutable: [{repositories: ["**"], tags: [fixed]}]}`)
-	s.atoll("settings set retention.notice 1s")
+	s.atoll("cluster settings set retention.notice 1s")
 	s.await("the leader has deleted", func() bool { return len(s.tags("pay/app")) == 2 })
 	s.wantTags("pay/app", "fixed", "new")
 	s.wantTags("other", "1.0.0", "9.9.9", "fixed", "kept", "new", "old")

@@ -29,7 +29,7 @@ func TestProjectsWarnOfSurprises(t *testing.T) {
 	warns("project change pay --quota=1KiB", "more than its quota")
 	warns("robot add pay+ci --push=pay", "write pay/** for all")
 	warns("project change pay --visibility=public")
-	warns("settings set projects.public false")
+	warns("cluster settings set projects.public false")
 	s.refused("project change pay --visibility=public", "has forbidden public projects")
 
 	s.http(200, "POST", "/api/v1/accounts", `{"name": "pay+cd", "kind": "robot"}`, "Content-Type", "application/json")

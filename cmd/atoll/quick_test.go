@@ -22,13 +22,13 @@ var quickTests = []string{
 	"TestMinimumAgeOfAnUpstream",
 	"TestMirrorSparesARunningTag",
 	"TestMoveFromHarbor",
-	"TestOffered",
 	"TestRetentionByPatternsAndLabels",
 	"TestRulesSpareWhatRuns",
 	"TestSigners",
 	"TestTeamRobotByCommand",
 	"TestUndo",
 	"TestWebhooksTellOfBansAndSigners",
+	"TestWhatTheManualShowsExists",
 	"TestWhoHasAccess",
 }
 

@@ -93,7 +93,7 @@ func (s *site) readsFrom(address, login, name string, r release) {
 	s.servesRelease(name+"/team/app", r)
 	s.http(404, "GET", "/v2/"+name+"/team/app/manifests/typo", "")
 
-	s.atoll("import " + address + login + " --repositories team/app --prefix imported/" + name + "/")
+	s.atoll("image import " + address + login + " --repositories team/app --prefix imported/" + name + "/")
 	s.servesRelease("imported/"+name+"/team/app", r)
 
 	s.atoll("mirror add " + name + " --from " + address + login + " --repositories team/app --prefix mirrored/" + name)
@@ -110,7 +110,7 @@ func (s *site) holdRelease() release {
 	plain := registrytest.New(s.t, registrytest.Options{})
 	addRelease(plain, "team/copy")
 	r := addRelease(plain, "team/app")
-	s.atoll("import " + plain.URL)
+	s.atoll("image import " + plain.URL)
 	return r
 }
 
@@ -224,8 +224,8 @@ func TestOnlySomePlatforms(t *testing.T) {
 			s.http(404, "GET", "/v2/"+repository+"/manifests/"+absent, "")
 		}
 	}
-	s.refused("import "+source.URL+" --platforms amd64", `"amd64" is not a platform`)
-	s.atoll("import "+source.URL+" --platforms Linux/x86_64 --as imported", "excluded app:windows", "!partial")
+	s.refused("image import "+source.URL+" --platforms amd64", `"amd64" is not a platform`)
+	s.atoll("image import "+source.URL+" --platforms Linux/x86_64 --as imported", "excluded app:windows", "!partial")
 	hasOnlyAmd64("imported")
 	s.atoll("mirror add m --repositories app --platforms linux/amd64 --from "+source.URL, "for linux/amd64")
 	s.atoll("mirror run m", "faults: 0", "none of the chosen platforms")
@@ -245,7 +245,7 @@ func TestOnlySomePlatforms(t *testing.T) {
 	// A backup has untagged manifests, which come along unless they belong to another platform.
 	folder := filepath.Join(t.TempDir(), "backup")
 	s.atoll("backup --blobs --to " + folder)
-	s.atoll("import " + folder + " --repositories app --as unpacked --platforms linux/amd64")
+	s.atoll("image import " + folder + " --repositories app --as unpacked --platforms linux/amd64")
 	hasOnlyAmd64("unpacked")
 }
 

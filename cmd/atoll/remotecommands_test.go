@@ -34,45 +34,45 @@ type remoteCommand struct {
 func remoteCommands() []remoteCommand {
 	const ownData, asksNobody = "works on the data and settings of this machine", "asks nobody"
 	return slices.Concat(capabilityCommands, []remoteCommand{
-		{command: "serve", local: ownData}, {command: "config check", local: ownData}, {command: "recover", local: ownData}, {command: "rescue", local: ownData}, {command: "dev", local: ownData},
-		{command: "certs", local: asksNobody}, {command: "version", local: asksNobody},
-		{command: "bench", local: "takes the registry's address itself"}, {command: "bench compare", local: "takes the registry's address itself"},
-		{command: "health", local: ownData}, {command: "manual", local: asksNobody},
+		{command: "serve", local: ownData}, {command: "config check", local: ownData}, {command: "cluster recover", local: ownData}, {command: "node rescue", local: ownData}, {command: "dev", local: ownData},
+		{command: "cluster certs", local: asksNobody}, {command: "version", local: asksNobody},
+		{command: "cluster bench", local: "takes the registry's address itself"}, {command: "cluster bench compare", local: "takes the registry's address itself"},
+		{command: "node health", local: ownData}, {command: "manual", local: asksNobody},
 		{command: "login", local: "takes the registry's address itself"}, {command: "logout", local: "takes the registry's address itself"},
 		{command: "backup", local: "are never sent over the registry port: run 'atoll backup' on a node's machine, with --data"},
-		{command: "restore", local: "run 'atoll cluster restore' on a node's machine, with --data"},
+		{command: "cluster restore", local: "run 'atoll cluster restore' on a node's machine, with --data"},
 		{command: "config example", local: asksNobody}, {command: "config show", local: ownData}, {command: "backup list", local: asksNobody},
-		{command: "backup check", local: asksNobody}, {command: "backup keygen", local: asksNobody}, {command: "restore abandon", refused: "no restore is unfinished"},
+		{command: "backup check", local: asksNobody}, {command: "backup keygen", local: asksNobody}, {command: "cluster restore abandon", refused: "no restore is unfinished"},
 
-		{command: "debug", args: "--to -"}, {command: "status"}, {command: "scrub"}, {command: "gc", args: "--dry-run"}, {command: "repair", args: "--concurrency 3"}, {command: "rebalance"},
-		{command: "node list"}, {command: "cluster refill"}, {command: "verify"}, {command: "verify", args: "--wait=false --json", keeps: "task"},
-		{command: "task list"}, {command: "task show", args: "{task}"}, {command: "task end", args: "{task}"},
+		{command: "cluster debug", args: "--to -"}, {command: "status"}, {command: "cluster scrub"}, {command: "cluster gc", args: "--dry-run"}, {command: "cluster repair", args: "--concurrency 3"}, {command: "cluster rebalance"},
+		{command: "node list"}, {command: "cluster refill"}, {command: "cluster verify"}, {command: "cluster verify", args: "--wait=false --json", keeps: "task"},
+		{command: "cluster task list"}, {command: "cluster task show", args: "{task}"}, {command: "cluster task end", args: "{task}"},
 		{command: "upgrade"}, {command: "upgrade hold"}, {command: "upgrade resume"}, {command: "upgrade finish"},
 		{command: "upgrade check", args: "n1", refused: "node n1 should not be stopped now"}, {command: "upgrade check", refused: "name the node"},
 		{command: "upgrade replicas", local: "asks the pods that its file names"},
 		{command: "upgrade certs", local: "asks the Kubernetes in which it runs"},
-		{command: "token create", keeps: "token"}, {command: "token list"}, {command: "token revoke", args: "{token}"},
-		{command: "drain", args: "n1", refused: "can't hold its shards"}, {command: "remove", args: "n1", refused: "node n1 was not removed"},
-		{command: "continue", args: "--without n2", refused: "the cluster has a leader"},
-		{command: "ca status"}, {command: "ca rotate"},
+		{command: "node token create", keeps: "token"}, {command: "node token list"}, {command: "node token revoke", args: "{token}"},
+		{command: "node drain", args: "n1", refused: "can't hold its shards"}, {command: "node remove", args: "n1", refused: "node n1 was not removed"},
+		{command: "cluster continue", args: "--without n2", refused: "the cluster has a leader"},
+		{command: "cluster ca status"}, {command: "cluster ca rotate"},
 
 		{command: "repository describe", args: "app text"},
-		{command: "repository list"}, {command: "repository show", args: "app"}, {command: "search", args: "app"}, {command: "events"},
+		{command: "repository list"}, {command: "repository show", args: "app"}, {command: "search", args: "app"}, {command: "repository events"},
 		{command: "tag list", args: "app --order version"}, {command: "image show", args: "{host}/app:one"}, {command: "image compare", args: "app:one app:one"},
 		{command: "image trace", args: "{host}/app:one"},
-		{command: "export", args: "{host}/app:one --to {policy}.tar"}, {command: "import", args: "{policy}.tar --prefix carried/"},
-		{command: "copy", args: "{host}/app:one prod/app"},
+		{command: "image export", args: "{host}/app:one --to {policy}.tar"}, {command: "image import", args: "{policy}.tar --prefix carried/"},
+		{command: "image copy", args: "{host}/app:one prod/app"},
 		{command: "tag delete", args: "{host}/app:one"}, {command: "image delete", args: "app:two"}, {command: "repository delete", args: "app"},
 		{command: "repository restore", args: "app"}, {command: "tag history", args: "app:two"}, {command: "tag restore", args: "{host}/app:two"},
 		{command: "image list", args: "app --untagged"}, {command: "image restore", args: "app@sha256:" + strings.Repeat("0", 64), refused: "history"},
-		{command: "usage", args: "app"}, {command: "log", args: "--since 1h"}, {command: "delete", args: "{host}/a*:t* --forever"}, {command: "gc", args: "--skip-grace"},
+		{command: "repository usage", args: "app"}, {command: "log", args: "--since 1h"}, {command: "delete", args: "{host}/a*:t* --forever"}, {command: "cluster gc", args: "--skip-grace"},
 		{command: "delete", args: "127.0.0.1:1/app:one", refused: "is not the registry that this command asks"},
 		{command: "cluster tombstone list"}, {command: "cluster tombstone lift", args: "user:nobody", refused: "has no tombstone"},
 		{command: "retention plan"}, {command: "retention pause"}, {command: "retention resume"}, {command: "retention run"},
 		{command: "retention add", args: "ci/** --keep-newest 9"}, {command: "retention list"}, {command: "retention remove", args: "ci/**"},
 		{command: "immutable add", args: "ci/** --tags v*"}, {command: "immutable list"}, {command: "immutable remove", args: "ci/**"},
 		{command: "gate add", args: "ci/** --severity high"}, {command: "gate remove", args: "ci/**"}, {command: "why", args: "ci/app:one --push"},
-		{command: "settings list"}, {command: "settings set", args: "retention.history 7d"}, {command: "settings unset", args: "retention.history"},
+		{command: "cluster settings list"}, {command: "cluster settings set", args: "retention.history 7d"}, {command: "cluster settings unset", args: "retention.history"},
 
 		{command: "user add", args: "ann"}, {command: "user list"}, {command: "user passwd", args: "ann"}, {command: "user groups", args: "ann --add developers"},
 		{command: "user disable", args: "ann"}, {command: "user enable", args: "ann"}, {command: "user remove", args: "ann"},
@@ -86,10 +86,14 @@ func remoteCommands() []remoteCommand {
 		{command: "webhook pause", args: "ci"}, {command: "webhook resume", args: "ci"}, {command: "webhook retry", args: "ci --discard"}, {command: "webhook remove", args: "ci"},
 		{command: "upstream add", args: "hub {endpoint}"}, {command: "upstream change", args: "hub --ttl 1d"}, {command: "upstream list"},
 		{command: "upstream check", args: "hub app", refused: "no registry answers"}, {command: "upstream remove", args: "hub"},
-		{command: "secret add", keeps: "own"}, {command: "secret list"}, {command: "secret revoke", args: "{own}"}, {command: "passwd", refused: "two lines"},
-		{command: "keys list"}, {command: "keys rotate"},
+		{command: "account secret add", keeps: "own"}, {command: "account secret list"}, {command: "account secret revoke", args: "{own}"}, {command: "account passwd", refused: "two lines"},
+		{command: "cluster keys list"}, {command: "cluster keys rotate"},
 	})
 }
+
+const somePolicy = `rules:
+  - {repositories: ["**"], subjects: ["group:admins"], rights: [pull, push, delete, admin]}
+`
 
 // capabilityCommands are the rows of the capabilities that have a file like mirrorcommands_test.go.
 var capabilityCommands []remoteCommand
@@ -124,7 +128,7 @@ func TestEveryCommandIsListed(t *testing.T) {
 func TestCommandsWorkRemotely(t *testing.T) {
 	needtest.Long(t, "runs every command several times")
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-	n := startOffered(t)
+	n := startSecureNode(t)
 	for _, tag := range []string{"one", "two"} {
 		manifest := `{"schemaVersion":2,"mediaType":"application/vnd.oci.image.index.v1+json","manifests":[],"annotations":{"tag":"` + tag + `"}}`
 		n.send(t, http.MethodPut, "/v2/app/manifests/"+tag, []byte(manifest), http.StatusCreated)
@@ -148,7 +152,7 @@ func TestCommandsWorkRemotely(t *testing.T) {
 	for _, c := range remoteCommands() {
 		args := append(strings.Fields(c.command), strings.Fields(strings.NewReplacer(values...).Replace(c.args))...)
 		if c.local != "" {
-			if !slices.Contains([]string{"backup", "restore"}, c.command) {
+			if !slices.Contains([]string{"backup", "cluster restore"}, c.command) {
 				continue
 			}
 			c.refused = c.local // these say why
@@ -169,7 +173,7 @@ func TestCommandsWorkRemotely(t *testing.T) {
 		t.Error(err)
 	}
 	withStdin(t, strings.TrimSpace(password)+"\r\na new password\r\n")
-	said, changed := runCommand(t, "passwd", "--server", server)
+	said, changed := runCommand(t, "account", "passwd", "--server", server)
 	if !strings.Contains(said, "warning: the password is easy to guess") {
 		t.Errorf("a weak password gets no warning: %s", said)
 	}

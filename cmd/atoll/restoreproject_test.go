@@ -41,15 +41,15 @@ func TestRestoreOfOneProject(t *testing.T) {
 	s.atoll("gate ban pay/app:bad --reason backdoor")
 	s.atoll("backup --blobs --to " + folder)
 
-	next, restore := s.another(), "restore --project pay --from "+folder
+	next, restore := s.another(), "cluster restore --project pay --from "+folder
 	next.push("other/app", "v1")
-	next.refused("restore --project play --from "+folder, "it has pay")
-	next.has("the import", next.warnings("import --dry-run --publish-private "+folder), "is banned", "gates for pay/gated")
+	next.refused("cluster restore --project play --from "+folder, "it has pay")
+	next.has("the import", next.warnings("image import --dry-run --publish-private "+folder), "is banned", "gates for pay/gated")
 	next.atoll("project add pay --visibility public")
 	next.refused(restore, "it is public")
 	next.atoll("project remove pay")
 	next.has("the restore", next.warnings(restore), "signer release", "retention is now paused")
-	next.atoll("signer add release --key " + (&gatedSite{site: next}).file(key.PEM))
+	next.atoll("security signer add release --key " + (&gatedSite{site: next}).file(key.PEM))
 	next.atoll("project show pay", "private", "group:payroll")
 	next.atoll("robot list", "pay+ci")
 	next.atoll("log", "pay/app:v1")
@@ -58,7 +58,7 @@ func TestRestoreOfOneProject(t *testing.T) {
 	next.http(403, "GET", "/v2/pay/app/manifests/bad", "")
 	next.http(404, "GET", "/v2/shop/app/manifests/v1", "")
 	next.atoll(restore, "0 manifests and 0 tags")
-	if warnings := next.warnings("import --dry-run " + folder); strings.Contains(warnings, "is private") {
+	if warnings := next.warnings("image import --dry-run " + folder); strings.Contains(warnings, "is private") {
 		t.Errorf("an import into the private project warns: %s", warnings)
 	}
 
@@ -94,12 +94,12 @@ func TestRestoreFromBehindDeleteMarkers(t *testing.T) {
 	s.alone("backup list --from "+place+" --at "+before.Format(time.RFC3339), "metadata-")
 
 	next := s.emptySite()
-	_, err := next.try("restore --from " + place)
+	_, err := next.try("cluster restore --from " + place)
 	advice := regexp.MustCompile(` --at \S+`).FindString(fmt.Sprint(err))
 	s.alone("backup check --from "+place+advice, "a restore would succeed")
 	s.alone("backup check --at 1d --from "+place, "no complete backup")
 	s.alone("backup check --at 1d --from "+t.TempDir(), "only a bucket")
-	next.atoll("restore --from " + place + advice)
+	next.atoll("cluster restore --from " + place + advice)
 	next.serves("app", "v1", image)
 }
 
@@ -115,8 +115,8 @@ func TestIndexWithoutAnImageIsNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.alone("backup check --from "+folder+"/backup.json", "pay/app:all would be missing or incomplete")
-	s.emptySite().refused("restore --from "+folder, "pay/app:all: the index lacks its image "+image)
-	s.emptySite().refused("restore --project pay --from "+folder, "pay/app:all: the index lacks its image "+image)
+	s.emptySite().refused("cluster restore --from "+folder, "pay/app:all: the index lacks its image "+image)
+	s.emptySite().refused("cluster restore --project pay --from "+folder, "pay/app:all: the index lacks its image "+image)
 }
 
 func TestRestoredProjectsRobotGainsNothing(t *testing.T) {
@@ -127,6 +127,6 @@ func TestRestoredProjectsRobotGainsNothing(t *testing.T) {
 	s.atoll("backup --to " + folder)
 	next := s.another()
 	next.policy(`rules: [{repositories: ["shop/**"], subjects: ["robot:pay+ci"], rights: [push]}]`)
-	next.has("the restore", next.warnings("restore --project pay --from "+folder), "robot:pay+ci comes back disabled")
+	next.has("the restore", next.warnings("cluster restore --project pay --from "+folder), "robot:pay+ci comes back disabled")
 	next.atoll("robot list", "pay+ci", "disabled")
 }

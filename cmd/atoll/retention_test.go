@@ -73,7 +73,7 @@ func TestNewestOfCopies(t *testing.T) {
 		offer(other, "reproducible", fmt.Sprint("1.", i), fmt.Sprintf(`{"created":"1970-01-01T00:00:%d0Z"}`, 12-i))
 	}
 	for name, url := range map[string]string{"atoll": source.Members[0].URL(), "other": other.URL} {
-		s.atoll("import --prefix imported/ " + url)
+		s.atoll("image import --prefix imported/ " + url)
 		s.atoll("mirror add " + name + " --prefix mirrored/ --repositories ** --from " + url)
 		s.atoll("mirror run " + name)
 		s.atoll("mirror remove " + name)
@@ -152,7 +152,7 @@ func TestTagsNamedAfterDigests(t *testing.T) {
 	s.refused("delete vendor:"+tagAfter(app, ".sig"), "tag v1 is immutable")
 	offer(r, "vendor", tagAfter(app, ".sig"), "{}", "vendor", "auditor")
 	for _, flag := range []string{"--overwrite", ""} {
-		s.atoll("import --repositories vendor " + flag + " " + r.URL)
+		s.atoll("image import --repositories vendor " + flag + " " + r.URL)
 		s.has("the signatures", s.http(http.StatusOK, http.MethodGet, "/v2/vendor/manifests/"+tagAfter(app, ".sig"), ""), `"vendor"`, `"ours"`, `"auditor"`)
 	}
 }
@@ -165,6 +165,6 @@ func TestUnfinishedPushesAreNamed(t *testing.T) {
 	}
 	_, err := s.PushBlob("team/app", nodetest.Bytes(1, layerBytes), s.Members...)
 	s.has("the refusal", fmt.Sprint(err), "unfinished pushes hold 100 KiB", "for an hour", "!delete images")
-	s.atoll("usage", "unfinished pushes hold 100 KiB of team/**")
+	s.atoll("repository usage", "unfinished pushes hold 100 KiB of team/**")
 	s.has("the page", s.http(http.StatusOK, http.MethodGet, "/ui/usage", ""), "in unfinished pushes")
 }

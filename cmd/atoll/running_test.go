@@ -60,11 +60,11 @@ func TestUntaggedImagesGetNotice(t *testing.T) {
 	s.atoll(s.reportOf("shop/web@" + runs))
 	s.push("shop/web", "stable")
 	s.push("shop/web", cosignTag(idle))
-	s.atoll("settings set collect.grace 1s")
-	s.atoll("settings set collect.untagged 1s")
+	s.atoll("cluster settings set collect.grace 1s")
+	s.atoll("cluster settings set collect.untagged 1s")
 	s.awaitOutput("retention plan", "collect.untagged: untagged")
 	s.atoll("retention plan", idle[:19], "!"+runs[:19], "!"+moved[:19], "!.sig")
-	s.atoll("settings set retention.notice 1s")
+	s.atoll("cluster settings set retention.notice 1s")
 	s.awaitOutput("image list shop/web --deleted", idle)
 	s.has("a pull", s.http(404, "GET", "/v2/shop/web/manifests/"+idle, ""), "MANIFEST_UNKNOWN", "atoll image restore shop/web@"+idle)
 	s.atoll("cluster gc", "images without a tag stay")
@@ -87,7 +87,7 @@ func TestDeletingWhatRunsIsConfirmed(t *testing.T) {
 	s.atoll("running list --missing", "web deleted 'atoll image restore", "nightly banned", "test absent")
 	s.has("the page", s.http(200, "GET", "/ui/running?show=missing", ""), "brings it back")
 
-	s.atoll("settings set retention.history 1s")
+	s.atoll("cluster settings set retention.history 1s")
 	s.await("the idle image has left history", func() bool { return !strings.Contains(s.atoll("image list shop/web --deleted"), idle) })
 	s.refused("delete --history shop/web", "--yes")
 	s.atoll("image restore shop/web@" + runs)
@@ -140,7 +140,7 @@ func TestReporterHoldsAndLearnsOnlyItsOwn(t *testing.T) {
 
 func TestRunningImagesComeFirst(t *testing.T) {
 	s, _ := startReadingSite(t, 1)
-	s.atoll("settings set inventory true")
+	s.atoll("cluster settings set inventory true")
 	pulled, runs := s.pushAlpine("pulled", "3.20.0", "1.2.4-r0"), s.pushAlpine("runs", "3.20.0", "1.2.5-r0")
 	s.loadMuslAdvisories("1.2.4-r1")
 	s.awaitOutput("security find --package musl", "1.2.4-r0")
@@ -213,7 +213,7 @@ func TestReportsSurviveARestoreAndAPromotion(t *testing.T) {
 	standby.awaitOutput("running list", "stopped")
 	s.atoll(s.reportOf("shop/web:runs"))
 	s.atoll("backup --blobs --to " + folder + "/backup")
-	restored.atoll("restore --from " + folder + "/backup")
+	restored.atoll("cluster restore --from " + folder + "/backup")
 	standby.atoll("standby status --wait 1m")
 	standby.atoll("standby promote")
 	for _, next := range []*site{restored, standby} {

@@ -46,7 +46,7 @@ func TestInitAndJoinWithoutSystemd(t *testing.T) {
 		t.Helper()
 		printed := strings.Fields(expect(line, `  atoll (serve .*)`)[1])
 		nodes.Go(func() { _ = run(t.Context(), printed, io.Discard, io.Discard) })
-		expect(fmt.Sprint("health --wait ", time.Minute, " --config ", printed[2]), "^ok")
+		expect(fmt.Sprint("node health --wait ", time.Minute, " --config ", printed[2]), "^ok")
 	}
 	taken := proctest.ServeTCP(t, func(*net.TCPConn) {})
 

@@ -14,7 +14,7 @@ import (
 )
 
 func init() {
-	capabilityCommands = append(capabilityCommands, remoteCommand{command: "upload list"}, remoteCommand{command: "upload cancel", args: "app --idle 10m"})
+	capabilityCommands = append(capabilityCommands, remoteCommand{command: "repository upload list"}, remoteCommand{command: "repository upload cancel", args: "app --idle 10m"})
 }
 
 // beginUpload returns the path of an upload that has one chunk.
@@ -49,19 +49,19 @@ func TestUnfinishedUploadsCount(t *testing.T) {
 	s.beginUpload("ci/app", layer)
 	s.beginUpload("pay/app", layer)
 	s.beginUpload("pay", layer)
-	s.atoll("usage", "unfinished uploads to ** hold another 300 KiB", "unfinished uploads to ci/** hold another 100 KiB")
-	s.atoll("usage pay", "hold another 200 KiB")
-	s.atoll("upload list pay", "pay/app robot:all 100 KiB", "pay robot:all", "!ci/app")
-	s.atoll("upload cancel pay --idle 1h", "cancelled 0 uploads")
-	s.refused("upload cancel pay --idle soon", "idle: ")
+	s.atoll("repository usage", "unfinished uploads to ** hold another 300 KiB", "unfinished uploads to ci/** hold another 100 KiB")
+	s.atoll("repository usage pay", "hold another 200 KiB")
+	s.atoll("repository upload list pay", "pay/app robot:all 100 KiB", "pay robot:all", "!ci/app")
+	s.atoll("repository upload cancel pay --idle 1h", "cancelled 0 uploads")
+	s.refused("repository upload cancel pay --idle soon", "idle: ")
 
 	s.Members[0].User = nil
 	s.has("the owner's page", s.http(http.StatusOK, "GET", "/ui/uploads", "", "Authorization", owner), "ci/app", "!pay/app")
 	s.has("the owner's cancellation", s.callAs(owner, http.StatusOK, "DELETE", "/uploads?repository=**", ""), `"uploads":1,`)
-	id := s.printed[[]uploads.Upload]("upload list")[0].ID
+	id := s.printed[[]uploads.Upload]("repository upload list")[0].ID
 	s.callAs(owner, http.StatusNotFound, "DELETE", "/uploads?repository=**&id="+id, "")
-	s.atoll("upload cancel "+id, "cancelled 1 upload with 100 KiB")
-	s.atoll("upload cancel pay", "cancelled 1 upload")
+	s.atoll("repository upload cancel "+id, "cancelled 1 upload with 100 KiB")
+	s.atoll("repository upload cancel pay", "cancelled 1 upload")
 	s.awaitLayers(1)
 }
 
@@ -75,17 +75,17 @@ func TestUploadWithoutAQuotaLeavesRoom(t *testing.T) {
 
 func TestProjectsHaveLimitsOnTheirRecords(t *testing.T) {
 	s := startSite(t, 1)
-	s.atoll("settings list", "projects.max-repositories 10000", "projects.max-tags 250000", "projects.max-changes 6000")
-	s.refused("settings set projects.max-tags many", "projects.max-tags: ")
+	s.atoll("cluster settings list", "projects.max-repositories 10000", "projects.max-tags 250000", "projects.max-changes 6000")
+	s.refused("cluster settings set projects.max-tags many", "projects.max-tags: ")
 	platforms := map[string]string{}
 	for _, project := range []string{"ci", "big"} {
 		s.atoll("project add " + project)
 		s.push(project+"/app", "1")
 		platforms[project] = s.push(project+"/app", "2")
 	}
-	s.atoll("settings set projects.max-tags 1,big=0")
-	s.atoll("settings set projects.max-repositories 1,big=2")
-	s.atoll("dump", "1,big=2")
+	s.atoll("cluster settings set projects.max-tags 1,big=0")
+	s.atoll("cluster settings set projects.max-repositories 1,big=2")
+	s.atoll("cluster dump", "1,big=2")
 	putTag := func(status int, repository, tag string) string {
 		release := index(platforms[path.Dir(repository)])
 		return s.http(status, "PUT", "/v2/"+repository+"/manifests/"+tag, release, "Content-Type", "application/vnd.oci.image.index.v1+json")
@@ -97,7 +97,7 @@ func TestProjectsHaveLimitsOnTheirRecords(t *testing.T) {
 	s.has("a new repository", s.http(http.StatusForbidden, "POST", "/v2/big/third/blobs/uploads/?digest="+nodetest.Digest(layer), string(layer)), "may have 2 repositories")
 	s.awaitLayers(4)
 
-	s.atoll("settings set projects.max-changes 1")
+	s.atoll("cluster settings set projects.max-changes 1")
 	putTag(http.StatusCreated, "ci/app", "1")
 	s.has("a loop", putTag(http.StatusTooManyRequests, "ci/app", "1"), "Retry-After", "ask an operator to raise the setting projects.max-changes")
 	s.http(http.StatusAccepted, "DELETE", "/v2/ci/app/manifests/1", "")

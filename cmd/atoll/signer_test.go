@@ -89,8 +89,8 @@ func TestSigners(t *testing.T) {
 
 func testCosign(s *signing) {
 	s.run("cosign", "generate-key-pair")
-	s.atoll("signer add release --repositories cosign --key "+s.dir+"/cosign.pub", "count in cosign")
-	s.refused("signer add private --key "+s.dir+"/cosign.key", "has a private key, which was not sent")
+	s.atoll("security signer add release --repositories cosign --key "+s.dir+"/cosign.pub", "count in cosign")
+	s.refused("security signer add private --key "+s.dir+"/cosign.key", "has a private key, which was not sent")
 	stranger, sbom := signtest.NewKey(), s.write("sbom.json", `{"spdxVersion":"SPDX-2.3"}`)
 	for format, bundle := range map[string]bool{"cosign-bundle": true, "cosign-tag": false} {
 		name, remote := s.image("cosign", format)
@@ -112,7 +112,7 @@ func testCosign(s *signing) {
 	s.has("the repository's page", s.http(200, "GET", "/ui/repository?name=cosign", ""), "Signed by release")
 	s.has("the image's page", s.http(200, "GET", "/ui/image?repository=cosign&reference=cosign-tag", ""), "Signed by release", "does not count")
 
-	s.atoll("copy cosign:cosign-bundle elsewhere:1")
+	s.atoll("image copy cosign:cosign-bundle elsewhere:1")
 	s.atoll("tag list elsewhere", "unverified signature", "!signed by")
 	s.has("the page of another repository", s.http(200, "GET", "/ui/repository?name=elsewhere", ""), "unverified signature", "!badge good", "!Signed by")
 	s.has("the page of an image there", s.http(200, "GET", "/ui/image?repository=elsewhere&reference=1", ""), "unverified signature", "!Signed by")
@@ -131,7 +131,7 @@ func testKindsOfKeys(s *signing) {
 			s.t.Fatal(err)
 		}
 		s.run("cosign", "import-key-pair", "--output-key-prefix="+kind, "--key="+s.write(kind, string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encoded}))))
-		s.atoll("signer add " + kind + " --repositories keys --key " + filepath.Join(s.dir, kind+".pub"))
+		s.atoll("security signer add " + kind + " --repositories keys --key " + filepath.Join(s.dir, kind+".pub"))
 		for _, bundle := range []bool{true, false} {
 			name, remote := s.image("keys", fmt.Sprint(kind, "-", bundle))
 			s.cosign("sign", kind+".key", bundle, remote)
@@ -147,16 +147,16 @@ func testNotation(s *signing) {
 	if err != nil || len(certificates) != 1 {
 		s.t.Fatalf("notation has made the certificates %q, %v", certificates, err)
 	}
-	s.refused("signer add vendor --identity O=Notary --ca "+certificates[0], "at least C, ST and O")
-	s.atoll("signer add vendor --repositories notation --identity C=US,ST=WA,O=Notary --ca " + certificates[0])
+	s.refused("security signer add vendor --identity O=Notary --ca "+certificates[0], "at least C, ST and O")
+	s.atoll("security signer add vendor --repositories notation --identity C=US,ST=WA,O=Notary --ca " + certificates[0])
 	text, err := os.ReadFile(certificates[0])
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	block, _ := pem.Decode(text)
-	shown := s.atoll("signer show vendor")
-	s.atoll("signer change vendor --ca " + s.write("binary.cer", string(block.Bytes)))
-	s.atoll("signer show vendor", shown)
+	shown := s.atoll("security signer show vendor")
+	s.atoll("security signer change vendor --ca " + s.write("binary.cer", string(block.Bytes)))
+	s.atoll("security signer show vendor", shown)
 	for format, byTag := range map[string]bool{"jws": true, "cose": false} {
 		name, remote := s.image("notation", format)
 		flags := []string{"sign", "--insecure-registry", "--signature-format=" + format, fmt.Sprint("--force-referrers-tag=", byTag), remote}
@@ -179,7 +179,7 @@ func testNotation(s *signing) {
 	s.attach("notation", signtest.Referrer(digest, "application/vnd.cncf.notary.signature", nil, signtest.Layer{MediaType: layer.MediaType, Content: envelope}))
 	s.atoll("image show "+name, "unverified signature", "descriptor mismatch")
 
-	s.atoll("signer change vendor --identity C=US,ST=WA,O=Other")
+	s.atoll("security signer change vendor --identity C=US,ST=WA,O=Other")
 	s.atoll("image show notation:jws", "unverified signature", "does not match the X.509 trusted identities")
 }
 
@@ -191,37 +191,37 @@ func testSignerChanges(s *signing) {
 	s.attach("changes", first.Sign(signtest.Digest([]byte(index(part)))))
 	s.atoll("image show changes:all", "the repository has no signer")
 
-	s.atoll("signer add ci --repositories changes --key " + s.write("first.pub", first.PEM))
-	s.refused("signer add ci --key "+s.dir+"/first.pub", "there is a signer ci already")
+	s.atoll("security signer add ci --repositories changes --key " + s.write("first.pub", first.PEM))
+	s.refused("security signer add ci --key "+s.dir+"/first.pub", "there is a signer ci already")
 	s.atoll("tag list changes --prefix part", "signed by ci")
-	shown := s.atoll("signer show ci", "kind key", "ECDSA P-256", "repositories changes")
-	s.atoll("signer change ci --key " + s.write("windows.pub", strings.ReplaceAll(first.PEM, "\n", "\r\n")))
-	s.atoll("signer show ci", shown)
+	shown := s.atoll("security signer show ci", "kind key", "ECDSA P-256", "repositories changes")
+	s.atoll("security signer change ci --key " + s.write("windows.pub", strings.ReplaceAll(first.PEM, "\n", "\r\n")))
+	s.atoll("security signer show ci", shown)
 
-	s.atoll("signer change ci --key "+s.write("second.pub", second.PEM), "count in changes")
+	s.atoll("security signer change ci --key "+s.write("second.pub", second.PEM), "count in changes")
 	s.atoll("tag list changes", "!signed by")
 	s.attach("changes", second.Sign(part))
 	s.atoll("tag list changes --prefix part", "signed by ci")
 	s.atoll("tag list changes --prefix all", "unverified signature")
 
-	s.atoll("signer remove ci")
+	s.atoll("security signer remove ci")
 	s.atoll("tag list changes", "!signed by")
-	s.refused("signer show ci", "there is no signer ci")
+	s.refused("security signer show ci", "there is no signer ci")
 	s.atoll("log --json", "signer_changed", "signer_deleted")
 }
 
 func testSignersInFiles(s *signing) {
 	s.write("cosign.pub", signtest.NewKey().PEM)
 	file := s.write("signers.yaml", "signers:\n  filed:\n    key: {file: cosign.pub}\n    repositories: [files]\n")
-	s.atoll("apply -f "+file, "filed")
-	before := s.atoll("signer show filed --json")
-	dump, err := runCommand(s.t, "dump", "--data="+s.Members[0].Config.Home())
+	s.atoll("cluster apply -f "+file, "filed")
+	before := s.atoll("security signer show filed --json")
+	dump, err := runCommand(s.t, "cluster", "dump", "--data="+s.Members[0].Config.Home())
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	s.atoll("apply --prune --json -f "+s.write("dump.yaml", dump), `"changes": []`)
-	s.atoll("signer show filed --json", before)
-	s.refused("apply -f "+s.write("bad.yaml", "signers:\n  filed:\n    issuer: https://example.com\n"), "bad.yaml:2: ")
-	s.atoll("apply --prune -f "+s.write("none.yaml", "signers:\n  other: {key: {file: cosign.pub}, repositories: [files]}\n"), "filed")
-	s.atoll("signer list", "!filed")
+	s.atoll("cluster apply --prune --json -f "+s.write("dump.yaml", dump), `"changes": []`)
+	s.atoll("security signer show filed --json", before)
+	s.refused("cluster apply -f "+s.write("bad.yaml", "signers:\n  filed:\n    issuer: https://example.com\n"), "bad.yaml:2: ")
+	s.atoll("cluster apply --prune -f "+s.write("none.yaml", "signers:\n  other: {key: {file: cosign.pub}, repositories: [files]}\n"), "filed")
+	s.atoll("security signer list", "!filed")
 }

@@ -145,7 +145,7 @@ func (s *site) await(what string, done func() bool) {
 		if done() {
 			return nil
 		}
-		return fmt.Errorf("not yet: %s", s.atoll("usage"))
+		return fmt.Errorf("not yet: %s", s.atoll("repository usage"))
 	})
 }
 
@@ -207,7 +207,7 @@ func TestWrongPushIsUndone(t *testing.T) {
 
 	// Time passes.
 	for _, setting := range []string{"collect.grace", "collect.untagged", "retention.notice", "retention.history"} {
-		s.atoll("settings set " + setting + " 1s")
+		s.atoll("cluster settings set " + setting + " 1s")
 	}
 	s.atoll("repository usage", "images without a tag stay", "in 1 image, the most in team/app", "atoll retention add '**' --untagged-after 90d")
 	s.has("the page", s.http(200, "GET", "/ui/usage", ""), "in 1 image without a tag stay")
@@ -216,7 +216,7 @@ func TestWrongPushIsUndone(t *testing.T) {
 		return s.printed[clusterapi.Status]("status").Blobs.Whole == 2
 	})
 	s.refused("image restore team/app@"+wrong, "history")
-	s.atoll("settings unset collect.grace", "is now 1d")
+	s.atoll("cluster settings unset collect.grace", "is now 1d")
 }
 
 func TestPlatformsAndShortDigests(t *testing.T) {
@@ -280,7 +280,7 @@ func TestRetentionFreesDisks(t *testing.T) {
 
 	// The leader applies the rules by itself once the notice is over, and that can be undone.
 	s.push("ci/app", "b4")
-	s.atoll("settings set retention.notice 1s")
+	s.atoll("cluster settings set retention.notice 1s")
 	s.await("b3 has expired", func() bool { return strings.Contains(s.atoll("image list ci/app --deleted"), platforms[3]) })
 	s.atoll("retention pause")
 	s.atoll("tag history ci/app:b3", "expired")
@@ -317,7 +317,7 @@ func TestQuotaHoldsAgainstManyClients(t *testing.T) {
 		})
 	}
 	clients.Wait()
-	if used := s.printed[[]contents.Usage]("usage team")[0]; stored.Load() != 30 || used.Bytes != 30<<10 {
+	if used := s.printed[[]contents.Usage]("repository usage team")[0]; stored.Load() != 30 || used.Bytes != 30<<10 {
 		t.Errorf("%d pushes have worked, and the usage is %+v, want exactly the quota", stored.Load(), used)
 	}
 	s.atoll("status", "team/** uses 100% of its quota")
@@ -353,11 +353,11 @@ func TestUsageAndWhoSeesIt(t *testing.T) {
 		robots[name] = url.UserPassword(name, string(s.printed[access.AccountAnswer]("robot add "+name+" "+rights).Secret))
 	}
 	s.policy(`{rules: [], quotas: [{repositories: ["team/**"], tags: 5}], retention: [{repositories: ["**"], keep: {pulled-within: 1d}}]}`)
-	s.atoll("settings set usage.uncounted robot:Scanner")
-	s.atoll("settings set usage.metrics team/**")
-	s.refused("settings set usage.metrics team/*", "or for a prefix")
-	s.refused("settings set collect.untagged 1h", "shorter than collect.grace")
-	s.refused("settings set collect.interval 0s", "collect.interval is too short")
+	s.atoll("cluster settings set usage.uncounted robot:Scanner")
+	s.atoll("cluster settings set usage.metrics team/**")
+	s.refused("cluster settings set usage.metrics team/*", "or for a prefix")
+	s.refused("cluster settings set collect.untagged 1h", "shorter than collect.grace")
+	s.refused("cluster settings set collect.interval 0s", "collect.interval is too short")
 	m.User = robots["ci"]
 	s.push("secret/app", "one")
 	s.push("team/secret", "one")
@@ -372,19 +372,19 @@ func TestUsageAndWhoSeesIt(t *testing.T) {
 	s.http(200, "HEAD", "/v2/team/app/manifests/"+scanned, "")
 	s.atoll("retention run none") // which writes down the pulls
 	s.atoll("retention plan team/app", "tag scanned", "1 tag and 1 image")
-	s.atoll("usage", "team/** 5 5 402 KiB", "100% of 5 tags", "team/app 4 4 301 KiB 301 KiB 0 B 4 2", "secret/app")
-	s.atoll("usage team/app", "team/app 4", "100% of 5 tags in team/**", "!team/** 5")
+	s.atoll("repository usage", "team/** 5 5 402 KiB", "100% of 5 tags", "team/app 4 4 301 KiB 301 KiB 0 B 4 2", "secret/app")
+	s.atoll("repository usage team/app", "team/app 4", "100% of 5 tags in team/**", "!team/** 5")
 	var bySize []string
-	for _, row := range s.printed[[]contents.Usage]("usage --sort size")[:4] {
+	for _, row := range s.printed[[]contents.Usage]("repository usage --sort size")[:4] {
 		bySize = append(bySize, row.Name)
 	}
 	if got := strings.Join(bySize, " "); got != "** team/** team/app secret/**" {
 		t.Errorf("by size: %s", got)
 	}
-	s.refused("usage --sort largest", "is not one of name, size")
-	s.refused("usage tea", "nothing is stored")
+	s.refused("repository usage --sort largest", "is not one of name, size")
+	s.refused("repository usage tea", "nothing is stored")
 	s.refused("tag history team/ap:run", "there is no tag")
-	s.atoll("usage --depth 1", "team/**", "!team/app")
+	s.atoll("repository usage --depth 1", "team/**", "!team/app")
 	s.has("metrics", s.http(200, "GET", "http://"+m.Config.Operations.Listen+"/metrics", ""),
 		`atoll_usage_pulls_total{scope="team/**"} 2`, `atoll_quota_tags{scope="team/**"} 5`, "atoll_quota_warnings 1", "!secret/")
 

@@ -46,7 +46,7 @@ func TestStandbyTakesOverAndGivesBack(t *testing.T) {
 	second.has("a banned image", second.http(403, "GET", "/v2/"+bad.tag, ""), "malware")
 	second.has("a push", second.http(403, "POST", "/v2/team/app/blobs/uploads/", ""), a.URL())
 	second.refused("robot add late", a.URL())
-	second.atoll("keys list", "standby second")
+	second.atoll("cluster keys list", "standby second")
 	second.has("the page", second.http(200, "GET", "/ui/standbys", ""), "standby of "+a.URL(), "following", "!New token")
 
 	second.atoll("standby promote", "nothing was lost")
@@ -114,7 +114,7 @@ func TestStandbyOutlastsNewCAs(t *testing.T) {
 	second.atoll("standby follow " + a.URL() + " --ca " + first.trustedCA() + " --token-file " + first.write("token", first.atoll("standby token")))
 	for range 2 {
 		second.atoll(awaitStandby)
-		first.atoll("ca registry --replace")
+		first.atoll("cluster ca registry --replace")
 	}
 	a.Stop() // This ends the connections.
 	a.Start()
@@ -133,7 +133,7 @@ func issueCertificate(m *nodetest.Member, names ...string) {
 
 // trustedCA returns the file that 'atoll trust' installs.
 func (s *edgeSite) trustedCA() string {
-	host, ca := s.Members[0].Config.Registry.Listen, s.site.printed[cluster.RegistryCA]("ca registry")
+	host, ca := s.Members[0].Config.Registry.Listen, s.site.printed[cluster.RegistryCA]("cluster ca registry")
 	if _, err := runCommand(s.t, "trust", host, "--fingerprint", ca.Fingerprint, "--root", s.dir); err != nil {
 		s.t.Fatal(err)
 	}

@@ -17,9 +17,9 @@ func init() {
 func TestDumpNamesTheRulingsThatItLacks(t *testing.T) {
 	s := startSite(t, 1)
 	digest := s.push("app", "v1")
-	s.has("without rulings", s.warnings("dump"), "!warning")
+	s.has("without rulings", s.warnings("cluster dump"), "!warning")
 	s.atoll("gate ban app:v1 --reason malware")
 	s.atoll("gate except team/** --reason migration --ttl 1h")
-	s.has("the warnings", s.warnings("dump"), "lacks ban", digest, "malware", "lacks exception", "team/**")
+	s.has("the warnings", s.warnings("cluster dump"), "lacks ban", digest, "malware", "lacks exception", "team/**")
 	s.has("the dump", s.dump(), "!malware")
 }

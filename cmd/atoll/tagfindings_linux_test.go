@@ -10,7 +10,7 @@ import (
 func TestListsOfTagsShowFindings(t *testing.T) {
 	cluster, nodes := startReadingSite(t, 1)
 	s := &advised{site: cluster, nodes: nodes, date: time.Now().Add(-time.Hour).UTC()}
-	s.atoll("settings set inventory true")
+	s.atoll("cluster settings set inventory true")
 	flawed, fixed := debianLayer("3.0.1-1", 3), debianLayer("3.0.11-1", 3)
 	app := layerWith("app/package.json", `{"name":"web","version":"1.0.0"}`)
 	old := s.pushLayers("team/app", "old", flawed, app)
@@ -26,7 +26,7 @@ func TestListsOfTagsShowFindings(t *testing.T) {
 	s.atoll(list, "not compared", "!no findings")
 
 	s.export("CVE-2026-0001", "3.0.10-1", "high")
-	s.atoll("advisories load " + s.export("CVE-2026-0002", "3.0.9-1", "low"))
+	s.atoll("security advisories load " + s.export("CVE-2026-0002", "3.0.9-1", "low"))
 	for tag, want := range map[string]string{
 		"old": "1 high, 1 low, parts not scanned", "both": "1 high, 1 low, parts not scanned", "own": "1 high, 1 low", "clean": "no findings",
 		"uncovered": "parts not scanned", "bare": "parts not scanned", "junk": "not examined", "nested": "not examined",

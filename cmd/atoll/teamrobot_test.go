@@ -12,7 +12,7 @@ import (
 
 // TestTeamRobotByCommand has a user who administers a team's repositories, and nothing else, manage the team's robots from another machine.
 func TestTeamRobotByCommand(t *testing.T) {
-	n := startOffered(t)
+	n := startSecureNode(t)
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	command := func(stdin string, args ...string) (stdout, stderr string) {
 		t.Helper()
@@ -48,9 +48,9 @@ func TestTeamRobotByCommand(t *testing.T) {
 		{"robot list", "pull in team/*, team/tools/**; push in team/app"},
 		{"robot rotate ci --keep=1h", " works until 20"},
 		{"robot rotate ci --keep=0", "no old secret works any more"},
-		{"secret add --ttl=400d", "at most 366d"},
-		{"secret add --ttl=1d --days=1", "can't be used together"},
-		{"secret add --ttl=12h", "atoll_"},
+		{"account secret add --ttl=400d", "at most 366d"},
+		{"account secret add --ttl=1d --days=1", "can't be used together"},
+		{"account secret add --ttl=12h", "atoll_"},
 		{"robot rights ci --delete=team/app", "robot ci may delete in team/app"},
 		{"robot rights ci", "say what the robot may do"},
 		{"robot rights ci --pull=live/app", "you can't grant permissions in live/app"},
@@ -70,7 +70,7 @@ func TestTeamRobotByCommand(t *testing.T) {
 		}
 	}
 	var secrets []struct{ Created, Expires time.Time }
-	listed, _ := command("", "secret", "list", "--json", "--server="+server)
+	listed, _ := command("", "account", "secret", "list", "--json", "--server="+server)
 	if err := json.Unmarshal([]byte(listed), &secrets); err != nil || len(secrets) != 1 || secrets[0].Expires.Sub(secrets[0].Created) != 12*time.Hour {
 		t.Errorf("the secret for 12 hours: %s, %v", listed, err)
 	}

@@ -99,7 +99,7 @@ func testStepsAfterATheft(t *testing.T, gone bool) {
 	outbound := []string{"upstream", "mirror", "webhook"}
 	listed := map[string]bool{}
 	x.Eventually(nodetest.FormTimeout, "all listed keys are new", func() error {
-		for _, key := range x.site.printed[[]keys.Key]("keys list") {
+		for _, key := range x.site.printed[[]keys.Key]("cluster keys list") {
 			listed[key.Kind] = true
 			if !slices.Contains(outbound, key.Kind) && (key.Created == nil || key.Created.Before(stolen)) {
 				return fmt.Errorf("this key is not new: %+v", key)
@@ -173,7 +173,7 @@ func (x *theft) followManual(gone bool) {
 }
 
 func (x *theft) trust() {
-	ca := x.site.printed[cluster.RegistryCA]("ca registry")
+	ca := x.site.printed[cluster.RegistryCA]("cluster ca registry")
 	_, err := runCommand(x.t, "trust", x.Members[0].Config.Registry.Listen, "--fingerprint", ca.Fingerprint, "--root", x.client)
 	x.must(err)
 }

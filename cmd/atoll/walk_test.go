@@ -16,10 +16,11 @@ import (
 
 // takesEmpty has all arguments and flags that may be empty, apart from a node's settings.
 var takesEmpty = []string{
+	"account secret add --description",
 	"edge group set --open", "edge group set --warmer", "edge serve --metrics-listen", "edge serve --zone",
 	"mirror add --prefix", "mirror add --user", "mirror change --prefix", "mirror change --user",
-	"project add --description", "project change --description", "repository describe --readme", "repository describe 2",
-	"robot add --description", "secret add --description", "token create --description", "user add --description",
+	"node token create --description", "project add --description", "project change --description",
+	"repository describe --readme", "repository describe 2", "robot add --description", "user add --description",
 }
 
 // Empty values are refused before a command runs, so this replaces what each would do.
@@ -65,12 +66,13 @@ func TestEmptyValuesAreRefused(t *testing.T) {
 // takesUnknown has the arguments and flags that need not name anything, each as its command and its flag or place.
 var takesUnknown = []string{
 	// These are new names or texts.
-	"cluster freeze 1", "why 1", "copy 2", "issuer change --audience", "project remove --confirm", "repository describe 2", "running report 1", "standby token --name",
+	"cluster freeze 1", "why 1", "image copy 2", "issuer change --audience", "project remove --confirm",
+	"repository describe 2", "running report 1", "standby token --name",
 	// These are searches, also for what is gone.
-	"cluster tombstone list 1", "edge remove 1", "find --package", "repository list 1", "search 1",
+	"cluster tombstone list 1", "edge remove 1", "security find --package", "repository list 1", "search 1",
 	// These rules also apply to later repositories.
 	"edge group set --open", "robot rights --admin", "robot rights --delete", "robot rights --pull", "robot rights --push",
-	"signer change --repositories", "upstream change --repositories", "webhook change --repositories",
+	"security signer change --repositories", "upstream change --repositories", "webhook change --repositories",
 	"upstream change --min-age-exempt", "mirror change --min-age-exempt",
 }
 

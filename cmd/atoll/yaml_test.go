@@ -21,7 +21,7 @@ func TestYAMLReadersNameTheCause(t *testing.T) {
 		for _, args := range [][]string{
 			{"config", "check", file},
 			{"config", "show", "--auth-issuers=" + text},
-			{"bench", "compare", "pull", "--registries", file},
+			{"cluster", "bench", "compare", "pull", "--registries", file},
 		} {
 			if _, err := runCommand(t, args...); err == nil || !strings.Contains(err.Error(), cause) {
 				t.Errorf("%q: %v, want %q", args, err, cause)

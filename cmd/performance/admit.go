@@ -62,7 +62,7 @@ func (c *cluster) timeAdmission(ctx context.Context, pushed *image) (push, wait 
 	if err := empty.do(ctx, c); err != nil {
 		return 0, 0, err
 	}
-	if err := c.commandOn(ctx, "advisories load", "advisories.zip", seeded.Feed(time.Now())); err != nil {
+	if err := c.commandOn(ctx, "security advisories load", "advisories.zip", seeded.Feed(time.Now())); err != nil {
 		return 0, 0, err
 	}
 	if err := c.commandOn(ctx, "policy set", "policy.yaml", []byte(gatePolicy)); err != nil {

@@ -73,7 +73,7 @@ func (c *cluster) newNode(ctx context.Context, name string, h host) (*node, erro
 		n.argv = append(n.argv, "--join="+other.cluster)
 	}
 	n.argv = slices.Concat(h.enter, n.argv, c.flags)
-	return n, runCommand(exec.CommandContext(ctx, c.program, "certs", "--dir="+certs, name))
+	return n, runCommand(exec.CommandContext(ctx, c.program, "cluster", "certs", "--dir="+certs, name))
 }
 
 // launch starts a node's process, and does not wait for it.

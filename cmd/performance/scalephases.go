@@ -97,7 +97,7 @@ func (r *scaleRun) loadDuringJoin(ctx context.Context) error {
 		return err
 	}
 	// The shards that it would be given would all have to move back.
-	if err := r.site.command(ctx, "rebalance", "--pause"); err != nil {
+	if err := r.site.command(ctx, "cluster", "rebalance", "--pause"); err != nil {
 		return err
 	}
 	err = r.timePhase(ctx, "during a join", 1, func(load *steadyLoad) error {
@@ -114,9 +114,9 @@ func (s *site) undoJoin(ctx context.Context, joiner *node) (err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), readyTimeout)
 	defer cancel()
 	if joiner.process != nil {
-		err = errors.Join(err, s.command(ctx, "remove", joiner.name, "--force"))
+		err = errors.Join(err, s.command(ctx, "node", "remove", joiner.name, "--force"))
 		err = errors.Join(err, joiner.process.stop())
 		err = errors.Join(err, os.RemoveAll(joiner.data))
 	}
-	return errors.Join(err, s.command(ctx, "rebalance", "--resume"))
+	return errors.Join(err, s.command(ctx, "cluster", "rebalance", "--resume"))
 }

@@ -62,8 +62,8 @@ func (s *site) open(ctx context.Context) error {
 
 func (s *site) prepare(ctx context.Context) error {
 	err := errors.Join(
-		s.commandOn(ctx, "signer add "+seeded.Signer+" --key", "cosign.pub", seeded.PublicKey()),
-		s.commandOn(ctx, "advisories load", "advisories.zip", seeded.Feed(time.Now())),
+		s.commandOn(ctx, "security signer add "+seeded.Signer+" --key", "cosign.pub", seeded.PublicKey()),
+		s.commandOn(ctx, "security advisories load", "advisories.zip", seeded.Feed(time.Now())),
 		s.commandOn(ctx, "policy set", "policy.yaml", []byte(seeded.Policy)),
 	)
 	if err != nil {

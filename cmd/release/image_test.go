@@ -63,7 +63,7 @@ services: {atoll: {container_name: $ADDRESS, volumes: ["'$(ls $DIST/*_oci.tar)':
 			}
 			sh.run(compose + ` down --volumes`)
 		})
-		sh.run(first + " " + compose + ` up --detach; docker exec ` + container + ` /atoll health --wait 2m`)
+		sh.run(first + " " + compose + ` up --detach; docker exec ` + container + ` /atoll node health --wait 2m`)
 		return container
 	}
 

@@ -41,16 +41,16 @@ func TestInstall(t *testing.T) {
 		t.Fatal(err)
 	}
 	n1.run(`dpkg-deb --raw-extract /dist/next/*.deb next; echo '# new' >> next/etc/atoll.yaml; dpkg-deb -Znone --build next /opt/next.deb`)
-	n1.run(`atoll import /dist/*_oci.tar; sha256sum /etc/atoll.yaml /etc/atoll/* /var/lib/atoll/node.json > before`)
+	n1.run(`atoll image import /dist/*_oci.tar; sha256sum /etc/atoll.yaml /etc/atoll/* /var/lib/atoll/node.json > before`)
 	n1.run(`apt install -y -o Dpkg::Options::=--force-confold /opt/next.deb 2>&1; [ `+mainPID+` = `+pid+` ]; `+state,
 		"1 upgraded", "still runs", "SubState=running", "UnitFileState=enabled", "StatusText=ready")
 	n1.run(`sha256sum --check before; tail -1 /etc/atoll.yaml.dpkg-dist; dpkg --status atoll`, "# new", "Maintainer: "+noMaintainer)
 	n1.run(running, `"v`+testVersion+`"`)
 	n1.run(`atoll upgrade check --wait 1m; systemctl restart atoll; `+running, `"v1.2.0"`)
-	n1.run(`atoll export atoll:`+testVersion+` --to kept.tar; atoll user list`, "bob")
+	n1.run(`atoll image export atoll:`+testVersion+` --to kept.tar; atoll user list`, "bob")
 
 	t.Log("a log file is rotated")
-	n2.run(`echo 'log.file: /var/log/atoll/atoll.log' >> /etc/atoll.yaml; systemctl restart atoll; atoll health`)
+	n2.run(`echo 'log.file: /var/log/atoll/atoll.log' >> /etc/atoll.yaml; systemctl restart atoll; atoll node health`)
 	n2.run(`logrotate --force /etc/logrotate.d/atoll; cat /var/log/atoll/atoll.log.1`, "atoll starts")
 	n2.await(`systemctl reload atoll; grep reloading /var/log/atoll/atoll.log`)
 
@@ -63,21 +63,21 @@ func TestInstall(t *testing.T) {
 	n2.run(`kill -STOP ` + mainPID)
 	n3.run(`kill -STOP ` + mainPID)
 	n1.await(state + ` | grep 'StatusText=not ready'`)
-	n1.refuse(`atoll health`, "not ready")
-	n1.run(`atoll health --probe read`)
+	n1.refuse(`atoll node health`, "not ready")
+	n1.run(`atoll node health --probe read`)
 	for _, m := range []shell{n2, n3} {
-		m.await(`journalctl --unit atoll | grep 'Watchdog timeout'; systemctl is-active atoll; atoll health`)
+		m.await(`journalctl --unit atoll | grep 'Watchdog timeout'; systemctl is-active atoll; atoll node health`)
 	}
 	n1.await(`[ ` + mainPID + ` = ` + pid + ` ]; atoll status --check` + hasThreeVoters)
 
 	t.Log("a removed node stays down")
-	n1.run(`atoll remove n3 --force`)
+	n1.run(`atoll node remove n3 --force`)
 	n3.await(`systemctl is-failed atoll`)
 	n3.run(state, "ExecMainStatus=3", "SubState=failed")
 
 	t.Log("data outlives the package, unless a purge is told otherwise")
 	n2.run(`apt remove -y atoll; grep ^join /etc/atoll.yaml; `+state, "ActiveState=inactive")
-	n2.run(`apt install ./*.deb; systemctl start atoll; atoll health --wait 1m; atoll user list`, "bob")
+	n2.run(`apt install ./*.deb; systemctl start atoll; atoll node health --wait 1m; atoll user list`, "bob")
 	n2.run(`apt purge -y atoll; [ ! -e /etc/atoll.yaml ]; ls /var/lib/atoll/node.json /etc/atoll/registry.key`)
 	n3.run(`echo yes | DEBIAN_FRONTEND=teletype dpkg --purge atoll; [ ! -e /var/lib/atoll ]; [ ! -e /etc/atoll ]`, "Delete this node's data")
 	n1.run(`mkdir /var/lib/atoll/more; touch /opt/mine; mount --bind /opt /var/lib/atoll/more; mv /etc/atoll /srv; ln -s /srv/atoll /etc/atoll
@@ -85,7 +85,7 @@ func TestInstall(t *testing.T) {
 
 	t.Log("the rpm does the same")
 	n3.run(`userdel atoll; rpm --install --nodeps /dist/*.rpm; `+state, "ActiveState=inactive")
-	n3.run(`echo 'bootstrap: true' >> /etc/atoll.yaml; systemctl start atoll; atoll health`)
+	n3.run(`echo 'bootstrap: true' >> /etc/atoll.yaml; systemctl start atoll; atoll node health`)
 	n3.run(`pid=` + mainPID + `; rpm --upgrade --nodeps /dist/next/*.rpm; [ $pid = ` + mainPID + ` ]; grep ^bootstrap /etc/atoll.yaml`)
 	n3.run(`echo 'join: [n2:5100]' >> /etc/atoll.yaml; systemctl restart atoll; atoll status; `+running, "although join names n2:5100", `"v1.2.0"`)
 	n3.run(`rpm --erase atoll; ls /var/lib/atoll/node.json; `+state, "ActiveState=inactive")
@@ -139,9 +139,9 @@ func TestEdgeUnit(t *testing.T) {
 	s := newSite(t, "", "n1", "admin")
 	n1, host := s.machines["n1"], s.machines["admin"]
 	s.machines["each host"] = host
-	n1.run(`apt install /dist/*.deb; atoll certs --registry --dir tls registry.example.net; install -m 640 -g atoll tls/registry.* /etc/atoll
-		printf 'bootstrap: true\nregistry.listen: ":443"\n' >> /etc/atoll.yaml; systemctl start atoll; atoll health --wait 1m
-		atoll import /dist/*_oci.tar; atoll user add ann --group admins > password; atoll edge token --group hosts > edge.token
+	n1.run(`apt install /dist/*.deb; atoll cluster certs --registry --dir tls registry.example.net; install -m 640 -g atoll tls/registry.* /etc/atoll
+		printf 'bootstrap: true\nregistry.listen: ":443"\n' >> /etc/atoll.yaml; systemctl start atoll; atoll node health --wait 1m
+		atoll image import /dist/*_oci.tar; atoll user add ann --group admins > password; atoll edge token --group hosts > edge.token
 		scp password edge.token tls/ca.crt admin:`)
 	host.run(`apt install /dist/*.deb; install -D -m 644 ca.crt /etc/ssl/certs/registry.pem`)
 	s.follow(steps(t, edgeGuide)...)

@@ -33,7 +33,7 @@ func newGatedRegistry(t *testing.T) shell {
 		"ATOLL_DATA="+dir+"/data", "HELM_CACHE_HOME="+dir+"/helm", "HELM_CONFIG_HOME="+dir+"/helm", "TUF_ROOT="+dir+"/tuf",
 		"RELEASES="+dir+"/github", "PATH="+dir+"/bin:"+os.Getenv("PATH"))
 	sh.run(`mkdir bin github; cp $TOP/cmd/release/testdata/gh bin; tar -xf $DIST/*.tar.gz; mv atoll_*/atoll bin; rm -r atoll_*
-		atoll certs --registry --dir tls 127.0.0.1`)
+		atoll cluster certs --registry --dir tls 127.0.0.1`)
 
 	var log proctest.Output
 	node := exec.CommandContext(t.Context(), sh.enter[0], append(sh.enter[1:], "bash", "-c", `exec atoll serve --bootstrap --name n1 \
@@ -48,11 +48,11 @@ func newGatedRegistry(t *testing.T) shell {
 			t.Log(err, log.String())
 		}
 	})
-	sh.run(`atoll health --operations-listen $OPERATIONS --wait 1m
+	sh.run(`atoll node health --operations-listen $OPERATIONS --wait 1m
 		for robot in ci reader; do
 			atoll robot add $robot | DOCKER_CONFIG=$robot cosign login $REGISTRY --username $robot --password-stdin
 		done
-		cosign generate-key-pair; atoll signer add release --key cosign.pub
+		cosign generate-key-pair; atoll security signer add release --key cosign.pub
 		echo '` + gatedPolicy + `' > policy.yaml; atoll policy set policy.yaml --force`)
 	return sh
 }

@@ -199,8 +199,8 @@ func TestFiles(t *testing.T) {
 		}
 	}
 	// And one line makes the settings complete.
-	sh.refuse(`deb/usr/bin/atoll certs --registry --dir tls localhost:5000`, "without scheme and port")
-	sh.run(`deb/usr/bin/atoll certs --registry --dir deb/etc/atoll localhost; sed -i "s| /| $PWD/deb/|" deb/etc/atoll.yaml`)
+	sh.refuse(`deb/usr/bin/atoll cluster certs --registry --dir tls localhost:5000`, "without scheme and port")
+	sh.run(`deb/usr/bin/atoll cluster certs --registry --dir deb/etc/atoll localhost; sed -i "s| /| $PWD/deb/|" deb/etc/atoll.yaml`)
 	check := `deb/usr/bin/atoll config check deb/etc/atoll.yaml --name=localhost ` + freePorts(t, "--registry-listen", "--cluster-listen", "--operations-listen")
 	sh.refuse(check, "set bootstrap")
 	sh.run(`echo 'bootstrap: true' >> deb/etc/atoll.yaml; ` + check)

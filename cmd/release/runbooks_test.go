@@ -99,7 +99,7 @@ func rename(s *site) {
 
 func moveToCompanyCertificate(s *site) {
 	admin := s.machines["admin"]
-	admin.run(`atoll certs --registry --dir company images.example.org {n1,n2,n3.rack2}.example.net; cp company/registry.* .; cp company/ca.crt company-ca.crt`)
+	admin.run(`atoll cluster certs --registry --dir company images.example.org {n1,n2,n3.rack2}.example.net; cp company/registry.* .; cp company/ca.crt company-ca.crt`)
 	page := steps(s.host.t, certificateGuide)
 	s.follow(page[:2]...)
 	for _, name := range page[2].machines {

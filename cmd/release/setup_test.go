@@ -40,7 +40,7 @@ func TestReadme(t *testing.T) {
 	}
 	s.follow(lines...)
 	n1.await(`atoll status --check` + hasThreeVoters)
-	t.Log(n2.run(`cat /etc/atoll.yaml /etc/default/atoll-address; atoll address list; systemctl is-enabled atoll-address; `+state, "UnitFileState=enabled"))
+	t.Log(n2.run(`cat /etc/atoll.yaml /etc/default/atoll-address; atoll cluster address list; systemctl is-enabled atoll-address; `+state, "UnitFileState=enabled"))
 	n1.refuse(`grep -si bootstrap /etc/atoll.yaml /run/atoll-init`, "")
 
 	t.Log("Docker follows a redirect")
@@ -61,6 +61,6 @@ func TestReadme(t *testing.T) {
 			--resolve registry.example.net:443:$address https://registry.example.net/v2/; done`))
 	client.run(pull)
 	n1.refuse(`atoll init --host registry.example.net`, "a cluster answers")
-	n1.await(`ssh n2 atoll token create | atoll join n2.example.net --token-file -`)
+	n1.await(`ssh n2 atoll node token create | atoll join n2.example.net --token-file -`)
 	n1.await(`atoll status` + hasThreeVoters)
 }

@@ -31,7 +31,7 @@ func TestHelmApplies(t *testing.T) {
 	for _, p := range k.pods {
 		proctest.Eventually(t, patience, "each pod has applied the files", func() bool { return applied.MatchString(p.log.String()) })
 	}
-	dump := k.pods[1].atoll("dump")
+	dump := k.pods[1].atoll("cluster", "dump")
 	for _, want := range []string{"payments+ci:", "quota-tags: 1000000", "projects.public"} {
 		if !strings.Contains(dump, want) {
 			t.Errorf("the cluster has no %s:\n%s", want, dump)

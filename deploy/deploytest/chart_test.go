@@ -170,7 +170,7 @@ func TestHelmOperations(t *testing.T) {
 			p := k.pods[ordinal]
 			k.pods[0].atoll("drain", p.Metadata.Name, "--wait")
 			p.terminate()()
-			k.pods[0].atoll("remove", p.Metadata.Name)
+			k.pods[0].atoll("node", "remove", p.Metadata.Name)
 		}
 	})
 	delete(k.pods, 4)

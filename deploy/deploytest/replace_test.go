@@ -27,7 +27,7 @@ func TestHelmSurvivesReplacedHosts(t *testing.T) {
 	for ordinal := range 3 {
 		next, last := (ordinal+1)%3, (ordinal+2)%3
 		proctest.Eventually(t, patience, fmt.Sprintf("pod %d may be evicted", ordinal), func() bool { return k.mayEvict(ordinal) })
-		k.pods[next].atoll("repair", "--rate=1MiB", "--concurrency=1")
+		k.pods[next].atoll("cluster", "repair", "--rate=1MiB", "--concurrency=1")
 		k.pods[ordinal].terminate()()
 		k.lose(ordinal)
 		if !k.mayEvict(ordinal) || k.mayEvict(next) {
@@ -52,7 +52,7 @@ func TestHelmSurvivesReplacedHosts(t *testing.T) {
 			k.awaitReady(next, last)
 		}
 		check(t, c.pull(c.pushed...))
-		k.pods[next].atoll("repair", "--rate=auto", "--concurrency=4")
+		k.pods[next].atoll("cluster", "repair", "--rate=auto", "--concurrency=4")
 	}
 	k.awaitWhole()
 	check(t, c.pull(c.pushed...))

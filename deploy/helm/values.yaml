@@ -52,7 +52,7 @@ tls:
 
 # The authority by which nodes know each other. Without either value, a Job creates one.
 authority:
-  secretName: ""           # a Secret with ca.crt and ca.key of 'atoll certs', as tls.crt and tls.key
+  secretName: ""           # a Secret with ca.crt and ca.key of 'atoll cluster certs', as tls.crt and tls.key
   certManager: false
 
 service:
@@ -186,7 +186,7 @@ reporter:
     requests: {cpu: 10m, memory: 64Mi}
     limits: {cpu: 500m, memory: 256Mi}
 
-# For 'helm template --show-only templates/recover.yaml': a pod that runs 'atoll recover' on a node's volume.
+# For 'helm template --show-only templates/recover.yaml': a pod that runs 'atoll cluster recover' on a node's volume.
 recover:
   node: ""
   flags: []

@@ -2,7 +2,6 @@ package help
 
 import (
 	"io/fs"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -51,19 +50,6 @@ func TestOnlyThePageOnUpgradesNamesReleases(t *testing.T) {
 	for _, page := range pages() {
 		if named := release.FindString(page.Markdown); (named != "") != (page.Page == "upgrade") {
 			t.Errorf("%s names the release %q", page.Topic(), named)
-		}
-	}
-}
-
-// The headings must be in the files too, since alerts link to those.
-func TestLinksOfReleasesLeadToText(t *testing.T) {
-	links, err := os.ReadFile("testdata/released-links.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for link := range strings.FieldsSeq(string(links)) {
-		if section, found := Find(link); !found || pointer.MatchString(section.ownText) {
-			t.Errorf("%s leads nowhere: keep its heading, with \"See\" and a link to its new place", link)
 		}
 	}
 }

@@ -124,7 +124,7 @@ func (c *Cluster) verifyWithout(ctx context.Context, without []*Node) error {
 			return err
 		}
 	}
-	_, err := asked.command(ctx, dataTimeout, "verify")
+	_, err := asked.command(ctx, dataTimeout, "cluster", "verify")
 	if err != nil {
 		err = fmt.Errorf("without %v: %w", namesOf(without), err)
 	}

@@ -184,7 +184,7 @@ func (c *Cluster) Close() error {
 }
 
 func (c *Cluster) makeCertificates(names []string) error {
-	argv := append([]string{"certs", "--dir", c.certificates()}, names...)
+	argv := append([]string{"cluster", "certs", "--dir", c.certificates()}, names...)
 	if out, err := exec.Command(c.cfg.Program, argv...).CombinedOutput(); err != nil {
 		return fmt.Errorf("create certificates: %w: %s", err, out)
 	}

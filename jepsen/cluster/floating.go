@@ -41,7 +41,7 @@ func (c *Cluster) Float(ctx context.Context, subnet netip.Prefix, addresses []st
 		}
 	}
 	err := c.Eventually(ctx, FormTimeout, "the floating addresses are added", func() error {
-		_, err := c.DataNodes()[0].Command(ctx, append([]string{"address", "add"}, addresses...)...)
+		_, err := c.DataNodes()[0].Command(ctx, append([]string{"cluster", "address", "add"}, addresses...)...)
 		return err
 	})
 	if err != nil {
@@ -61,7 +61,7 @@ func (n *Node) StartHelper() error {
 	}
 	defer logFile.Close()
 	ctx, kill := context.WithCancel(n.cluster.floating.ctx)
-	cmd := exec.CommandContext(ctx, n.Program(), "address", "serve", "--data="+n.Folders[0], "--allow="+n.cluster.floating.subnet.String())
+	cmd := exec.CommandContext(ctx, n.Program(), "cluster", "address", "serve", "--data="+n.Folders[0], "--allow="+n.cluster.floating.subnet.String())
 	cmd.Stdout, cmd.Stderr = logFile, logFile
 	cmd.SysProcAttr = ChildAttributes()
 	if err := n.host.Do(cmd.Start); err != nil {

@@ -140,8 +140,8 @@ func (n *Node) start() error {
 }
 
 // configured returns a command of atoll with the node's configuration. The caller holds n.mu.
-func (n *Node) configured(ctx context.Context, command string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, n.program, append([]string{command}, n.flags()...)...)
+func (n *Node) configured(ctx context.Context, command ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, n.program, append(command, n.flags()...)...)
 	cmd.Env = os.Environ()
 	for _, variable := range n.cluster.cfg.Env {
 		cmd.Env = append(cmd.Env, strings.ReplaceAll(variable, "{node}", n.Name))
@@ -155,7 +155,7 @@ func (n *Node) Rescue(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	n.mu.Lock()
-	cmd := n.configured(ctx, "rescue")
+	cmd := n.configured(ctx, "node", "rescue")
 	n.mu.Unlock()
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out

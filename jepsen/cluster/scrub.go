@@ -89,7 +89,7 @@ func (c *Cluster) scrub(ctx context.Context) (Found, error) {
 
 // scrubs runs the command. If it fails with output, it has found damage, which is no error here.
 func (n *Node) scrubs(ctx context.Context, args ...string) (map[string]scrubbed, error) {
-	out, err := n.command(ctx, dataTimeout, append([]string{"scrub", "--json"}, args...)...)
+	out, err := n.command(ctx, dataTimeout, append([]string{"cluster", "scrub", "--json"}, args...)...)
 	var told []scrubbed
 	if decodeErr := json.Unmarshal([]byte(out), &told); decodeErr != nil {
 		return nil, errors.Join(err, decodeErr)

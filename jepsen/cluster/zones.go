@@ -54,7 +54,7 @@ func (c *Cluster) AddWitness(ctx context.Context) error {
 		return err
 	}
 	return c.Eventually(ctx, commandTimeout, "redundancy is set to zone", func() error {
-		_, err := asked.Command(ctx, "settings", "set", "redundancy", "zone")
+		_, err := asked.Command(ctx, "cluster", "settings", "set", "redundancy", "zone")
 		return err
 	})
 }

@@ -138,7 +138,7 @@ func (f *Field) leave(ctx context.Context, n *cluster.Node, drain bool) error {
 // remove repeats the removal of a node until it is gone, since an answer may be lost.
 func (f *Field) remove(ctx context.Context, asked, n *cluster.Node) error {
 	return f.Cluster.Eventually(ctx, healTimeout, n.Name+" is removed", func() error {
-		_, err := asked.Command(ctx, "remove", n.Name)
+		_, err := asked.Command(ctx, "node", "remove", n.Name)
 		if err == nil {
 			return nil
 		}

@@ -49,7 +49,7 @@ func (f *Field) holdingClients(ctx context.Context, strike func(context.Context,
 	}
 	// An extent that is converted or moved gets new shards too, and a healthy cluster may still be at that.
 	asked := f.Cluster.DataNodes()[0]
-	if err := f.command(ctx, asked, "rebalance", "--pause"); err != nil {
+	if err := f.command(ctx, asked, "cluster", "rebalance", "--pause"); err != nil {
 		return err
 	}
 	if err := f.awaitIdleRepair(ctx); err != nil {
@@ -58,7 +58,7 @@ func (f *Field) holdingClients(ctx context.Context, strike func(context.Context,
 	if err := strike(ctx, f); err != nil {
 		return err
 	}
-	return f.command(ctx, asked, "rebalance", "--resume")
+	return f.command(ctx, asked, "cluster", "rebalance", "--resume")
 }
 
 // awaitIdleRepair waits until no node works on an extent. It asks the leader, since the others know only its last heartbeat.
@@ -68,7 +68,7 @@ func (f *Field) awaitIdleRepair(ctx context.Context) error {
 		if leader == nil {
 			return errors.New("no node leads")
 		}
-		out, err := leader.Command(ctx, "repair", "--json")
+		out, err := leader.Command(ctx, "cluster", "repair", "--json")
 		if err != nil {
 			return err
 		}

@@ -111,7 +111,7 @@ func (w *gate) enforce(ctx context.Context, s *Session) error {
 		return err
 	}
 	run := func(args ...string) error { return s.Operate(ctx, s.Choose(), args...) }
-	if err := run("signer", "add", "release", "--key="+key); err != nil && run("signer", "show", "release") != nil {
+	if err := run("security", "signer", "add", "release", "--key="+key); err != nil && run("security", "signer", "show", "release") != nil {
 		return err
 	}
 	if err := run("project", "add", "gate"); err != nil && run("project", "show", "gate") != nil {

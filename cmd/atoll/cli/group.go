@@ -1,10 +1,6 @@
 package cli
 
-import (
-	"strings"
-
-	"github.com/spf13/cobra"
-)
+import "github.com/spf13/cobra"
 
 // groupsOthers is the annotation of a command whose first argument names another one.
 const groupsOthers = "atoll-group"
@@ -25,10 +21,11 @@ func NewGroup(use, short, long string, commands ...*cobra.Command) *cobra.Comman
 	return group
 }
 
-// Divide lists some commands of a group under a title of their own. names has them with spaces between.
-func Divide(group *cobra.Command, title, names string) {
+// AddSection adds commands to a group, whose help lists them under a title of their own.
+func AddSection(group *cobra.Command, title string, commands ...*cobra.Command) {
 	group.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
-	for name := range strings.FieldsSeq(names) {
-		commandNamed(group, name).GroupID = title
+	for _, command := range commands {
+		command.GroupID = title
+		group.AddCommand(command)
 	}
 }

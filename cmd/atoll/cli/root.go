@@ -35,11 +35,7 @@ func NewRoot(version string, sections ...Section) *cobra.Command {
 		},
 	}
 	for _, section := range sections {
-		root.AddGroup(&cobra.Group{ID: section.Title, Title: section.Title + ":"})
-		for _, command := range section.Commands {
-			command.GroupID = section.Title
-			root.AddCommand(command)
-		}
+		AddSection(root, section.Title, section.Commands...)
 	}
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.SetFlagErrorFunc(explainFlag)

@@ -22,7 +22,7 @@ var (
 
 func isDestructive(cmd *cobra.Command) bool { return slices.Contains(destructiveCommands, cmd.Name()) }
 
-// maxSuggestions bounds the commands that an error names for one word.
+// maxSuggestions bounds the commands that an error guesses for one word.
 const maxSuggestions = 4
 
 // unknownCommand is the error for arguments that begin with a command which a group does not have. It repeats only the first.
@@ -43,14 +43,37 @@ func unknownCommand(group *cobra.Command, args []string) error {
 			word, meant = args[1], next
 		}
 	}
+	meant = meant[:min(len(meant), maxSuggestions)]
+	if !group.HasParent() { // These are no guesses, so none is left out.
+		named := pathsEndingIn(group, args[0])
+		guesses := slices.DeleteFunc(meant, func(guess string) bool { return slices.Contains(named, guess) })
+		meant = slices.Concat(named, guesses)
+	}
+	if len(meant) > maxSuggestions {
+		return fmt.Errorf("%s: did you mean one of these?\n  %s", unknown, strings.Join(meant, "\n  "))
+	}
 	if len(meant) > 0 {
-		return fmt.Errorf("%s: did you mean %s?", unknown, strings.Join(meant[:min(len(meant), maxSuggestions)], " or "))
+		return fmt.Errorf("%s: did you mean %s?", unknown, strings.Join(meant, " or "))
 	}
 	if !group.HasParent() {
 		return withManual(fmt.Errorf("%s: 'atoll --help' lists the commands", unknown), word, "")
 	}
 	err := fmt.Errorf("%s: '%s' has %s", unknown, group.CommandPath(), verbsOf(group))
 	return withManual(withExample(group, err), word, group.Name())
+}
+
+// pathsEndingIn returns the quoted paths of all listed commands with a name, at any depth below a group.
+func pathsEndingIn(group *cobra.Command, name string) (quoted []string) {
+	for _, command := range group.Commands() {
+		if command.Hidden {
+			continue
+		}
+		if command.Name() == name {
+			quoted = append(quoted, strconv.Quote(command.CommandPath()))
+		}
+		quoted = append(quoted, pathsEndingIn(command, name)...)
+	}
+	return quoted
 }
 
 // withVerbLast returns the command for words in kubectl's order, like "create user" or "get nodes", or nil.

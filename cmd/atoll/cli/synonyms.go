@@ -25,7 +25,7 @@ var synonyms = []struct{ verb, words string }{
 }
 
 // acceptSynonyms makes the groups below a command take the usual words for their verbs, and the plural of their own names.
-// The program itself takes no synonyms of verbs: there, remove is about nodes and delete is about images.
+// The program itself takes no synonyms of verbs: there, delete is about images, and remove could be about anything.
 func acceptSynonyms(parent *cobra.Command) {
 	for _, group := range parent.Commands() {
 		acceptSynonyms(group)

@@ -157,7 +157,7 @@ func TestContainerdAndEdge(t *testing.T) {
 	pullThroughEdge := func(how string) {
 		t.Helper()
 		image := push()
-		command(t, program(t, "atoll"), "warm", image.name, "--group=dev", "--wait", "--data", c.dir)
+		command(t, program(t, "atoll"), "edge", "warm", image.name, "--group=dev", "--wait", "--data", c.dir)
 		for _, auth := range []*cri.AuthConfig{nil, {Username: secret.Username, Password: "wrong"}} {
 			if err := try(auth); !strings.Contains(fmt.Sprint(err), "authoriz") || servedByEdge(t, e) > 0 {
 				t.Fatalf("pull %s with the secret %v: %v, and the edge has served %d bytes", how, auth, err, servedByEdge(t, e))
@@ -205,13 +205,13 @@ func TestDevEdgesAndPull(t *testing.T) {
 	}
 	setenv(t, "XDG_CONFIG_HOME", t.TempDir())
 	const model = "private/model:7"
-	command(t, atoll, "copy", "ml/support-assistant:q4", model, "--data", c.dir)
+	command(t, atoll, "image", "copy", "ml/support-assistant:q4", model, "--data", c.dir)
 	first := t.TempDir()
-	command(t, atoll, "pull", model, "--to", first, "--data", c.dir)
+	command(t, atoll, "image", "pull", model, "--to", first, "--data", c.dir)
 	pull := func(says string, flags ...string) {
 		t.Helper()
 		to := t.TempDir()
-		out, err := tryCommand(t, append([]string{atoll, "pull", c.host("") + "/" + model, "--to", to}, flags...)...)
+		out, err := tryCommand(t, append([]string{atoll, "image", "pull", c.host("") + "/" + model, "--to", to}, flags...)...)
 		if !strings.Contains(out, says) {
 			t.Fatalf("pull %s: %s, %v, want %q", flags, out, err, says)
 		} else if err == nil {

@@ -21,7 +21,7 @@ type eventFollower struct {
 func followEvents(t *testing.T, args ...string) *eventFollower {
 	t.Helper()
 	f := &eventFollower{}
-	f.cmd = exec.Command(program(t, "atoll"), append([]string{"events", "--follow", "--json", "--action=tag_moved"}, args...)...)
+	f.cmd = exec.Command(program(t, "atoll"), append([]string{"repository", "events", "--follow", "--json", "--action=tag_moved"}, args...)...)
 	f.cmd.Env, f.cmd.Stdout, f.cmd.Stderr = environ(t), &f.out, &f.notes
 	if err := f.cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -94,11 +94,11 @@ func TestEvents(t *testing.T) {
 			t.Errorf("after Ctrl-C: %v\n%s", err, &f.notes)
 		}
 	}
-	all := command(t, program(t, "atoll"), "events", "--data="+dir, "--repository=app")
+	all := command(t, program(t, "atoll"), "repository", "events", "--data="+dir, "--repository=app")
 	if lines := strings.Split(all, "\n"); len(lines) != 2+len(want) || !strings.Contains(lines[0], "repository_created") || !strings.Contains(lines[2], "app:v0") {
 		t.Errorf("all events of app are\n%s", all)
 	}
-	if out, err := tryCommand(t, program(t, "atoll"), "events", "--data="+dir, "--after=x"); err == nil || !strings.Contains(out, "cursor") {
+	if out, err := tryCommand(t, program(t, "atoll"), "repository", "events", "--data="+dir, "--after=x"); err == nil || !strings.Contains(out, "cursor") {
 		t.Errorf("a wrong cursor: %v", err)
 	}
 }

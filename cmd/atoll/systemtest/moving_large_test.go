@@ -139,7 +139,7 @@ func TestImportKilled(t *testing.T) {
 	c := startDev(t, t.TempDir(), "--nodes=1")
 	node := "http://" + c.host("n1")
 	newImport := func(where string) *exec.Cmd {
-		return exec.CommandContext(t.Context(), program(t, "atoll"), "import", f.dir, "--json", where)
+		return exec.CommandContext(t.Context(), program(t, "atoll"), "image", "import", f.dir, "--json", where)
 	}
 	finish := func() (report transfer.Report) {
 		cmd, began := newImport("--data="+c.dir), time.Now()
@@ -192,7 +192,7 @@ func TestImportKilled(t *testing.T) {
 			t.Fatalf("%s is %s, want %s", path, content, digest)
 		}
 	}
-	out, err := exec.CommandContext(t.Context(), program(t, "atoll"), "verify", "--data="+c.dir).CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), program(t, "atoll"), "cluster", "verify", "--data="+c.dir).CombinedOutput()
 	if err != nil || !strings.Contains(string(out), fmt.Sprintf("read %d blobs and %d manifests", len(f.blobs), len(f.tags))) {
 		t.Errorf("verify: %v: %s", err, out)
 	}

@@ -82,8 +82,8 @@ func TestMovingPage(t *testing.T) {
 
 	// And the way back: what skopeo writes, and another atoll.
 	command(t, "skopeo", "copy", "--all", "--digestfile="+dir+"/digest", "--src-tls-verify=false", "docker://"+here.host("")+"/team/app:1.0", "oci-archive:"+dir+"/tool.tar:v1")
-	command(t, atoll, "import", dir+"/tool.tar", "--data="+there.dir)
-	command(t, atoll, "import", "http://"+there.host(""), "--repositories=t*", "--data="+here.dir)
+	command(t, atoll, "image", "import", dir+"/tool.tar", "--data="+there.dir)
+	command(t, atoll, "image", "import", "http://"+there.host(""), "--repositories=t*", "--data="+here.dir)
 	pushed{"tool:v1", command(t, "cat", dir+"/digest")}.verify(t, here.host(""))
 }
 

@@ -67,14 +67,14 @@ func TestRootLeavesFilesThatTheNodeCanUse(t *testing.T) {
 
 	serveAndKill(command("serve", "--bootstrap", "--config="+secret))
 	checkOwners("serve")
-	if out, err := command("recover", "--yes", "--config="+secret).CombinedOutput(); err != nil {
+	if out, err := command("cluster", "recover", "--yes", "--config="+secret).CombinedOutput(); err != nil {
 		t.Fatalf("recover: %v: %s", err, out)
 	}
 	checkOwners("recover")
 	if err := os.Remove(filepath.Join(home, "lock")); err != nil { // The rescue makes it again, and then finds no lost writes.
 		t.Fatal(err)
 	}
-	out, _ := command("rescue", "--config="+secret).CombinedOutput()
+	out, _ := command("node", "rescue", "--config="+secret).CombinedOutput()
 	if _, err := os.Stat(filepath.Join(home, "lock")); err != nil {
 		t.Fatalf("rescue has written nothing: %v: %s", err, out)
 	}

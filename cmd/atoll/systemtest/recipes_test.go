@@ -90,7 +90,7 @@ func (r *recipes) startRegistry() {
 func (r *recipes) trust() {
 	r.wantQuoted("The certificate is not trusted", r.fails("docker pull "+recipeWeb))
 	r.wantBackOff(recipeWeb, nil, "x509")
-	fingerprint := regexp.MustCompile(`[0-9a-f]{64}`).FindString(r.operate("ca registry --json"))
+	fingerprint := regexp.MustCompile(`[0-9a-f]{64}`).FindString(r.operate("cluster ca registry --json"))
 	r.sh(strings.ReplaceAll(r.take("push.md: Trust the registry's certificate"), "FINGERPRINT", fingerprint))
 }
 
@@ -102,7 +102,7 @@ func (r *recipes) push() {
 	r.typePassword(r.take("push.md: Pull and push with podman"))
 	r.wantImage(":stable", "web")
 	r.typePassword(r.take("push.md: Use an access token instead of your password"))
-	r.want(r.sh("atoll secret list"), "laptop")
+	r.want(r.sh("atoll account secret list"), "laptop")
 	r.want(r.sh("jq -r '.auths[].auth | @base64d' ~/.docker/config.json"), "ann:atoll")
 }
 
@@ -219,7 +219,7 @@ func (r *recipes) refusedClients() {
 
 func (r *recipes) refusedByRules() {
 	r.sh("COSIGN_PASSWORD= cosign generate-key-pair")
-	r.operate("signer add release --key cosign.pub")
+	r.operate("security signer add release --key cosign.pub")
 	writeText(r.t, r.dir+"/rules.yaml", "immutable: [{tags: ['1.*']}]\ngates: [{signed-by: [release], mode: enforce}]\n")
 	r.sh("atoll project rules shop rules.yaml --stop-images")
 	r.build(recipeWeb + ":1.0")

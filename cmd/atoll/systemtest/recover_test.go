@@ -13,7 +13,7 @@ import (
 func (c *devCluster) recover(id string, flags ...string) (string, error) {
 	c.t.Helper()
 	argv := c.node(id).Argv // atoll serve --...
-	argv = append([]string{argv[0], "recover"}, argv[2:]...)
+	argv = append([]string{argv[0], "cluster", "recover"}, argv[2:]...)
 	return tryCommand(c.t, append(argv, flags...)...)
 }
 

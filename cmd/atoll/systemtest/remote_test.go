@@ -42,7 +42,7 @@ func TestOperateFromAnywhere(t *testing.T) {
 	if out := sh("atoll image show " + c.host("") + "/team/app:1.9"); !strings.Contains(out, "by admin") || !strings.Contains(out, "LAYER") {
 		t.Errorf("the image is %s", out)
 	}
-	if out := sh("atoll verify"); !strings.Contains(out, "read ") || strings.Contains(out, " 0 blobs") {
+	if out := sh("atoll cluster verify"); !strings.Contains(out, "read ") || strings.Contains(out, " 0 blobs") {
 		t.Errorf("verify says %s", out)
 	}
 	for _, id := range []string{"n1", "n2", "n3"} { // whichever node the balancer asks
@@ -53,13 +53,13 @@ func TestOperateFromAnywhere(t *testing.T) {
 
 	// A task outlives the command that has begun it, and is ended by another node.
 	var task tasks.Task
-	if err := json.Unmarshal([]byte(sh("atoll verify --wait=false --json --rate 1KiB")), &task); err != nil {
+	if err := json.Unmarshal([]byte(sh("atoll cluster verify --wait=false --json --rate 1KiB")), &task); err != nil {
 		t.Fatal(err)
 	}
-	if out := sh("atoll task list"); !strings.Contains(out, task.ID) {
+	if out := sh("atoll cluster task list"); !strings.Contains(out, task.ID) {
 		t.Errorf("tasks are %s", out)
 	}
-	sh("atoll task end " + task.ID)
+	sh("atoll cluster task end " + task.ID)
 
 	// Shells learn names from the cluster, and hear nothing once it is gone.
 	for line, want := range map[string]string{"drain ''": "n1 n2 n3 :4", "image show team/a": "team/app: :6", "image show team/app:1": "team/app:1.10 team/app:1.9 :4", "user disable a": "admin :4"} {

@@ -42,7 +42,7 @@ func (c *releasedCluster) loadAdvisory(day int, fixed string) {
 		"ranges":[{"type":"ECOSYSTEM","events":[{"introduced":"0"},{"fixed":%q}]}]}]}`, day, fixed)
 	folder := c.t.TempDir()
 	must(c.t, errors.Join(records.Close(), os.Mkdir(folder+"/Alpine", 0o700), os.WriteFile(folder+"/Alpine/all.zip", archive.Bytes(), 0o600)))
-	c.operate("advisories", "load", folder)
+	c.operate("security", "advisories", "load", folder)
 }
 
 func (c *releasedCluster) waitShown(words, line string) {
@@ -65,8 +65,8 @@ func TestRunningImageOutlivesAllRules(t *testing.T) {
 	must(t, os.WriteFile(folder+"/policy", []byte(`{rules: [{repositories: ["shop/**"], subjects: ["robot:host"], rights: [report]}],
   retention: [{repositories: [shop/web], keep: {newest: 1}, untagged-after: 5s}]}`), 0o600))
 	c.operate("policy", "set", folder+"/policy")
-	c.operate("settings", "set", "usage.uncounted", "robot:host") // So only the report can make an image count as used.
-	c.operate("settings", "set", "inventory", "true")
+	c.operate("cluster", "settings", "set", "usage.uncounted", "robot:host") // So only the report can make an image count as used.
+	c.operate("cluster", "settings", "set", "inventory", "true")
 	host := c.nodes[0].registry
 	docker := func(args ...string) string {
 		return strings.TrimSpace(command(t, slices.Concat([]string{"docker", "--config", folder}, args)...))
@@ -97,7 +97,7 @@ func TestRunningImageOutlivesAllRules(t *testing.T) {
 	c.wantShown("runs at host17: "+docker("inspect", "--format={{slice .Name 1}}", container), "security find CVE-2025-1002")
 
 	for _, setting := range []string{"collect.interval 1s", "collect.grace 5s", "collect.untagged 5s", "retention.notice 1s"} {
-		c.operate(strings.Fields("settings set " + setting)...)
+		c.operate(strings.Fields("cluster settings set " + setting)...)
 	}
 	c.waitShown(twin, "image list shop/web --deleted")
 	c.operate("retention", "run")

@@ -154,7 +154,7 @@ func TestOneTeamCannotHurtAnother(t *testing.T) {
 				}
 			}
 		})
-		c.operate("upload", "cancel", "**")
+		c.operate("repository", "upload", "cancel", "**")
 	}
 	for _, n := range noises {
 		beside(n.name, n)

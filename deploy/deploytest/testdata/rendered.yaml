@@ -163,7 +163,7 @@ spec:
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {"allowPrivilegeEscalation":false,"capabilities":{"drop":["ALL"]},"readOnlyRootFilesystem":true}
           resources: {"requests":{"cpu":"250m","memory":"512Mi"}}
-          args: [certs, --dir, /certs, $(ATOLL_NAME)]
+          args: [cluster, certs, --dir, /certs, $(ATOLL_NAME)]
           env:
             - {name: ATOLL_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
           volumeMounts:

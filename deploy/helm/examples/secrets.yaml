@@ -1,5 +1,5 @@
 # Certificates from your own Secrets, behind a balancer that passes TLS on:
-#   atoll certs --dir certs atoll-0
+#   atoll cluster certs --dir certs atoll-0
 #   kubectl create secret tls nodes-authority --cert certs/ca.crt --key certs/ca.key
 #   kubectl create secret tls registry-tls --cert registry.crt --key registry.key
 #   atoll cluster seal keygen seal.key && kubectl create secret generic atoll-seal --from-file seal.key

@@ -91,7 +91,7 @@ initContainers:
   # Signs this pod's certificate for the cluster port. The node never sees the authority's key.
   - name: certificate
     {{- include "atoll.container" . | nindent 4 }}
-    args: [certs, --dir, /certs, $(ATOLL_NAME)]
+    args: [cluster, certs, --dir, /certs, $(ATOLL_NAME)]
     env:
       - {name: ATOLL_NAME, {{ $node }}}
     volumeMounts:

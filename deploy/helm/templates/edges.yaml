@@ -89,7 +89,7 @@ spec:
         # With TLS, containerd gives up on a frozen edge, and trusts no other program that takes the port.
         - name: certificate
           {{- $container | nindent 10 }}
-          args: [certs, --registry, --dir, /certs, 127.0.0.1]
+          args: [cluster, certs, --registry, --dir, /certs, 127.0.0.1]
           volumeMounts:
             - {name: certs, mountPath: /certs}
         # Only this container sees containerd's settings.

@@ -16,5 +16,5 @@ spec:
             labelSelector: {matchLabels: {statefulset.kubernetes.io/pod-name: {{ . }}}}
   {{- $data := dict "name" "data" "persistentVolumeClaim" (dict "claimName" (print "data-" .)) }}
   {{- include "atoll.pod" (list $ (print "value: " .) (list $data)) | nindent 2 }}
-      args: {{ prepend (compact $.Values.recover.flags) "recover" | toJson }}
+      args: {{ concat (list "cluster" "recover") (compact $.Values.recover.flags) | toJson }}
 {{- end }}

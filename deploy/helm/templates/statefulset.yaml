@@ -105,7 +105,7 @@ spec:
           {{- $small = dict "resources" $limited }}
           {{- end }}
           {{- include "atoll.container" (dict "Chart" .Chart "Values" (merge $small (pick .Values "image" "securityContext"))) | nindent 10 }}
-          args: [apply, --watch, --file, /apply, --data, /data{{ if .Values.apply.prune }}, --prune{{ end }}]
+          args: [cluster, apply, --watch, --file, /apply, --data, /data{{ if .Values.apply.prune }}, --prune{{ end }}]
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: apply, mountPath: /apply, readOnly: true}

@@ -73,7 +73,7 @@ func (e *Engine) dump(ctx context.Context, _ *struct{}) (*configfile.ConfigDump,
 		return nil, err
 	}
 	d := &dumper{Engine: e, state: s}
-	d.file.Note = "Made by 'atoll dump'. " + configfile.Hidden + " stands for a secret that the cluster keeps."
+	d.file.Note = "Made by 'atoll cluster dump'. " + configfile.Hidden + " stands for a secret that the cluster keeps."
 	for _, kind := range kinds {
 		kind.dump(d)
 	}
