@@ -87,6 +87,9 @@ func TestOnlyCopiedBlobsStayCopies(t *testing.T) {
 	b := n.push(copiedBytes-1, 2)
 	copied := b.extents[0]
 	task := &proto.RepairTask{Extent: copied, Reencode: true, Layout: &proto.Layout{DataShards: 1, ParityShards: 2}}
+	for _, holder := range c.nodes {
+		task.Holders = append(task.Holders, holder.id)
+	}
 	if err := n.store.replaceExtent(t.Context(), task); err != nil {
 		t.Fatal(err)
 	}

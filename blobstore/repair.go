@@ -115,11 +115,13 @@ func (s *Store) replaceExtent(ctx context.Context, task *proto.RepairTask) error
 	if plan.small && l.Cell > s.cfg.CellBytes {
 		plan.copyBytes = l.Cell
 	}
-	if planned := task.GetLayout(); planned != nil { // The cells are those of this node's buffers.
-		plan.layout = &proto.Layout{DataShards: planned.GetDataShards(), ParityShards: planned.GetParityShards(), CellBytes: uint32(s.cfg.CellBytes)}
+	plan.layout = &proto.Layout{
+		DataShards:   task.GetLayout().GetDataShards(),
+		ParityShards: task.GetLayout().GetParityShards(),
+		CellBytes:    uint32(s.cfg.CellBytes), // The cells are those of this node's buffers.
 	}
 	for _, n := range v.Nodes {
-		if len(holders) > 0 && !slices.Contains(holders, n.ID) { // A leader of 0.4.0 names none.
+		if !slices.Contains(holders, n.ID) {
 			plan.full = append(plan.full, n.ID)
 		}
 	}

@@ -22,6 +22,21 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
+// planReplacement returns the task by which this node, as the leader, would have an extent stored again.
+func (n *testNode) planReplacement(e *proto.Extent) *proto.RepairTask {
+	t := n.cluster.t
+	t.Helper()
+	l, err := layout.Of(e)
+	if err != nil {
+		t.Fatal(err)
+	}
+	planned, err := layout.NewSurvey(n.store.rules(), n.Nodes()).Replacement(e, l)
+	if err != nil {
+		t.Fatalf("plan on %s: %v", n.id, err)
+	}
+	return &proto.RepairTask{Extent: e, Reencode: true, Holders: planned.GetHolders(), Layout: planned.GetLayout()}
+}
+
 // mustRepair has a node carry out one task.
 func (n *testNode) mustRepair(task *proto.RepairTask) {
 	t := n.cluster.t
@@ -290,7 +305,7 @@ func TestReencode(t *testing.T) {
 			gone.setDown(true)
 			worker := c.others(gone)[0]
 			for _, e := range b.extents {
-				worker.mustRepair(&proto.RepairTask{Extent: e, Reencode: true})
+				worker.mustRepair(worker.planReplacement(e))
 			}
 			narrow := &blob{content: b.content, extents: c.Now(b.extents)}
 			for _, e := range narrow.extents {
@@ -306,7 +321,7 @@ func TestReencode(t *testing.T) {
 				return // It is mirrored on two nodes in any case.
 			}
 			for _, e := range narrow.extents {
-				gone.mustRepair(&proto.RepairTask{Extent: e, Reencode: true})
+				gone.mustRepair(gone.planReplacement(e))
 			}
 			wide := &blob{content: b.content, extents: c.Now(b.extents)}
 			if k := wide.extents[0].GetLayout().GetDataShards(); k != 2 {
@@ -372,7 +387,7 @@ func testReencodeWaitsForASlowNode(t *testing.T) {
 		time.Sleep(20 * testHedge) // A busy hard disk among flash.
 		return sync(f)
 	}
-	c.nodes[0].mustRepair(&proto.RepairTask{Extent: e, Reencode: true})
+	c.nodes[0].mustRepair(c.nodes[0].planReplacement(e))
 	if !delayed.Load() {
 		t.Error("the slow node has synced nothing")
 	}
@@ -408,7 +423,7 @@ func TestReencodeOnlyForTheBetter(t *testing.T) {
 	e := c.nodes[0].push(90_000, 1).extents[0]
 	c.nodes[4].setSick(false)
 	c.nodes[1].Suspect(c.nodes[4].id, errors.New("no route"))
-	task := &proto.RepairTask{Extent: e, Reencode: true}
+	task := c.nodes[0].planReplacement(e)
 	errs, err := c.nodes[1].store.Repair(t.Context(), []*proto.RepairTask{task})
 	if err != nil || !errors.Is(errs[0], ErrInsufficientNodes) {
 		t.Errorf("repair: %v, %v", errs, err)

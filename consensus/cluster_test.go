@@ -129,9 +129,7 @@ func (c *cluster) open(id string) (*testNode, error) {
 	n.network = &endpoint{group: n.group, host: host, listener: listener, conns: make(map[string]*grpc.ClientConn)}
 	n.network.refused = func(address string) bool { return c.network.refuses(id, address) }
 	cfg.Address, cfg.Fatal = n.address, n.fatal
-	if !machine.onlySnapshots {
-		cfg.Streamer = machine
-	}
+	cfg.Streamer = machine
 	if n.Replica, err = Open(cfg, machine, n.network); err != nil {
 		n.network.close()
 		services.Close()

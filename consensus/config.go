@@ -41,7 +41,7 @@ type Config struct {
 	GuardRollbacks func() bool
 	// CaughtUp is called when this node has caught up after a rollback. It must not block. It may be nil.
 	CaughtUp func()
-	// Streamer sends the state to nodes that have one too, in place of StateMachine.Snapshot and Restore. It may be nil.
+	// Streamer sends the state to nodes that are behind the log, and receives it. Only Open requires it.
 	Streamer StateStreamer
 	// MustHaveState makes Open refuse an empty log: this node was a member, and must not vote without what it acknowledged.
 	MustHaveState bool

@@ -59,11 +59,8 @@ type StateMachine interface {
 	Applied() (index, term uint64)
 	// Sync makes all entries durable that were applied before the call. An error is final.
 	Sync() error
-	// Snapshot opens a consistent stream of the whole current state, and returns its size in bytes and its log index. The
-	// stream may be open for minutes and must not block Apply, as an open transaction of bbolt does when the file grows.
-	Snapshot() (state io.ReadCloser, size int64, index uint64, err error)
-	// Restore replaces the state by one from Snapshot, atomically and durably. After an error the old state is intact. An
-	// incoming state that is older than the current one is read to its end and ignored.
+	// Restore replaces the state by a whole copy of one, atomically and durably. After an error the old state is
+	// intact. An incoming state that is older than the current one is read to its end and ignored.
 	Restore(state io.Reader) error
 }
 
@@ -139,6 +136,9 @@ func Open(cfg Config, sm StateMachine, network Network) (r *Replica, err error) 
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
+	if cfg.Streamer == nil {
+		return nil, errors.New("consensus: no Streamer")
+	}
 	if cfg.GroupID == nil {
 		cfg.GroupID = func() string { return "" }
 	}
@@ -208,9 +208,7 @@ func (r *Replica) start(sm StateMachine) error {
 		stall: stallTimeouts * r.cfg.NetworkTimeout, onStall: r.streams.breakIncoming, awaited: r.awaitLagging,
 		receiving: make(chan struct{}, 1),
 	}
-	if r.cfg.Streamer != nil {
-		r.streams.receiveState = func(conn net.Conn) error { return snapshots.receiveState(conn, r.cfg.Streamer) }
-	}
+	r.streams.receiveState = func(conn net.Conn) error { return snapshots.receiveState(conn, r.cfg.Streamer) }
 	snapshots.installing.Store(true) // until the first entry is applied
 	machine := &fsm{sm: sm, applied: r.applied, snapshots: snapshots, logs: s, life: r.life, guard: r.guard}
 	r.backing = &backing{hasJustEntered: r.hasJustEntered}

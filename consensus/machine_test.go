@@ -32,9 +32,7 @@ type diary struct {
 	beforeRestore func() error
 	// whileSending, if set, is called in the middle of SendState.
 	whileSending func() error
-	// onlySnapshots keeps it from being used as a StateStreamer.
-	onlySnapshots bool
-	discarded     atomic.Int32
+	discarded    atomic.Int32
 }
 
 var (

@@ -95,7 +95,8 @@ func (r *Replica) stats() *proto.RaftStatsResponse {
 	}
 	return &proto.RaftStatsResponse{
 		NodeId: r.cfg.NodeID, Term: r.raft.CurrentTerm(), LastLogIndex: index, LastLogTerm: term,
-		AppliedIndex: r.applied.index(), LastContactMs: contactMS, ReceivesState: r.cfg.Streamer != nil,
+		AppliedIndex: r.applied.index(), LastContactMs: contactMS,
+		ReceivesState: true, // A leader of 0.7.0 sends its state ahead only to a node that says so.
 	}
 }
 

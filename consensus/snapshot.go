@@ -107,8 +107,8 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	return s.send(id)
 }
 
-// send returns the position to send, and keeps the log after it until the stream is closed. The transport adds the state, in the
-// form that the receiver takes. The record may be newer than the one with that id, which does no harm.
+// send returns the position to send, and keeps the log after it until the stream is closed. The transport sends the
+// state ahead. The record may be newer than the one with that id, which does no harm.
 func (s *snapshotStore) send(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -116,7 +116,7 @@ func (s *snapshotStore) send(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	if r == nil || s.swapping {
 		return nil, nil, fmt.Errorf("open snapshot %s: not found", id)
 	}
-	out := &outgoing{store: s, state: io.NopCloser(strings.NewReader(""))}
+	out := &outgoing{store: s}
 	s.outgoing[out] = struct{}{}
 	s.logs.Held.Add(1)
 	return r.Meta(), out, nil
@@ -198,66 +198,33 @@ func (s *snapshotStore) install(state io.Reader) (*logstore.Record, error) {
 	return r, nil
 }
 
-// closeOutgoing ends the streams to other nodes and allows no new ones: this node no longer leads, and the state that they read is
-// about to be replaced.
+// closeOutgoing ends the snapshots for other nodes and allows no new ones: this node no longer leads, and its state and
+// log are about to be replaced.
 func (s *snapshotStore) closeOutgoing() {
 	s.mu.Lock()
 	s.swapping = true
 	open := slices.Collect(maps.Keys(s.outgoing))
 	s.mu.Unlock()
 	for _, out := range open {
-		_ = out.Close() // it was only read from
+		_ = out.Close() // It never fails.
 	}
 }
 
-// outgoing is the state on its way to another node.
+// outgoing is a snapshot on its way to another node. It has no content, and keeps the log until it is closed.
 type outgoing struct {
 	store *snapshotStore
-
-	mu     sync.Mutex // held while reading, so that closing waits for it
-	state  io.ReadCloser
-	closed bool
-}
-
-// copyState fills the stream with a state that has reached a log index, and returns its size.
-func (o *outgoing) copyState(logIndex uint64) (size int64, err error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.closed {
-		return 0, errors.New("open state to send it: this node is no longer the leader")
-	}
-	state, size, reached, err := o.store.sm.Snapshot()
-	if err != nil {
-		return 0, fmt.Errorf("open state to send it: %w", err)
-	}
-	o.state = state
-	if reached < logIndex {
-		return 0, fmt.Errorf("open state to send it: %w: it is at log index %d, the snapshot at %d", ErrStateBehind, reached, logIndex)
-	}
-	return size, nil
 }
 
 // Read implements io.Reader.
-func (o *outgoing) Read(p []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.closed {
-		return 0, errors.New("read state to send it: this node is no longer the leader")
-	}
-	return o.state.Read(p)
-}
+func (*outgoing) Read([]byte) (int, error) { return 0, io.EOF }
 
 // Close implements io.Closer. It may be called more than once.
 func (o *outgoing) Close() error {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.closed {
-		return nil
-	}
-	o.closed = true
 	o.store.mu.Lock()
-	delete(o.store.outgoing, o)
-	o.store.mu.Unlock()
-	o.store.logs.Held.Add(-1)
-	return o.state.Close()
+	defer o.store.mu.Unlock()
+	if _, isOpen := o.store.outgoing[o]; isOpen {
+		delete(o.store.outgoing, o)
+		o.store.logs.Held.Add(-1)
+	}
+	return nil
 }

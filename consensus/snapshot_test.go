@@ -458,7 +458,7 @@ func testLateSnapshotTakesNothingBack(t *testing.T) {
 	}
 }
 
-func TestOutgoingStreamEndsBeforeTheStateIsSwapped(t *testing.T) {
+func TestOutgoingSnapshotEndsBeforeTheStateIsSwapped(t *testing.T) {
 	dir, sm := t.TempDir(), testMachine(t)
 	s, _ := testStorage(t, dir, sm)
 	_ = s.StoreLogs(entries(1, 5, 1))
@@ -476,17 +476,11 @@ func TestOutgoingStreamEndsBeforeTheStateIsSwapped(t *testing.T) {
 	if err != nil || meta.Index != 5 || s.Held.Load() != 1 {
 		t.Fatalf("%+v, held %d, err %v", meta, s.Held.Load(), err)
 	}
-	if size, err := stream.(*outgoing).copyState(5); err != nil || size == 0 {
-		t.Fatalf("%d bytes, err %v", size, err)
-	}
-	if _, err := stream.Read(make([]byte, 10)); err != nil {
-		t.Fatal(err)
-	}
 	if _, err := store.install(bytes.NewReader(nil)); err == nil {
 		t.Fatal("installed nothing")
 	}
-	if _, err := io.ReadAll(stream); err == nil {
-		t.Fatal("the stream goes on")
+	if s.Held.Load() != 0 {
+		t.Fatal("the log is still held")
 	}
 	if err := stream.Close(); err != nil || s.Held.Load() != 0 {
 		t.Fatalf("held %d, err %v", s.Held.Load(), err)

@@ -16,7 +16,7 @@ type streams struct {
 	cfg     *Config
 	// raft is nil until it runs.
 	raft atomic.Pointer[raft.Raft]
-	// receiveState serves a connection that brings a state. It is nil without Config.Streamer.
+	// receiveState serves a connection that brings a state.
 	receiveState func(net.Conn) error
 	// attempts is shared by all transports.
 	attempts *attempts
@@ -138,7 +138,7 @@ func (c *streamConn) readFirstByte(first []byte) (int, error) {
 	if err := c.owner.greet(c.Conn); err != nil {
 		return 0, err
 	}
-	if n, err := io.ReadFull(c.Conn, first); err != nil || first[0] != transferMark || c.owner.receiveState == nil {
+	if n, err := io.ReadFull(c.Conn, first); err != nil || first[0] != transferMark {
 		return n, err
 	}
 	c.owner.cfg.Logger.Info().Msg("receiving the state from the leader")

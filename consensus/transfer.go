@@ -66,7 +66,9 @@ type ReceivedState interface {
 }
 
 // sendSnapshot brings a node up to a snapshot's position.
-func (t transport) sendSnapshot(to raft.Server, args raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, out *outgoing) (err error) {
+func (t transport) sendSnapshot(
+	to raft.Server, args raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse,
+) error {
 	r := t.replica
 	address := nodeAt(to.ID, to.Address)
 	ctx, cancel := context.WithTimeout(context.Background(), r.cfg.NetworkTimeout)
@@ -74,12 +76,6 @@ func (t transport) sendSnapshot(to raft.Server, args raft.InstallSnapshotRequest
 	stats := r.askStats(ctx, []raft.Server{to})[to.ID]
 	if stats == nil {
 		return fmt.Errorf("node %s does not answer", to.ID)
-	}
-	if r.cfg.Streamer == nil || !stats.GetReceivesState() {
-		if args.Size, err = out.copyState(args.LastLogIndex); err != nil {
-			return err
-		}
-		return t.NetworkTransport.InstallSnapshot(to.ID, address, &args, resp, out)
 	}
 	if stats.GetAppliedIndex() < args.LastLogIndex { // Otherwise only the answer to an earlier transfer was lost.
 		conn, err := t.streams.Dial(address, 0)

@@ -56,13 +56,12 @@ func (r receivedDiary) Discard()       { r.into.discarded.Add(1) }
 
 func TestTransfers(t *testing.T) {
 	for name, test := range map[string]struct {
-		olderRelease bool
 		firstAttempt func(context.Context) error
 		wantAttempts int32
 	}{
-		"to a release that takes only snapshots": {olderRelease: true},
-		"broken off":                             {firstAttempt: func(context.Context) error { return errors.New("cut") }, wantAttempts: 2},
-		"stalled":                                {firstAttempt: func(ctx context.Context) error { return loop.Sleep(ctx, 15*time.Second) }, wantAttempts: 2},
+		"broken off": {firstAttempt: func(context.Context) error { return errors.New("cut") }, wantAttempts: 2},
+		"stalled": {firstAttempt: func(ctx context.Context) error { return loop.Sleep(ctx, 15*time.Second) },
+			wantAttempts: 2},
 	} {
 		nettest.Subtest(t, name, func(t *testing.T) {
 			c := form(t, 3, eager)
@@ -75,10 +74,9 @@ func TestTransfers(t *testing.T) {
 			}
 			lagging := without(c.ids(), c.leader().id)[0]
 			c.leaveBehind(lagging)
-			c.wrapMachine = func(j *diary) { j.onlySnapshots = test.olderRelease }
 			node := c.start(lagging)
 			waittest.For(t, time.Minute, "the received state is released", func() bool {
-				return test.olderRelease || node.machine.discarded.Load() == 1
+				return node.machine.discarded.Load() == 1
 			})
 			c.agree()
 			if attempts.Load() != test.wantAttempts {

@@ -146,12 +146,15 @@ func (t transport) beforeVote(id raft.ServerID, target raft.ServerAddress, term,
 	return t.replica.guard.BeforeVote(raft.Server{ID: id, Address: target}, term, lastTerm, lastIndex)
 }
 
-// InstallSnapshot implements raft.Transport. data is from snapshotStore.Open.
-func (t transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+// InstallSnapshot implements raft.Transport. The reader from snapshotStore.Open is empty.
+func (t transport) InstallSnapshot(
+	id raft.ServerID, target raft.ServerAddress,
+	args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, _ io.Reader,
+) error {
 	if err := t.replica.guard.BeforeSnapshot(raft.Server{ID: id, Address: target}, args.Term); err != nil {
 		return err
 	}
-	err := t.sendSnapshot(raft.Server{ID: id, Address: target}, *args, resp, data.(*outgoing))
+	err := t.sendSnapshot(raft.Server{ID: id, Address: target}, *args, resp)
 	if err != nil {
 		t.replica.failedInstalls.Store(id, nil)
 	} else {

@@ -8,9 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/backups"
 	"github.com/atollregistry/atoll/node/backup"
@@ -80,11 +77,8 @@ func (b backupRequests) askNode(ctx context.Context, id string, question *atoll.
 	if err == nil {
 		answer, err = atoll.NewBackupsClient(conn).Ask(ctx, question)
 	}
-	switch status.Code(err) {
-	case codes.OK:
-		return answer, nil
-	case codes.Unimplemented:
-		return nil, errors.New("the node runs release 0.5.0 or older, which keeps to its schedule: upgrade it")
+	if err != nil {
+		return nil, errors.New("the node does not answer")
 	}
-	return nil, errors.New("the node does not answer")
+	return answer, nil
 }

@@ -34,7 +34,7 @@ func newOperationsServer(ready *readiness, metrics prometheus.Gatherer) *http.Se
 //	/readyz/read  the node can serve reads by digest, which need no quorum
 //	/metrics      Prometheus
 //
-// The Helm chart adds ?budget to either path of readiness. It is a parameter, so that the nodes of earlier releases answer too.
+// The Helm chart adds ?budget to either path of readiness. It is a parameter, so that the nodes of 0.7.0 answer too.
 func operationsHandler(ready *readiness, metrics prometheus.Gatherer) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /livez", probe(func(*http.Request) error { return nil }))

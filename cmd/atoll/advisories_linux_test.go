@@ -113,8 +113,10 @@ func checkFirstFeed(s *advised, base []byte) {
 		"2 vulnerabilities: 1 high, 1 low", "Not scanned: 1 package (web), since the feed has no advisories for npm")
 	s.atoll("image vulnerabilities team/app:new", "No findings.", day)
 	s.refused("image vulnerabilities team/junk:one", "may have vulnerabilities that are not listed: layer 2")
-	s.atoll("security find --vulnerability debian-cve-2026-0001 --limit 1", "team/app:old", "!secret", "3 images have it", "3 images were compared", "1 image has layers")
-	s.atoll("security find --vulnerability CVE-2026-0001", "secret/app:old", "team/junk:one", "3.0.2-1 /var/lib/dpkg/status", "!team/app:new")
+	s.atoll("security find --vulnerability debian-cve-2026-0001 --limit 1", "team/app:old", "!secret",
+		"3 images have it", "3 images were compared", "1 image has layers")
+	s.atoll("security find --vulnerability CVE-2026-0001", "secret/app:old", "team/junk:one",
+		"3.0.2-1 /var/lib/dpkg/status", "!team/app:new")
 	s.atoll("project show team", "1 high, 1 low (2 with a fix) in 2 images", day)
 
 	reader := s.Members[len(s.Members)-1]

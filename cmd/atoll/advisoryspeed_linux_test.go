@@ -43,7 +43,8 @@ func TestAdvisorySpeed(t *testing.T) {
 	s.atoll("security advisories load " + osvExport(t, records...))
 	began, cpu := time.Now(), processCPUTime()
 	s.Eventually(time.Hour, "all images are compared", func() error {
-		if found := s.printed[vulnerabilities.Search]("security find --vulnerability CVE-2026-9999"); found.Coverage.Compared != *advisedImages {
+		found := s.printed[vulnerabilities.Search]("security find --vulnerability CVE-2026-9999")
+		if found.Coverage.Compared != *advisedImages {
 			return fmt.Errorf("%+v", found.Coverage)
 		}
 		return nil

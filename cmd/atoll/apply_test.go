@@ -50,7 +50,9 @@ func (s *site) apply(text, flags string, says ...string) string {
 	s.t.Helper()
 	dir := folderOf(s.t, "a.yaml", text, "old", oldSecret+"\r\n", "new", newSecret, "weak", strings.Repeat("Passw0rd", 4))
 	var out bytes.Buffer
-	err := run(s.t.Context(), append([]string{"cluster", "apply", "-f", dir, "--data=" + s.Members[0].Config.Home()}, strings.Fields(flags)...), &out, &out)
+	err := run(s.t.Context(),
+		append([]string{"cluster", "apply", "-f", dir, "--data=" + s.Members[0].Config.Home()},
+			strings.Fields(flags)...), &out, &out)
 	said := strings.ReplaceAll(fmt.Sprint(out.String(), err), dir+"/", "")
 	s.has("apply", said, append(says, "!"+oldSecret, "!"+newSecret)...)
 	return said
@@ -203,7 +205,8 @@ func TestApplyNamesAllMistakes(t *testing.T) {
 	}
 	s.apply("projects:\n\tweb:", "", "a.yaml:2: this line has a tab")
 	s.refused("cluster apply --prune -f "+t.TempDir(), "has no .yaml")
-	s.refused("cluster apply -f "+folderOf(t, "a.yml", "users: {a: }", "teams/b.yaml", "\nusers: {a: }"), "b.yaml:2: users: a is given twice")
+	s.refused("cluster apply -f "+folderOf(t, "a.yml", "users: {a: }", "teams/b.yaml", "\nusers: {a: }"),
+		"b.yaml:2: users: a is given twice")
 	if s.dump() != before {
 		t.Error("files with mistakes have changed something")
 	}
@@ -224,7 +227,8 @@ func TestApplyWatchesAConfigMap(t *testing.T) {
 	var out bytes.Buffer
 	ended := make(chan error, 1)
 	go func() {
-		ended <- run(ctx, []string{"cluster", "apply", "--watch", "-f", dir, "--data=" + s.Members[0].Config.Home()}, &out, &out)
+		ended <- run(ctx, []string{"cluster", "apply", "--watch", "-f", dir, "--data=" + s.Members[0].Config.Home()},
+			&out, &out)
 	}()
 	s.await("the first file is applied", func() bool { return strings.Contains(s.dump(), "  one:") })
 	if err := os.Rename(filepath.Join(dir, "..next"), filepath.Join(dir, "..data")); err != nil {
@@ -339,12 +343,17 @@ func TestApplyManyProjects(t *testing.T) {
 	defer cancel()
 	ended := make(chan error, 1)
 	go func() {
-		ended <- run(ctx, []string{"cluster", "apply", "-f", readers, "--data=" + s.Members[0].Config.Home()}, &bytes.Buffer{}, &bytes.Buffer{})
+		ended <- run(ctx, []string{"cluster", "apply", "-f", readers, "--data=" + s.Members[0].Config.Home()},
+			&bytes.Buffer{}, &bytes.Buffer{})
 	}()
 	s.await("the run has begun", func() bool { return strings.Contains(s.atoll("project member list team-0"), "reader") })
 	cancel()
 	t.Logf("the run that was cut off ended with: %v", <-ended)
-	s.await("a run ends", func() bool { _, err := s.try("cluster apply -f " + readers); return err == nil }) // Writes may still be under way.
+	s.await("a run ends", func() bool {
+		_,
+			err := s.try("cluster apply -f " + readers)
+		return err == nil
+	}) // Writes may still be under way.
 	s.atoll("cluster apply --prune -f "+readers, "nothing to change")
 	if got := strings.Count(s.dump(), ": reader"); got != count*50 {
 		t.Errorf("there are %d readers", got)

@@ -195,6 +195,7 @@ func TestRestoreBesideOwnSettings(t *testing.T) {
 	s.policy(`rules: [{subjects: [anonymous], repositories: ["hub/**"], rights: [pull]}]`)
 	s.refused("cluster restore --from "+dir, "lets anonymous clients pull in hub/**")
 	s.policy(`rules: [{subjects: [authenticated], repositories: ["hub/**"], rights: [push]}]`)
-	s.has("warnings", fmt.Sprint(s.printed[backup.RestoreSummary]("cluster restore --from "+dir).Warnings), "user:ann comes back disabled", "pull, push in hub/**")
+	s.has("warnings", fmt.Sprint(s.printed[backup.RestoreSummary]("cluster restore --from "+dir).Warnings),
+		"user:ann comes back disabled", "pull, push in hub/**")
 	s.atoll("user list", "ann disabled")
 }

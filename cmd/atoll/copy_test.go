@@ -29,7 +29,8 @@ func TestCopiesByANode(t *testing.T) {
 	}
 
 	shards := s.Members[0].ShardFiles()
-	if copied := s.printed[copies.Copied]("image copy dev/app:v1 prod/app"); copied.Bytes != 0 || copied.Manifests != 4 || len(s.Members[0].ShardFiles()) != len(shards) {
+	copied := s.printed[copies.Copied]("image copy dev/app:v1 prod/app")
+	if copied.Bytes != 0 || copied.Manifests != 4 || len(s.Members[0].ShardFiles()) != len(shards) {
 		t.Errorf("bytes were moved: %+v", copied)
 	}
 	isWhole("prod/app", "v1")
@@ -60,7 +61,8 @@ func TestCopiesByANode(t *testing.T) {
 	s.has("the page", s.submit(400, "import", "do=save&url="+source.URL), "401")
 	s.has("the page", s.submit(200, "import", "do=save&user=ann&password=s3cret&url="+source.URL), "Import started")
 	s.awaitOutput("cluster task list", "failed")
-	s.atoll("cluster task show "+s.printed[[]tasks.Task]("cluster task list")[0].ID, "copied 1 tag", "secret/old:v1", "lacks the permission")
+	s.atoll("cluster task show "+s.printed[[]tasks.Task]("cluster task list")[0].ID, "copied 1 tag", "secret/old:v1",
+		"lacks the permission")
 	s.awaitImage("dev/old", "v1", imported.Digest.String())
 
 	hub := registrytest.New(t, registrytest.Options{})

@@ -47,7 +47,8 @@ func TestEdgeThatIsCutOff(t *testing.T) {
 	s.setCut(false)
 	s.await("the edge is back", func() bool { return strings.Contains(e.send("", "HEAD", moved.tag), moved.digest) })
 	s.atoll("edge group set gpu --offline 1s")
-	s.await("the edge has the new orders", func() bool { _, err := s.try("edge warm apps/db:v1 --group gpu --wait"); return err == nil })
+	s.await("the edge has the new orders",
+		func() bool { _, err := s.try("edge warm apps/db:v1 --group gpu --wait"); return err == nil })
 	s.setCut(true)
 	s.await("its time is over", func() bool { return strings.Contains(e.send("", "GET", warmed.tag), "status 503") })
 }

@@ -31,7 +31,8 @@ func TestEdgesAreWarmed(t *testing.T) {
 	s.http(201, "PUT", "/v2/team/model/manifests/nested", halves, "Content-Type", indexType)
 	s.atoll("edge warm team/model:7 --group gpu --wait --keep 30d", "on 2 of 2 edges")
 	s.atoll("edge warm team/model:nested --group gpu --wait", "on 2 of 2 edges")
-	if until := s.site.printed[edges.WarmImage]("edge warm team/model:7 --group gpu").Until; time.Until(until) < 29*24*time.Hour {
+	until := s.site.printed[edges.WarmImage]("edge warm team/model:7 --group gpu").Until
+	if time.Until(until) < 29*24*time.Hour {
 		t.Errorf("after a second warming, the image is kept only until %s", until)
 	}
 	s.atoll("repository access team/model", "the edges of the group gpu fetch")
@@ -105,7 +106,8 @@ func TestWarmWaitsForTheEdgesOfAFailedNode(t *testing.T) {
 	near.start()
 	far.start()
 	failing.Crash()
-	s.await("the cluster takes writes", func() bool { _, err := s.try("edge warm team/app:v1 --group gpu"); return err == nil })
+	s.await("the cluster takes writes",
+		func() bool { _, err := s.try("edge warm team/app:v1 --group gpu"); return err == nil })
 	s.await("one edge is warm", func() bool { return near.stores(image.layer) })
 	s.refused("edge warm team/app:v1 --group gpu --wait --timeout 3s", failing.Config.Name)
 }

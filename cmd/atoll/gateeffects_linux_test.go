@@ -72,7 +72,8 @@ func TestSignersAndPagesTellTheirEffects(t *testing.T) {
 	g.http(200, "GET", "/v2/prod/app/manifests/v1", "")
 	g.atoll("security signer remove release --dry-run", "nothing was changed", "!no image")
 
-	g.atoll("cluster apply --prune --json -f "+g.file("signers: {}\nprojects: {team: {}}"), "the gates stop prod/app:v1") // It needs no --stop-images.
+	g.atoll("cluster apply --prune --json -f "+g.file("signers: {}\nprojects: {team: {}}"),
+		"the gates stop prod/app:v1") // It needs no --stop-images.
 	g.refused("gate check prod/app:v1", "is not admitted")
 	g.atoll(add)
 	g.refused("gate except prod/app --ttl 1d --reason x --package=", "--package is empty")

@@ -168,7 +168,8 @@ func gatesBeginToEnforce(g *gatedSite) {
 	g.atoll("gate check prod/app:signed", "admitted", "relying on release")
 
 	enforcing := gateRights + signedGate("prod/**", "enforce")
-	for _, line := range []string{"policy set " + g.file(enforcing), "cluster apply -f " + g.file("policy:\n  "+strings.ReplaceAll(enforcing, "\n", "\n  "))} {
+	asSection := "policy:\n  " + strings.ReplaceAll(enforcing, "\n", "\n  ")
+	for _, line := range []string{"policy set " + g.file(enforcing), "cluster apply -f " + g.file(asSection)} {
 		_, err := g.try(line)
 		g.has(line, fmt.Sprint(err), "prod/app:unsigned, last pulled", "--stop-images", "!prod/app:unused", "!prod/app:signed")
 	}

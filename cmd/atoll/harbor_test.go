@@ -38,7 +38,8 @@ func TestMoveFromHarbor(t *testing.T) {
 		return out.String()
 	}
 	from := harborLogin(t, h, folder)
-	file := atoll("image import --login-prefix sso: "+from, "supply secrets/robot-payments-ci: the secret of robot$payments+ci", "6 secrets to supply")
+	file := atoll("image import --login-prefix sso: "+from,
+		"supply secrets/robot-payments-ci: the secret of robot$payments+ci", "6 secrets to supply")
 	files := map[string]string{"harbor.yaml": file}
 	for _, name := range regexp.MustCompile(`secrets/[\w-]+`).FindAllString(file, -1) {
 		if files[name] = secret; strings.HasSuffix(name, "-url") {
@@ -72,7 +73,8 @@ func TestMoveFromHarbor(t *testing.T) {
 	forgotten := h.Artifact("payments/api", ago(110), ago(40)).Digest.String()
 	h.Artifact("payments/tools/lint", ago(13), never, "fresh")
 	h.Artifact("payments/tools/lint", ago(15), never, "stale")
-	atoll("image import --images "+from, "imported 11 tags and 12 manifests into 2 repositories", "hub is a proxy cache")
+	atoll("image import --images "+from, "imported 11 tags and 12 manifests into 2 repositories",
+		"hub is a proxy cache")
 	plan := []string{"abandoned", "stale", forgotten[7:19], "!newest", "!twin", "!second", "!in-use", "!beside", "!fresh", "!" + pinned[7:19]}
 	atoll("retention plan", append(plan, "revived")...)
 
@@ -141,7 +143,9 @@ func TestPlainImportPointsToHarborFlag(t *testing.T) {
 		}
 		return q.URL.Path == "/service/token"
 	})
-	err := run(t.Context(), strings.Fields(strings.Replace(harborLogin(t, h, t.TempDir()), "--harbor", "image import", 1)), &bytes.Buffer{}, errs)
+	err := run(t.Context(),
+		strings.Fields(strings.Replace(harborLogin(t, h, t.TempDir()), "--harbor", "image import",
+			1)), &bytes.Buffer{}, errs)
 	if !strings.Contains(errs.String(), "'atoll image import --harbor "+h.URL+" --images' also brings") {
 		t.Errorf("%v: %s", err, errs)
 	}

@@ -35,7 +35,8 @@ func TestHarborsGroupIsToldFromItsNamesakes(t *testing.T) {
 		h.Set(route, "[]")
 	}
 	var file strings.Builder
-	if err := run(t.Context(), strings.Fields("image import --no-webhooks "+harborLogin(t, h, t.TempDir())), &file, io.Discard); err != nil {
+	err := run(t.Context(), strings.Fields("image import --no-webhooks "+harborLogin(t, h, t.TempDir())), &file, io.Discard)
+	if err != nil {
 		t.Fatal(err)
 	}
 	s.apply(file.String(), "")

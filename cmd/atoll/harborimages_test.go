@@ -18,7 +18,8 @@ func TestHarborsIndexesAndTimesLast(t *testing.T) {
 	s.atoll("retention pause")
 	s.policy(`{rules: [], retention: [{repositories: ["**"], keep: {pushed-within: 14d, pulled-within: 30d, by-image: true}, untagged-after: 30d}]}`)
 	s.atoll("project add payments")
-	s.atoll("image import --images --repositories payments/api "+harborLogin(t, h, t.TempDir()), "imported 3 tags and 10 manifests")
+	s.atoll("image import --images --repositories payments/api "+harborLogin(t, h, t.TempDir()),
+		"imported 3 tags and 10 manifests")
 	plan := []string{"abandoned", "!in-use", "!fresh"}
 	for i := range abandoned {
 		plan = append(plan, abandoned[i], "!"+used[i], "!"+pinned[i])

@@ -25,10 +25,12 @@ func TestKeysAreListed(t *testing.T) {
 		cfg.Backup.KeyFile = file
 	})
 	s.atoll("cluster keys rotate")
-	s.atoll("cluster keys list", "backup.key-file "+file+" n1 3 days run 'atoll backup keygen", "cluster.key", "token 4 all", "redirect", "!node-ca")
+	s.atoll("cluster keys list", "backup.key-file "+file+" n1 3 days run 'atoll backup keygen", "cluster.key",
+		"token 4 all", "redirect", "!node-ca")
 	s.atoll("edge token --group gpu")
 	s.atoll("edge group rotate gpu")
-	s.atoll("cluster keys list", "edge-group gpu", "edge-group-retired gpu all unknown atoll edge group rotate gpu --revoke")
+	s.atoll("cluster keys list", "edge-group gpu",
+		"edge-group-retired gpu all unknown atoll edge group rotate gpu --revoke")
 	s.has("the page", s.http(200, "GET", "/ui/keys", ""), file, "3 days ago", "atoll cluster keys rotate")
 	s.has("the first key", s.http(200, "GET", "/api/v1/keys?limit=1", ""), `"next":"backup.key-file`, "!cluster.key")
 }

@@ -48,7 +48,8 @@ func TestMinutesAreQuestionedWhereTheyDelete(t *testing.T) {
 	all := []string{"keep.pushed-within" + doubtOfMinutes, "keep.pulled-within" + doubtOfMinutes, "untagged-after" + doubtOfMinutes}
 	s.atoll("project add team")
 	accepts("cluster apply --dry-run --force -f "+file(fmt.Sprintf("policy:\n  rules: []\n  %s\n", rules)), all...)
-	accepts("cluster apply --dry-run -f "+file(fmt.Sprintf("projects:\n  team:\n    rules:\n      %s\n", rules)), all...)
+	accepts("cluster apply --dry-run -f "+file(fmt.Sprintf("projects:\n  team:\n    rules:\n      %s\n", rules)),
+		all...)
 	accepts("project rules team "+file(rules), all...)
 	accepts("policy set --dry-run "+file("rules: []\n"+rules), all...)
 }

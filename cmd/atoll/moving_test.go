@@ -160,7 +160,8 @@ func importTraps(s *site) {
 	s.http(http.StatusNotFound, http.MethodGet, "/v2/a/manifests/"+deleted, "")
 	s.http(http.StatusOK, http.MethodGet, "/v2/a/blobs/"+long, "")
 
-	s.atoll("image import "+f.dir+"/docker/registry --prefix one --repositories a:good,a:emptied@"+likely, "2 tags and 3 manifests into one/a; sent 0 blobs")
+	s.atoll("image import "+f.dir+"/docker/registry --prefix one --repositories a:good,a:emptied@"+likely,
+		"2 tags and 3 manifests into one/a; sent 0 blobs")
 	s.has("referrers", s.http(http.StatusOK, http.MethodGet, "/v2/one/a/referrers/"+good, ""), referrer)
 }
 
@@ -284,7 +285,8 @@ func importZot(s *site) {
 		s.t.Fatalf("%v: %s", err, out)
 	}
 	for _, source := range []string{packed, f.dir} {
-		if report := s.finds("image import "+source, "damaged zot/c"); report.Repositories != 3 || report.Tags+report.TagsUnchanged != 2 {
+		report := s.finds("image import "+source, "damaged zot/c")
+		if report.Repositories != 3 || report.Tags+report.TagsUnchanged != 2 {
 			s.t.Errorf("%+v", report)
 		}
 	}
@@ -315,7 +317,8 @@ func exportSince(s *site) {
 	other.serves("site.example/app", "2", last)
 
 	s.refused("image export site.example/app --to "+dir+"/2.tar"+since, "it exists")
-	s.finds("image export site.example/app:0 site.example/app:typo typo --to "+dir+"/3.tar", "missing site.example/app:typo", "missing typo")
+	s.finds("image export site.example/app:0 site.example/app:typo typo --to "+dir+"/3.tar",
+		"missing site.example/app:typo", "missing typo")
 	other.atoll("image import "+dir+"/2.tar", "3 tags here already")
 	if files, _ := os.ReadDir(dir); len(files) != 3 || os.Truncate(dir+"/0.tar", layerBytes/2) != nil {
 		s.t.Fatalf("a failed export has left %v", files)

@@ -86,7 +86,8 @@ func (s *site) pushLayers(repository, tag string, layers ...[]byte) string {
 func (s *site) awaitInventory(want packages.Status) {
 	s.t.Helper()
 	want.On = true
-	s.await(fmt.Sprintf("the inventory is %+v", want), func() bool { return s.printed[packages.Status]("security inventory status") == want })
+	s.await(fmt.Sprintf("the inventory is %+v", want),
+		func() bool { return s.printed[packages.Status]("security inventory status") == want })
 }
 
 func (s *site) foundImages(line string) (names string) {
@@ -122,10 +123,12 @@ func TestPackages(t *testing.T) {
 	if err := store.FlushPulls(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if got := s.foundImages("security find --package openssl@3.0.1"); got != "team/app[old]team/junk[one]secret/app[back]" {
+	got := s.foundImages("security find --package openssl@3.0.1")
+	if got != "team/app[old]team/junk[one]secret/app[back]" {
 		t.Errorf("found %s", got)
 	}
-	s.atoll("security find --package libssl3 --limit 1", "team/app:old", "more images", "3 images examined, 0 waiting, 1 not examined")
+	s.atoll("security find --package libssl3 --limit 1", "team/app:old", "more images",
+		"3 images examined, 0 waiting, 1 not examined")
 	s.atoll("security find --package openssl@1", "no examined image has")
 
 	s.atoll("security inventory retry", "2 layers")

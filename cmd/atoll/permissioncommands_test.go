@@ -2,6 +2,7 @@ package main
 
 func init() {
 	capabilityCommands = append(capabilityCommands, []remoteCommand{
-		{command: "repository access", args: "app"}, {command: "account whoami"}, {command: "policy group list"}, {command: "policy check", args: "app"},
+		{command: "repository access", args: "app"}, {command: "account whoami"}, {command: "policy group list"},
+		{command: "policy check", args: "app"},
 	}...)
 }

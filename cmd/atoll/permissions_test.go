@@ -55,7 +55,8 @@ func TestWhoHasAccess(t *testing.T) {
 	atoll("project member add hidden group:audtiors --role reader", "nobody is in group:audtiors: did you mean group:auditors?")
 	atoll("robot add hidden+ci --pull=pay/**")
 	atoll("robot add pay+ci --push=pay/web")
-	atoll("policy group list", "payers 1 - pay -", "auditors 1 2 - -", "audtiors 0 - hidden nobody is in", "auditor 1 - - no rule or project names")
+	atoll("policy group list", "payers 1 - pay -", "auditors 1 2 - -", "audtiors 0 - hidden nobody is in",
+		"auditor 1 - - no rule or project names")
 	setPolicy("rules: [{repositories: [a], subjects: ['group:payer'], rights: [pull]}]", "did you mean group:payers?", "!no rule grants anything")
 	setPolicy(permissionsPolicy)
 
@@ -77,7 +78,8 @@ func TestWhoHasAccess(t *testing.T) {
 		where = "--server=https://" + n.registry
 	}
 	login("lea")
-	atoll("repository access pay", "pay/** is in the private project pay", "user:sam pull, push role developer as group:payers",
+	atoll("repository access pay", "pay/** is in the private project pay",
+		"user:sam pull, push role developer as group:payers",
 		"robot:audit (disabled) partly pull rule 2 as group:auditors in pay/api", "robot:pay+ci partly pull, push own rule in pay/web", "!hidden", "!authenticated")
 	atoll("repository access pay/api --json", `"subject": "robot:audit"`, `"disabled": true`, "!pay+ci", "!hidden")
 	for _, name := range []string{"hidden", "hidden/**", "absent", "absent/**"} {

@@ -44,7 +44,8 @@ func TestRestoreOfOneProject(t *testing.T) {
 	next, restore := s.another(), "cluster restore --project pay --from "+folder
 	next.push("other/app", "v1")
 	next.refused("cluster restore --project play --from "+folder, "it has pay")
-	next.has("the import", next.warnings("image import --dry-run --publish-private "+folder), "is banned", "gates for pay/gated")
+	next.has("the import", next.warnings("image import --dry-run --publish-private "+folder), "is banned",
+		"gates for pay/gated")
 	next.atoll("project add pay --visibility public")
 	next.refused(restore, "it is public")
 	next.atoll("project remove pay")
@@ -116,7 +117,8 @@ func TestIndexWithoutAnImageIsNamed(t *testing.T) {
 	}
 	s.alone("backup check --from "+folder+"/backup.json", "pay/app:all would be missing or incomplete")
 	s.emptySite().refused("cluster restore --from "+folder, "pay/app:all: the index lacks its image "+image)
-	s.emptySite().refused("cluster restore --project pay --from "+folder, "pay/app:all: the index lacks its image "+image)
+	s.emptySite().refused("cluster restore --project pay --from "+folder,
+		"pay/app:all: the index lacks its image "+image)
 }
 
 func TestRestoredProjectsRobotGainsNothing(t *testing.T) {
@@ -127,6 +129,7 @@ func TestRestoredProjectsRobotGainsNothing(t *testing.T) {
 	s.atoll("backup --to " + folder)
 	next := s.another()
 	next.policy(`rules: [{repositories: ["shop/**"], subjects: ["robot:pay+ci"], rights: [push]}]`)
-	next.has("the restore", next.warnings("cluster restore --project pay --from "+folder), "robot:pay+ci comes back disabled")
+	next.has("the restore", next.warnings("cluster restore --project pay --from "+folder),
+		"robot:pay+ci comes back disabled")
 	next.atoll("robot list", "pay+ci", "disabled")
 }

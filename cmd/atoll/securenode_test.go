@@ -57,7 +57,8 @@ func startSecureNode(t *testing.T) *secureNode {
 		"--registry-tls-cert="+certificate.Cert, "--registry-tls-key="+certificate.Key,
 		"--backup-to="+t.TempDir(), "--tracing-endpoint="+outside.URL,
 		// Nobody logs in at the issuer, but its users can be named.
-		fmt.Sprintf(`--auth-issuers=[{issuer: "https://%s", audience: atoll, prefix: "sso:"}]`, outside.Listener.Addr()),
+		fmt.Sprintf(`--auth-issuers=[{issuer: "https://%s", audience: atoll, prefix: "sso:"}]`,
+			outside.Listener.Addr()),
 		"--shutdown-timeout=5s", // A node that stops waits a tenth of it for clients.
 	)
 	return n

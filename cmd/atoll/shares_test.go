@@ -14,7 +14,8 @@ import (
 )
 
 func init() {
-	capabilityCommands = append(capabilityCommands, remoteCommand{command: "repository upload list"}, remoteCommand{command: "repository upload cancel", args: "app --idle 10m"})
+	capabilityCommands = append(capabilityCommands, remoteCommand{command: "repository upload list"},
+		remoteCommand{command: "repository upload cancel", args: "app --idle 10m"})
 }
 
 // beginUpload returns the path of an upload that has one chunk.
@@ -49,7 +50,8 @@ func TestUnfinishedUploadsCount(t *testing.T) {
 	s.beginUpload("ci/app", layer)
 	s.beginUpload("pay/app", layer)
 	s.beginUpload("pay", layer)
-	s.atoll("repository usage", "unfinished uploads to ** hold another 300 KiB", "unfinished uploads to ci/** hold another 100 KiB")
+	s.atoll("repository usage", "unfinished uploads to ** hold another 300 KiB",
+		"unfinished uploads to ci/** hold another 100 KiB")
 	s.atoll("repository usage pay", "hold another 200 KiB")
 	s.atoll("repository upload list pay", "pay/app robot:all 100 KiB", "pay robot:all", "!ci/app")
 	s.atoll("repository upload cancel pay --idle 1h", "cancelled 0 uploads")
@@ -75,7 +77,8 @@ func TestUploadWithoutAQuotaLeavesRoom(t *testing.T) {
 
 func TestProjectsHaveLimitsOnTheirRecords(t *testing.T) {
 	s := startSite(t, 1)
-	s.atoll("cluster settings list", "projects.max-repositories 10000", "projects.max-tags 250000", "projects.max-changes 6000")
+	s.atoll("cluster settings list", "projects.max-repositories 10000", "projects.max-tags 250000",
+		"projects.max-changes 6000")
 	s.refused("cluster settings set projects.max-tags many", "projects.max-tags: ")
 	platforms := map[string]string{}
 	for _, project := range []string{"ci", "big"} {

@@ -221,7 +221,9 @@ func testSignersInFiles(s *signing) {
 	}
 	s.atoll("cluster apply --prune --json -f "+s.write("dump.yaml", dump), `"changes": []`)
 	s.atoll("security signer show filed --json", before)
-	s.refused("cluster apply -f "+s.write("bad.yaml", "signers:\n  filed:\n    issuer: https://example.com\n"), "bad.yaml:2: ")
-	s.atoll("cluster apply --prune -f "+s.write("none.yaml", "signers:\n  other: {key: {file: cosign.pub}, repositories: [files]}\n"), "filed")
+	s.refused("cluster apply -f "+s.write("bad.yaml", "signers:\n  filed:\n    issuer: https://example.com\n"),
+		"bad.yaml:2: ")
+	s.atoll("cluster apply --prune -f "+s.write("none.yaml",
+		"signers:\n  other: {key: {file: cosign.pub}, repositories: [files]}\n"), "filed")
 	s.atoll("security signer list", "!filed")
 }

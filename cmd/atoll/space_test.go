@@ -372,7 +372,8 @@ func TestUsageAndWhoSeesIt(t *testing.T) {
 	s.http(200, "HEAD", "/v2/team/app/manifests/"+scanned, "")
 	s.atoll("retention run none") // which writes down the pulls
 	s.atoll("retention plan team/app", "tag scanned", "1 tag and 1 image")
-	s.atoll("repository usage", "team/** 5 5 402 KiB", "100% of 5 tags", "team/app 4 4 301 KiB 301 KiB 0 B 4 2", "secret/app")
+	s.atoll("repository usage", "team/** 5 5 402 KiB", "100% of 5 tags", "team/app 4 4 301 KiB 301 KiB 0 B 4 2",
+		"secret/app")
 	s.atoll("repository usage team/app", "team/app 4", "100% of 5 tags in team/**", "!team/** 5")
 	var bySize []string
 	for _, row := range s.printed[[]contents.Usage]("repository usage --sort size")[:4] {

@@ -41,7 +41,10 @@ func (r *release) imageConfig() imageConfig {
 			User: fmt.Sprintf("%d:%[1]d", imageUser), Entrypoint: []string{"/atoll"}, Cmd: []string{"serve"}, Labels: r.labels(),
 			ExposedPorts: map[string]struct{}{"5000/tcp": {}, "5100/tcp": {}, "5200/tcp": {}},
 		},
-		healthcheck{Test: []string{"CMD", "/atoll", "node", "health", "--probe=read"}, Interval: 10 * time.Second, Timeout: 5 * time.Second, StartPeriod: 10 * time.Minute},
+		healthcheck{
+			Test:     []string{"CMD", "/atoll", "node", "health", "--probe=read"},
+			Interval: 10 * time.Second, Timeout: 5 * time.Second, StartPeriod: 10 * time.Minute,
+		},
 	}
 }
 

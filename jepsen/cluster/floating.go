@@ -61,7 +61,8 @@ func (n *Node) StartHelper() error {
 	}
 	defer logFile.Close()
 	ctx, kill := context.WithCancel(n.cluster.floating.ctx)
-	cmd := exec.CommandContext(ctx, n.Program(), "cluster", "address", "serve", "--data="+n.Folders[0], "--allow="+n.cluster.floating.subnet.String())
+	cmd := exec.CommandContext(ctx, n.Program(), "cluster", "address", "serve",
+		"--data="+n.Folders[0], "--allow="+n.cluster.floating.subnet.String())
 	cmd.Stdout, cmd.Stderr = logFile, logFile
 	cmd.SysProcAttr = ChildAttributes()
 	if err := n.host.Do(cmd.Start); err != nil {

@@ -41,7 +41,7 @@ func brokenCopies() []Mutant {
 		Name:   "clone-admitted",
 		Breaks: "two processes with one identity are taken for one that has moved",
 		Patches: []Patch{{File: "node/membership/twins.go",
-			Old: "\treturn second.NonceCount <= 1 && first.NonceCount+second.NonceCount > 0\n", New: "\treturn false\n"}},
+			Old: "\treturn second.NonceCount <= 1\n", New: "\treturn false\n"}},
 		Workloads: []string{"register"},
 		Nemesis:   "clone",
 		Causes:    notRecovered("the copy of"),

@@ -111,13 +111,14 @@ func (w *gate) enforce(ctx context.Context, s *Session) error {
 		return err
 	}
 	run := func(args ...string) error { return s.Operate(ctx, s.Choose(), args...) }
-	if err := run("security", "signer", "add", "release", "--key="+key); err != nil && run("security", "signer", "show", "release") != nil {
+	err := run("security", "signer", "add", "release", "--key="+key)
+	if err != nil && run("security", "signer", "show", "release") != nil {
 		return err
 	}
 	if err := run("project", "add", "gate"); err != nil && run("project", "show", "gate") != nil {
 		return err
 	}
-	err := run("project", "rules", "gate", rules)
+	err = run("project", "rules", "gate", rules)
 	w.enforcing.Store(err == nil)
 	return err
 }

@@ -48,7 +48,7 @@ func (b *backup) noteSealKeys(ctx context.Context) error {
 // nameLostSecrets warns of those that the cluster can't open.
 func (r *restore) nameLostSecrets(ctx context.Context) {
 	var sealing keys.Sealing
-	_ = r.get(ctx, keys.GetSealing.Path, &sealing) // A release without that route has no sealed backups.
+	_ = r.get(ctx, keys.GetSealing.Path, &sealing) // The restore has worked, so a failure only costs these warnings.
 	for _, lost := range sealing.Lost {
 		if lost.IsLeftOut() {
 			r.warn(fmt.Sprintf("the secret of %s is not in the backup, which is neither encrypted nor sealed: run '%s'", lost, lost.Replace))

@@ -130,25 +130,7 @@ func fetchState(ctx context.Context, client *http.Client, dataDir string, cfg me
 		text, _ := io.ReadAll(io.LimitReader(response.Body, socket.ErrorBytes)) // without it, the status has to do
 		return nil, fmt.Errorf("ask node in %s: it answered %s: %s", dataDir, response.Status, strings.TrimSpace(string(text)))
 	}
-	if response.Header.Get("Content-Type") != operator.StateSlicesType { // The node runs release 0.3.0 or an earlier one.
-		return copySnapshot(ctx, response.Body, cfg)
-	}
 	return cfg.Receive(response.Body)
-}
-
-// copySnapshot opens the whole state in $TMPDIR first, so that its keys never reach the backup's disk.
-func copySnapshot(ctx context.Context, snapshot io.Reader, cfg metadata.ArchiveConfig) (*metadata.Archive, error) {
-	dir, err := os.MkdirTemp("", "atoll-backup-")
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	whole, err := metadata.OpenArchive(dir, snapshot)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = whole.Close() }() // only read
-	return cfg.Copy(ctx, whole)
 }
 
 // openArchive opens the state in a file, in an empty folder.

@@ -55,7 +55,7 @@ type cluster struct {
 	doomed map[string]bool
 	// refusal is the code with which it refuses the edge, until that enrols with the token.
 	refusal string
-	// nameless makes it issue credentials as release 0.3.0 does.
+	// nameless makes it issue credentials like those that an edge has stored from release 0.3.0.
 	nameless bool
 	// interrupt answers all requests in its place, unless it is nil.
 	interrupt http.HandlerFunc

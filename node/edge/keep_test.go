@@ -19,7 +19,6 @@ func TestStrangersTakeNothingAway(t *testing.T) {
 			w.Header().Set(headers.EdgeCluster, "other")
 			refuseEdge(w, edgewire.CodeUnknown)
 		},
-		"an empty cluster of an earlier release": (&edgewire.Error{Status: http.StatusForbidden, Code: edgewire.CodeUnknown, Message: "unknown"}).Write,
 		"another registry": func(w http.ResponseWriter) {
 			w.Header().Set(versionHeader, "registry/2.0")
 			w.WriteHeader(http.StatusNotFound)

@@ -251,12 +251,11 @@ func forwarded(request *atoll.JoinRequest) *atoll.JoinRequest {
 // locate checks that a node answers at its address, and that no twin answers at its former one. Then it records where the node is.
 func (m *Service) locate(ctx context.Context, node *atoll.Node) error {
 	nonce := newNonce()
-	answer, err := m.identifyAt(ctx, node, node.ClusterAddress, nonce)
-	if err != nil {
+	if _, err := m.identifyAt(ctx, node, node.ClusterAddress, nonce); err != nil {
 		return fmt.Errorf("node %s can't reach node %s at its cluster.address %s: %s: set cluster.address of node %s to an address that all other nodes can reach",
 			m.Self.Name, node.Name, node.ClusterAddress, status.Convert(err).Message(), node.Name)
 	}
-	if err := m.checkVacated(ctx, node, answer, nonce); err != nil {
+	if err := m.checkVacated(ctx, node, nonce); err != nil {
 		return err
 	}
 	m.Addresses.NoteFound(node)

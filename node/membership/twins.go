@@ -60,16 +60,15 @@ func (n *nonces) meet(nonce uint64) (count uint32) {
 
 func newNonce() uint64 { return rand.Uint64() | 1 }
 
-// areTwins reports whether two answers to one nonce, in this order, certainly come from two processes. Releases before 0.3.0
-// don't count.
-func areTwins(first, second *atoll.IdentifyResponse) bool {
-	return second.NonceCount <= 1 && first.NonceCount+second.NonceCount > 0
+// isFromTwin reports whether the second answer to a nonce comes from another process than the first.
+func isFromTwin(second *atoll.IdentifyResponse) bool {
+	return second.NonceCount <= 1
 }
 
 // yieldsTo reports whether a process gives way to a twin at an address where it should be itself. Since their records may differ, each
 // may find the other; then only one of them gives way.
 func yieldsTo(own, twin *atoll.IdentifyResponse) bool {
-	return twin.Led || !own.Led && (twin.NonceCount == 0 || twin.RunningMs > own.RunningMs)
+	return twin.Led || !own.Led && twin.RunningMs > own.RunningMs
 }
 
 // copyError describes the twin that stays.
@@ -82,9 +81,9 @@ func copyError(name, address string) error {
 func (m *Service) CheckTwin(ctx context.Context) error {
 	for _, address := range m.ownAddresses() {
 		nonce := newNonce()
-		own := m.describe(nonce)
+		m.nonces.meet(nonce)
 		other, err := m.identifyAt(ctx, m.Self, address, nonce)
-		if err == nil && areTwins(own, other) && yieldsTo(m.describe(0), other) {
+		if err == nil && isFromTwin(other) && yieldsTo(m.describe(0), other) {
 			return copyError(m.Self.Name, address)
 		}
 	}
@@ -127,15 +126,15 @@ func (m *Service) ExpectedElsewhere() (addresses []string) {
 	return addresses
 }
 
-// checkVacated returns an error unless a member that wants a new address has left the one on record. moved is its answer to the nonce
-// at the new one.
-func (m *Service) checkVacated(ctx context.Context, node *atoll.Node, moved *atoll.IdentifyResponse, nonce uint64) error {
+// checkVacated returns an error unless a member that wants a new address has left the one on record. The member has
+// already met the nonce at the new one.
+func (m *Service) checkVacated(ctx context.Context, node *atoll.Node, nonce uint64) error {
 	recorded := m.recordedAddress(node.Id)
 	if recorded == "" || recorded == node.ClusterAddress {
 		return nil
 	}
 	there, err := m.identifyAt(ctx, node, recorded, nonce)
-	if err == nil && areTwins(moved, there) {
+	if err == nil && isFromTwin(there) {
 		return &twinError{answer: there, address: recorded}
 	}
 	// A machine stands still for some seconds while a snapshot is taken of it. One whose process has ended refuses at once.

@@ -6,20 +6,15 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-func TestAreTwins(t *testing.T) {
-	for name, test := range map[string]struct {
-		first, second uint32
-		want          bool
-	}{
-		"one process at two addresses":  {1, 2, false},
-		"two processes":                 {1, 1, true},
-		"the first does not count":      {0, 1, true},
-		"the second does not count":     {1, 0, true},
-		"neither counts, so may be one": {0, 0, false},
-	} {
-		if got := areTwins(&atoll.IdentifyResponse{NonceCount: test.first}, &atoll.IdentifyResponse{NonceCount: test.second}); got != test.want {
-			t.Errorf("%s: %t", name, got)
-		}
+func TestOnlyATwinMeetsANonceForTheFirstTime(t *testing.T) {
+	const nonce = 7
+	var own, twin nonces
+	own.meet(nonce)
+	if isFromTwin(&atoll.IdentifyResponse{NonceCount: own.meet(nonce)}) {
+		t.Error("one process at two addresses is taken for two")
+	}
+	if !isFromTwin(&atoll.IdentifyResponse{NonceCount: twin.meet(nonce)}) {
+		t.Error("two processes are taken for one")
 	}
 }
 

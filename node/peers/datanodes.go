@@ -12,7 +12,7 @@ import (
 // Nodes implements blobstore.Cluster: the members that hold shards, with their latest state. Witnesses are left out.
 func (p *Watcher) Nodes() []layout.NodeInfo {
 	members := p.Members()
-	own := p.ownInfo()
+	own := p.OwnInfo()
 	awaitsRescue := slices.ContainsFunc(members, func(member *atoll.Node) bool { return member.LostWritesUnixMs != 0 })
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -47,15 +47,6 @@ func (p *Watcher) Nodes() []layout.NodeInfo {
 		infos = append(infos, info)
 	}
 	return infos
-}
-
-// ownInfo returns this node's health and space.
-func (p *Watcher) ownInfo() layout.NodeInfo {
-	if p.OwnInfo != nil {
-		return p.OwnInfo()
-	}
-	free, closing := p.OwnRoom()
-	return layout.NodeInfo{Healthy: !closing, FreeBytes: free}
 }
 
 // setSpace sets what a node has measured. The capacity on record stays only if it has no working disk.

@@ -31,7 +31,8 @@ func TestBrokenLinksAreToldFromDeadNodes(t *testing.T) {
 		"only a has ever reached b": {a: report("a", 60, 0, nil), b: Report{ID: "b", Silence: time.Minute}, vouches: true},
 		"this node has just begun":  {a: report("a", 60, 0, nil), b: Report{ID: "b", Silence: time.Second}},
 		"both have just died":       {a: report("a", 60, 4, nil), b: report("b", 60, 5, nil)},
-		"a runs an older release":   {a: Report{ID: "a", Stats: &atoll.HeartbeatResponse{}}, b: report("b", 60, 30, nil)},
+		"a reports no links": {a: Report{ID: "a", Stats: &atoll.HeartbeatResponse{}},
+			b: report("b", 60, 30, nil)},
 	} {
 		if cut, vouches := test.a.IsCutFrom(test.b), test.a.Vouches(test.b); cut != test.cut || test.b.IsCutFrom(test.a) != cut || vouches != test.vouches {
 			t.Errorf("%s: cut %t, vouches %t", name, cut, vouches)

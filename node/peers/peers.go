@@ -52,8 +52,6 @@ type Watcher struct {
 	OwnHeartbeat func() *atoll.HeartbeatResponse
 	// OwnInfo returns what Nodes needs of that, which is asked for each blob: whether the node is healthy, and its space.
 	OwnInfo func() layout.NodeInfo
-	// OwnRoom returns part of that, if OwnInfo is nil.
-	OwnRoom func() (freeBytes uint64, closing bool)
 	// Lineage returns that of this node's cluster.
 	Lineage func() lineage.Lineage
 	// OnAnswer is called with each answer.

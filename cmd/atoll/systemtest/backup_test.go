@@ -147,10 +147,12 @@ func TestBackupKilled(t *testing.T) {
 		return proctest.HTTPStatus(t, fmt.Sprintf("http://%s/v2/team/app%02d/manifests/v%d", c.host("n1"), i/4, i)) == http.StatusOK
 	}
 	hold(func(r *http.Request) bool { return strings.Contains(r.URL.Path, "/blobs/") && has(0) })
-	in := killed(t, func() bool { return has(len(sizes) / 4) }, flags(first, "cluster", "restore", "--data="+c.dir, "--from="+place)...)
+	in := killed(t, func() bool { return has(len(sizes) / 4) },
+		flags(first, "cluster", "restore", "--data="+c.dir, "--from="+place)...)
 	_, rest = measured(t, flags(s3.Endpoint, "cluster", "restore", "--resume", "--data="+c.dir, "--from="+place)...)
 	in += rest
-	if said, _ := measured(t, "cluster", "verify", "--data="+c.dir); !strings.Contains(said, fmt.Sprintf("read %d blobs and %d manifests", len(sizes)+1, len(sizes))) || !has(len(sizes)-1) {
+	said, _ = measured(t, "cluster", "verify", "--data="+c.dir)
+	if !strings.Contains(said, fmt.Sprintf("read %d blobs and %d manifests", len(sizes)+1, len(sizes))) || !has(len(sizes)-1) {
 		t.Error("not all has come back")
 	}
 	if *backupGB > 0 {

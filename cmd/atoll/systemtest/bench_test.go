@@ -16,7 +16,8 @@ func TestBenchAtoll(t *testing.T) {
 	n := c.node("n1")
 	for _, w := range bench.Workloads() {
 		args := []string{
-			program(t, "atoll"), "cluster", "bench", w.Name, "--url=" + n.Registry, "--url=http://" + c.host(""), fmt.Sprint("--pids=", n.PID), "--json",
+			program(t, "atoll"), "cluster", "bench", w.Name, "--url=" + n.Registry, "--url=http://" + c.host(""),
+			fmt.Sprint("--pids=", n.PID), "--json",
 			"--size=64KiB", "--chunk=4KiB", "--blobs=2", "--tags=5", "--count=20", "--duration=5m", "--warm-up=0s",
 		}
 		if strings.HasPrefix(w.Name, "pull") {

@@ -211,7 +211,8 @@ func TestDevEdgesAndPull(t *testing.T) {
 	pull := func(says string, flags ...string) {
 		t.Helper()
 		to := t.TempDir()
-		out, err := tryCommand(t, append([]string{atoll, "image", "pull", c.host("") + "/" + model, "--to", to}, flags...)...)
+		out, err := tryCommand(t,
+			append([]string{atoll, "image", "pull", c.host("") + "/" + model, "--to", to}, flags...)...)
 		if !strings.Contains(out, says) {
 			t.Fatalf("pull %s: %s, %v, want %q", flags, out, err, says)
 		} else if err == nil {

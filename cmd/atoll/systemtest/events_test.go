@@ -21,7 +21,8 @@ type eventFollower struct {
 func followEvents(t *testing.T, args ...string) *eventFollower {
 	t.Helper()
 	f := &eventFollower{}
-	f.cmd = exec.Command(program(t, "atoll"), append([]string{"repository", "events", "--follow", "--json", "--action=tag_moved"}, args...)...)
+	f.cmd = exec.Command(program(t, "atoll"),
+		append([]string{"repository", "events", "--follow", "--json", "--action=tag_moved"}, args...)...)
 	f.cmd.Env, f.cmd.Stdout, f.cmd.Stderr = environ(t), &f.out, &f.notes
 	if err := f.cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -98,7 +99,8 @@ func TestEvents(t *testing.T) {
 	if lines := strings.Split(all, "\n"); len(lines) != 2+len(want) || !strings.Contains(lines[0], "repository_created") || !strings.Contains(lines[2], "app:v0") {
 		t.Errorf("all events of app are\n%s", all)
 	}
-	if out, err := tryCommand(t, program(t, "atoll"), "repository", "events", "--data="+dir, "--after=x"); err == nil || !strings.Contains(out, "cursor") {
+	out, err := tryCommand(t, program(t, "atoll"), "repository", "events", "--data="+dir, "--after=x")
+	if err == nil || !strings.Contains(out, "cursor") {
 		t.Errorf("a wrong cursor: %v", err)
 	}
 }

@@ -192,7 +192,8 @@ func TestImportKilled(t *testing.T) {
 			t.Fatalf("%s is %s, want %s", path, content, digest)
 		}
 	}
-	out, err := exec.CommandContext(t.Context(), program(t, "atoll"), "cluster", "verify", "--data="+c.dir).CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), program(t, "atoll"), "cluster", "verify",
+		"--data="+c.dir).CombinedOutput()
 	if err != nil || !strings.Contains(string(out), fmt.Sprintf("read %d blobs and %d manifests", len(f.blobs), len(f.tags))) {
 		t.Errorf("verify: %v: %s", err, out)
 	}

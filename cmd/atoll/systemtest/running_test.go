@@ -65,7 +65,8 @@ func TestRunningImageOutlivesAllRules(t *testing.T) {
 	must(t, os.WriteFile(folder+"/policy", []byte(`{rules: [{repositories: ["shop/**"], subjects: ["robot:host"], rights: [report]}],
   retention: [{repositories: [shop/web], keep: {newest: 1}, untagged-after: 5s}]}`), 0o600))
 	c.operate("policy", "set", folder+"/policy")
-	c.operate("cluster", "settings", "set", "usage.uncounted", "robot:host") // So only the report can make an image count as used.
+	c.operate("cluster", "settings", "set", "usage.uncounted",
+		"robot:host") // So only the report can make an image count as used.
 	c.operate("cluster", "settings", "set", "inventory", "true")
 	host := c.nodes[0].registry
 	docker := func(args ...string) string {

@@ -43,7 +43,7 @@ type Report struct {
 	// Offset is how far the edge has come, and Done says that it has the whole blob.
 	Offset uint64 `json:"offset"`
 	Done   bool   `json:"done,omitempty"`
-	// Size is that of the blob. Earlier releases leave it out.
+	// Size is that of the blob. An edge that has the whole blob may leave it out.
 	Size uint64 `json:"size,omitempty"`
 	// Rate is how many bytes a second it receives, of all blobs together.
 	Rate uint64 `json:"rate"`

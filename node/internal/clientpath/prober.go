@@ -109,7 +109,7 @@ func shorten(fault string) string {
 	return strings.ToValidUTF8(brief.Text(fault, maxFaultBytes, "..."), "")
 }
 
-// pathsOf returns nil for a node that does not answer, stops, or runs a release without probes.
+// pathsOf returns nil for a node that does not answer, or stops.
 func (p *Prober) pathsOf(id string) *atoll.ClientPaths {
 	stats, age, ok := p.Peers.LastHeartbeat(id)
 	if !ok || age >= peers.HealthyFor || stats.Closing {

@@ -83,7 +83,7 @@ func (c *Client) NewRequest(ctx context.Context, method, path string, body io.Re
 // Do sends a request, and follows no redirect. If the node fails or does not answer in time, later requests go to the next URL.
 func (c *Client) Do(r *http.Request) (*http.Response, error) {
 	answer, err := c.transport.Load().RoundTrip(r)
-	if err == nil && c.isStrangerTo(answer, answer.Header.Get(headers.EdgeRefused)) {
+	if err == nil && c.isStrangerTo(answer) {
 		answer.Body.Close()
 		answer, err = nil, ErrOtherCluster
 	}
@@ -100,16 +100,16 @@ func (c *Client) MoveOn(failed *http.Request) {
 	}
 }
 
-// IsOwnCluster reports whether an answer is from the cluster that has issued the edge's credentials. Those of release 0.3.0
-// name no cluster. Every answer counts then, so that no revocation is ignored.
+// IsOwnCluster reports whether an answer is from the cluster that has issued the edge's credentials. Stored credentials
+// from release 0.3.0 name no cluster. Every answer counts then, so that no revocation is ignored.
 func (c *Client) IsOwnCluster(answer *http.Response) bool {
 	own := c.identity.Load()
 	return own != nil && (own.Cluster == "" || answer.Header.Get(headers.EdgeCluster) == own.Cluster)
 }
 
 // isStrangerTo reports whether a refusal only says that the edge has reached another cluster.
-func (c *Client) isStrangerTo(answer *http.Response, code string) bool {
-	return code == CodeUnknown && !c.IsOwnCluster(answer)
+func (c *Client) isStrangerTo(answer *http.Response) bool {
+	return answer.Header.Get(headers.EdgeRefused) == CodeUnknown && !c.IsOwnCluster(answer)
 }
 
 // Call sends a message to a path below Prefix, and reads the answer into out unless that is nil. A refusal is an *Error.
@@ -133,9 +133,6 @@ func (c *Client) Call(ctx context.Context, path string, in, out any) error {
 	content, err = io.ReadAll(io.LimitReader(answer.Body, maxAnswerBytes))
 	if answer.StatusCode >= http.StatusMultipleChoices {
 		if refused := api.ReadError(content); refused != nil {
-			if c.isStrangerTo(answer, refused.Code) { // Earlier releases have the code only in the body.
-				return fmt.Errorf("ask %s: %w", r.URL, ErrOtherCluster)
-			}
 			return refused
 		}
 		return fmt.Errorf("%s answers %s: check the scheme and path of --join, that the cluster runs a release with edges, and that its balancer passes this path on", r.URL, answer.Status)

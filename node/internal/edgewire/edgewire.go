@@ -89,7 +89,7 @@ type Credentials struct {
 	Authority   []byte `json:"authority"`
 	// Retired has the public keys that the group had before, newest first. Caches still have frames that they have signed.
 	Retired []ed25519.PublicKey `json:"retired,omitempty"`
-	// Cluster is what their cluster answers in headers.EdgeCluster. Earlier releases send neither.
+	// Cluster is what their cluster answers in headers.EdgeCluster.
 	Cluster string `json:"cluster,omitempty"`
 	// Issuer stands for the cluster and the key that have made them.
 	Issuer string `json:"issuer,omitempty"`

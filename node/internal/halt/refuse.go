@@ -93,8 +93,6 @@ func (m member) objection(entry *atoll.EntryName) error {
 	switch {
 	case !m.answers:
 		return fmt.Errorf("node %s does not answer, and may have applied it: start that node, or add --without %[1]s if you know that it has not", m.name)
-	case m.report == nil:
-		return fmt.Errorf("node %s runs a release that can't refuse entries: upgrade it", m.name)
 	case halted != nil && !pb.Equal(halted, entry):
 		return fmt.Errorf("node %s has halted at another entry, %s: compare the names", m.name, metadata.FormatEntry(halted))
 	case m.report.GetEverAppliedIndex() >= entry.GetIndex():

@@ -26,7 +26,6 @@ func TestJudge(t *testing.T) {
 		"behind":              {says(&atoll.ApplyReport{EverAppliedIndex: 3}), "", "not come to it"},
 		"unchecked":           {says(&atoll.ApplyReport{Halted: entry}), "", "still checking"},
 		"other checksum":      {says(&atoll.ApplyReport{Halted: &atoll.EntryName{Index: 9, Term: 2}}), "", "another entry"},
-		"older release":       {says(nil), "", "upgrade it"},
 	} {
 		test.third.name = "n3"
 		members := []member{{name: "n1", voter: true, answers: true, report: halted}, {name: "n2", answers: true, report: halted}, test.third}

@@ -108,7 +108,7 @@ func (a *Applier) askLeader(id, address string, deadline time.Time) {
 	_ = loop.Sleep(ctx, pollInterval) // The caller looks at both causes of an early end.
 }
 
-// ask fetches a node's report, which is nil from 0.3.0 and before. It uses the one call that a new node may make too.
+// ask fetches a node's report. It uses the one call that a new node may make too.
 func (a *Applier) ask(ctx context.Context, id, address string) (report *atoll.ApplyReport, answers bool) {
 	answer, err := a.pool.Identify(ctx, address)
 	if err != nil || answer.GetNodeId() != id {

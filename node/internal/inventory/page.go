@@ -15,7 +15,7 @@ const (
 	pageTime = 2 * time.Second
 	// pageBatch is how many images are looked into between two looks at the clock.
 	pageBatch = 32
-	// countsForm is how Counts follow the place in Page.Next. Release 0.3.0 takes them for the end of a digest, which does no harm.
+	// countsForm is how Counts follow the place in Page.Next.
 	countsForm = "%d.%d.%d.%d.%d.%t.%t"
 )
 

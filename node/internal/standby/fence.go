@@ -3,7 +3,6 @@ package standby
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -157,7 +156,7 @@ func (f *follower) nextRole(ctx context.Context, primary *proto.SiteGreeting) (*
 	err := f.survey(ctx, f.site.GetPartner(), found.add)
 	next.Yielded = false
 	next.SharesPast = false
-	if found.unreported != "" || errors.Is(err, errOldRelease) {
+	if found.unreported != "" {
 		next.Role = roleFenced
 		return next, nil
 	}

@@ -3,7 +3,6 @@ package standby
 import (
 	"cmp"
 	"context"
-	"errors"
 	"strings"
 
 	pb "google.golang.org/protobuf/proto"
@@ -52,10 +51,8 @@ func (s *Site) follow(ctx context.Context, in standbys.PrimaryToFollow) (*listin
 	if next.Uncompared = len(repositories) > 0 || old.GetFamily() == primary.GetFamily(); next.GetUncompared() {
 		err = s.survey(ctx, next.GetPartner(), found.add)
 	}
-	afterSwitch := old.GetRole() == roleStandby && primary.GetEpoch() > old.GetEpoch() && !primary.GetPromotion().GetForced()
-	doesWithout := errors.Is(err, errOldRelease) && !in.DryRun && (in.Force || afterSwitch)
 	switch {
-	case err != nil && !doesWithout:
+	case err != nil:
 		return nil, err
 	case in.Force:
 	case len(repositories) > 0 && !hasSucceeded(primary, old):

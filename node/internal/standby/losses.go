@@ -70,7 +70,7 @@ func (s *Site) keepSendingWanted(ctx context.Context, site *proto.Site) {
 func (s *Site) sendWanted(ctx context.Context, primary *partner) {
 	for after := ""; ; {
 		page, err := primary.wanted(ctx, after)
-		if err != nil { // The follower reports a primary that is away, and one of 0.5.0 wants nothing.
+		if err != nil { // The follower reports a primary that is away.
 			return
 		}
 		for _, digest := range page.Digests {

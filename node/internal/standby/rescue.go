@@ -250,8 +250,6 @@ func (r *rescuer) rescueOne(ctx context.Context, record *proto.StrandedRecord, f
 	switch {
 	case r.Discard:
 		return standbys.Discarded, "", nil
-	case fate == nil:
-		return "", "", refused("the primary runs a release without rescues: upgrade it")
 	case fate.GetSame() && record.GetProject() != nil:
 	case fate.GetSame():
 		return standbys.Rescued, "", nil
@@ -274,7 +272,8 @@ func (r *rescuer) rescueOne(ctx context.Context, record *proto.StrandedRecord, f
 	case errors.Is(err, metadata.ErrManifestUnknown):
 		return standbys.Discarded, "it was deleted for good at this site", nil
 	case isRefused(err):
-		if now, _ := r.askFates(ctx, r.primary, []*proto.StrandedRecord{record}); now[0].GetImageDeleted() { // Without an answer, it stays.
+		now, unanswered := r.askFates(ctx, r.primary, []*proto.StrandedRecord{record})
+		if unanswered == nil && now[0].GetImageDeleted() { // Without an answer, it stays.
 			return standbys.Discarded, "the primary has deleted it", nil
 		}
 		return standbys.Refused, err.Error(), nil

@@ -174,8 +174,10 @@ func (s *Site) currentSite(ctx context.Context) (*proto.Site, error) {
 
 func (s *Site) greeting(site *proto.Site) *proto.SiteGreeting {
 	return &proto.SiteGreeting{
-		Cluster: s.Store.ClusterID(), Level: s.Store.FollowedLevel(), LogIndex: s.Store.LocalLogIndex(), Logins: s.Logins, Compares: true,
-		Family: site.GetFamily(), Epoch: site.GetEpoch(), Role: site.GetRole(), Url: site.GetUrl(), Promotion: site.GetPromotion(),
+		Cluster: s.Store.ClusterID(), Level: s.Store.FollowedLevel(), LogIndex: s.Store.LocalLogIndex(),
+		Logins: s.Logins, Family: site.GetFamily(), Epoch: site.GetEpoch(), Role: site.GetRole(),
+		Url: site.GetUrl(), Promotion: site.GetPromotion(),
+		Compares:       true, // A site of 0.7.0 compares its records only with one that says so.
 		PartnerCluster: site.GetPartner().GetCluster(), PartnerUrl: site.GetPartner().GetUrl(), BytesPerSecond: site.GetBytesPerSecond(),
 		Seals: s.Store.LocalSealing() != nil,
 	}

@@ -26,7 +26,7 @@ func (s *Site) listStranded(ctx context.Context, site *proto.Site) error {
 	err := s.survey(ctx, site.GetPartner(), func(records []*proto.StrandedRecord) error {
 		return s.Store.PutStranded(ctx, &proto.PutStranded{SiteRevision: site.GetRevision(), Records: records})
 	})
-	if mayGoOn := errors.Is(err, errOldRelease) && site.GetRole() == roleStandby; err != nil && !mayGoOn {
+	if err != nil {
 		return err
 	}
 	return s.Store.FinishComparison(ctx, site.GetRevision())

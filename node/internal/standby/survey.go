@@ -1,8 +1,8 @@
 package standby
 
 import (
-	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	pb "google.golang.org/protobuf/proto"
@@ -36,10 +36,6 @@ var listedKinds = slices.Concat(ruleKinds, []string{kindTags, kindManifests, kin
 // recordsAtOnce bounds those that one request asks about.
 const recordsAtOnce = 1024
 
-// errOldRelease is about a primary that would take a comparison for a standby's request.
-var errOldRelease = refused("the primary runs a release that can't tell what it lacks: upgrade it, " +
-	"or run 'atoll standby follow --force', which moves those images into ordinary history")
-
 // survey compares this site's records with the primary's, and passes on those that the primary never got. It changes neither site.
 func (s *Site) survey(ctx context.Context, to *proto.SitePartner, found func([]*proto.StrandedRecord) error) error {
 	if err := s.Store.AwaitVerified(ctx); err != nil {
@@ -51,8 +47,8 @@ func (s *Site) survey(ctx context.Context, to *proto.SitePartner, found func([]*
 	}
 	defer primary.close()
 	answer, err := primary.ask(ctx, &proto.SiteRequest{From: s.greeting(nil)})
-	if err != nil || !answer.GetFrom().GetCompares() {
-		return cmp.Or(err, errOldRelease)
+	if err != nil {
+		return err
 	}
 	parted := s.partedFrom(answer.GetFrom())
 	for _, kind := range listedKinds {
@@ -164,7 +160,7 @@ func isSettled(fate *proto.RecordFate) bool {
 	return fate.GetSame() || fate.GetDeleted() || fate.GetImageDeleted()
 }
 
-// askFates returns one for each record. A primary of level 4 may know of none, which keeps them all.
+// askFates returns one for each record.
 func (s *Site) askFates(ctx context.Context, primary receiver, records []*proto.StrandedRecord) ([]*proto.RecordFate, error) {
 	if len(records) == 0 {
 		return nil, nil
@@ -174,7 +170,12 @@ func (s *Site) askFates(ctx context.Context, primary receiver, records []*proto.
 		record.Grants = nil // They can be large, and decide no fate.
 	}
 	answer, err := primary.ask(ctx, request)
-	fates := make([]*proto.RecordFate, len(records))
-	copy(fates, answer.GetFates())
-	return fates, err
+	if err != nil {
+		return nil, err
+	}
+	fates := answer.GetFates()
+	if len(fates) != len(records) {
+		return nil, fmt.Errorf("the primary has answered for %d of %d records", len(fates), len(records))
+	}
+	return fates, nil
 }

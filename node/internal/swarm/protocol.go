@@ -49,12 +49,12 @@ type Want struct {
 	// Right is a grant for a node, and a ticket for an edge.
 	Right string `json:"right"`
 	From  uint64 `json:"from"`
-	// Parts asks for markPart and markPause. Earlier releases know neither, and send whole frames.
+	// Parts asks for markPart and markPause. Without it, the sender sends whole frames.
 	Parts bool `json:"parts,omitempty"`
 	// HeldParts is how many parts of the first frame have come from another sender.
 	HeldParts uint8 `json:"held_parts,omitempty"`
 	// Probe is set to a number of frames if only their speed matters. An edge sends no more, and a node sends
-	// filler. Earlier releases send the usual stream.
+	// filler.
 	Probe uint64 `json:"probe,omitempty"`
 }
 

@@ -2,17 +2,11 @@ package swarm
 
 import (
 	"cmp"
-	"math"
 	"time"
-
-	"github.com/atollregistry/atoll/node/edge/chain"
 )
 
 // sampleInterval is how often an edge looks at what its downloads are waiting for.
 const sampleInterval = 50 * time.Millisecond
-
-// unknownPosition is for trackers of earlier releases, which name none.
-var unknownPosition = chain.Position{Ahead: 1000, ChainRate: math.MaxUint64, IsCrowd: true}
 
 // sample is what the downloads of an edge did during one sampleInterval.
 type sample struct {
@@ -57,7 +51,7 @@ func (s *sample) addDownload(g *guide) {
 	s.streams++
 	s.missing += float64(g.grant.Size - g.offset.Load())
 	if assigned := g.current.Load(); assigned.Parent.ID != "" {
-		position := cmp.Or(assigned.Position, unknownPosition)
+		position := assigned.Position
 		s.ahead = max(s.ahead, position.Ahead)
 		s.bestRate = max(s.bestRate, float64(position.BestRate))
 		s.chainRate = max(s.chainRate, float64(position.ChainRate))

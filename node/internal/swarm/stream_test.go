@@ -28,7 +28,7 @@ func TestTheNextSenderCompletesAFrame(t *testing.T) {
 		r.must(r.pull(r.edge(roomy), g))
 		synctest.Wait()
 	}
-	earlierRelease := func(r *rig, g edgewire.Grant) {
+	withoutParts := func(r *rig, g edgewire.Grant) {
 		r.pretend(g, func(w http.ResponseWriter, _ *http.Request) { w.Write(r.stream(g)) })
 	}
 	intact := func(message []byte) []byte { return message }
@@ -40,7 +40,7 @@ func TestTheNextSenderCompletesAFrame(t *testing.T) {
 	}{
 		"the cluster":          {cluster, intact, 0},
 		"a neighbour":          {neighbour, intact, 0},
-		"an earlier release":   {earlierRelease, intact, sent * partBytes},
+		"whole frames only":    {withoutParts, intact, sent * partBytes},
 		"within a part":        {neighbour, func(message []byte) []byte { return message[:len(message)-1] }, partBytes - 1},
 		"after a wrong mark":   {neighbour, func(message []byte) []byte { message[0] = 0xff; return message }, 0},
 		"after a frame's mark": {neighbour, func(message []byte) []byte { message[0] = markFrame; return message }, 0},

@@ -1,8 +1,7 @@
 // Package line carries small and frequent gRPC calls on connections of their own, one call after the other.
 //
 // gRPC passes a call from goroutine to goroutine, which is much of the work of a linearizable read. On a line the caller writes
-// and reads by itself, and one goroutine answers. Lines are only a short cut: a call that finds none free goes by gRPC, as do
-// all calls to the first release.
+// and reads by itself, and one goroutine answers. Lines are only a short cut: a call that finds none free goes by gRPC.
 //
 // The server greets with an empty proto.LineAnswer: TLS 1.3 alone does not tell a client that its certificate is accepted.
 // A call is a proto.LineCall and the request. Its answer is a proto.LineAnswer and, unless that has an error, the response.
