@@ -223,7 +223,7 @@ func (s *Store) Close() error {
 	s.mu.Lock()
 	s.closed = true
 	for cancel := range s.running {
-		(*cancel)(ErrClosed)
+		(*cancel)(disk.ErrClosed)
 	}
 	s.mu.Unlock()
 	if s.cache != nil {
@@ -243,7 +243,7 @@ func (s *Store) begin(ctx context.Context) (working context.Context, end func(),
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		return nil, nil, ErrClosed
+		return nil, nil, disk.ErrClosed
 	}
 	working, cancel := context.WithCancelCause(ctx)
 	s.running[&cancel] = struct{}{}

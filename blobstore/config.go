@@ -156,7 +156,7 @@ func (c *Config) Validate() error {
 	var faults []error
 	require := func(ok bool, format string, args ...any) {
 		if !ok {
-			faults = append(faults, fmt.Errorf("blob store: "+format+": %w", append(args, ErrInvalid)...))
+			faults = append(faults, fmt.Errorf("blob store: "+format+": %w", append(args, layout.ErrInvalid)...))
 		}
 	}
 	require(c.Dir != "", "Dir is empty")

@@ -19,8 +19,8 @@ func TestDefaultConfigIsValid(t *testing.T) {
 func TestConfigNamesEveryFault(t *testing.T) {
 	var empty Config
 	err := empty.Validate()
-	if !errors.Is(err, ErrInvalid) {
-		t.Fatalf("got %v, want ErrInvalid", err)
+	if !errors.Is(err, layout.ErrInvalid) {
+		t.Fatalf("got %v, want layout.ErrInvalid", err)
 	}
 	for _, field := range []string{"Dir", "CellBytes", "MaxDataShards", "BufferBytes", "HedgeDelay", "LateDelay", "StallTimeout", "ReadTimeout", "MaxShardWriters", "MaxShardReads", "MaxOpenShards", "SweepInterval"} {
 		if !strings.Contains(err.Error(), field) {

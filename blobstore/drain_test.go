@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -23,7 +24,7 @@ func TestCheckDrain(t *testing.T) {
 	c.nodes[2].mu.Lock()
 	c.nodes[2].sick = true
 	c.nodes[2].mu.Unlock()
-	if err := check(); !errors.Is(err, ErrInsufficientNodes) {
+	if err := check(); !errors.Is(err, layout.ErrInsufficientNodes) {
 		t.Errorf("with one other node: %v", err)
 	}
 }

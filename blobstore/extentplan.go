@@ -61,9 +61,9 @@ func (s *Store) planExtent(ctx context.Context, plan extentPlan) (placement, err
 		placed.full = plan.full
 		pause := nodePoll
 		switch _, isOfDisk := errors.AsType[layout.DiskState](err); {
-		case errors.Is(err, ErrInsufficientNodes) && !isOfDisk:
+		case errors.Is(err, layout.ErrInsufficientNodes) && !isOfDisk:
 			plan.avoid = nil
-		case (errors.Is(err, ErrNoSpace) || isOfDisk) && !plan.patient && !plan.refill && (expectsRoom || s.expectsRoom(plan)):
+		case (errors.Is(err, layout.ErrNoSpace) || isOfDisk) && !plan.patient && !plan.refill && (expectsRoom || s.expectsRoom(plan)):
 			expectsRoom, pause = true, roomPoll
 			plan.avoid, plan.full = nil, nil
 		default:

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/link"
 	"github.com/atollregistry/atoll/proto"
@@ -187,8 +188,8 @@ func (s *Store) noteFailure(source *extentSource, number int, err error) {
 	source.distrust(number)
 	node := source.holders[number]
 	switch {
-	case errors.Is(err, ErrShardUnknown) && !s.isRecorded(source, number): // Repair has replaced it.
-	case errors.Is(err, ErrChecksum), errors.Is(err, ErrShardUnknown), errors.Is(err, ErrDisk):
+	case errors.Is(err, disk.ErrShardUnknown) && !s.isRecorded(source, number): // Repair has replaced it.
+	case errors.Is(err, layout.ErrChecksum), errors.Is(err, disk.ErrShardUnknown), errors.Is(err, disk.ErrDisk):
 		// A disk error is taken to be about this one file. The node itself is well, and watches its own disks.
 		s.damaged.Add(1)
 		if id, err := layout.NewShardID(source.id, uint32(number)); err == nil && node == s.cluster.Self() {

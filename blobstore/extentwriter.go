@@ -165,7 +165,7 @@ func (w *extentWriter) write(st *stripe, hasher *hasher) error {
 	}
 	w.layout.Size += uint64(st.filled)
 	if well < w.layout.Data {
-		return fmt.Errorf("write extent: %d of %d holders are left: %w: %w", well, len(w.holders), ErrTooFewShards, w.holderErrors())
+		return fmt.Errorf("write extent: %d of %d holders are left: %w: %w", well, len(w.holders), layout.ErrTooFewShards, w.holderErrors())
 	}
 	return nil
 }
@@ -249,7 +249,7 @@ func (w *extentWriter) failedNodes() []string {
 func (w *extentWriter) fullNodes() []string {
 	nodes := slices.Clone(w.plannedFull)
 	for _, h := range w.holders {
-		if h.isSettled() && errors.Is(h.err, ErrNoSpace) {
+		if h.isSettled() && errors.Is(h.err, layout.ErrNoSpace) {
 			nodes = append(nodes, h.node)
 		}
 	}
@@ -291,7 +291,7 @@ func (w *extentWriter) finish(ctx context.Context) (extent *proto.Extent, err er
 	w.suspectFailed()
 	if durable := len(w.durable()); durable < w.layout.Data {
 		return nil, fmt.Errorf("finish extent: %d of %d shards are durable: %w: %w",
-			durable, len(w.holders), ErrTooFewShards, w.holderErrors())
+			durable, len(w.holders), layout.ErrTooFewShards, w.holderErrors())
 	}
 	extent = &proto.Extent{Id: w.id, Size: w.layout.Size, Layout: w.holders[0].header.GetLayout(), Era: w.era}
 	for _, h := range w.holders {

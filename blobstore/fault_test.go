@@ -83,7 +83,7 @@ func (n *testNode) waitConnected(to *testNode) {
 	run := layout.ShardRun{ExtentID: layout.NewExtentID(), Layout: layout.Layout{Data: 1, Cell: 1, Size: 1}, Cells: 1}
 	waittest.For(n.cluster.t, waitLimit, "connection is back", func() bool {
 		err := n.store.readRun(context.Background(), to.id, run, make([]byte, 1), &link.Progress{})
-		return errors.Is(err, ErrShardUnknown)
+		return errors.Is(err, disk.ErrShardUnknown)
 	})
 }
 

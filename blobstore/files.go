@@ -49,7 +49,7 @@ func (f fileService) confirmAll(ctx context.Context, request *proto.ConfirmShard
 		if ctx.Err() != nil {
 			return nil, status.FromContextError(ctx.Err()).Err()
 		}
-		if errors.Is(err, ErrShardUnknown) || errors.Is(err, ErrChecksum) || errors.Is(err, ErrDisk) {
+		if errors.Is(err, disk.ErrShardUnknown) || errors.Is(err, layout.ErrChecksum) || errors.Is(err, disk.ErrDisk) {
 			f.store.reports.Add(shard.GetExtentId(), int(shard.GetShardNumber()), shard.GetNodeId())
 		}
 		answer.Sound = append(answer.Sound, err == nil)
@@ -64,18 +64,18 @@ func (s *Store) confirm(ctx context.Context, shard *proto.ShardRef) error {
 		return err
 	}
 	if shard.GetNodeId() != s.cluster.Self() {
-		return fmt.Errorf("this is not node %s: %w", shard.GetNodeId(), ErrInvalid)
+		return fmt.Errorf("this is not node %s: %w", shard.GetNodeId(), layout.ErrInvalid)
 	}
 	for _, d := range s.disks.Serving() {
 		err := d.Use(func() error { return s.confirmOnDisk(ctx, d, id) })
-		if !errors.Is(err, ErrShardUnknown) && !errors.Is(err, outside.ErrSilent) {
+		if !errors.Is(err, disk.ErrShardUnknown) && !errors.Is(err, outside.ErrSilent) {
 			return err
 		}
 	}
 	if _, err := s.disks.Lacks(shard.GetExtentId(), shard.GetShardNumber()); err != nil {
 		return err
 	}
-	return ErrShardUnknown
+	return disk.ErrShardUnknown
 }
 
 func (s *Store) confirmOnDisk(ctx context.Context, d *disk.Disk, id layout.ShardID) error {
@@ -171,7 +171,7 @@ func (s *Store) askFiles[In, Out any](ctx context.Context, node string, request 
 		return own(fileService{store: s}, ctx, request)
 	}
 	if !slices.ContainsFunc(s.cluster.Nodes(), func(n layout.NodeInfo) bool { return n.ID == node && n.Healthy }) {
-		return none, fmt.Errorf("node %s does not answer: %w", node, ErrInsufficientNodes)
+		return none, fmt.Errorf("node %s does not answer: %w", node, layout.ErrInsufficientNodes)
 	}
 	conn, err := s.connTo(node)
 	if err != nil {

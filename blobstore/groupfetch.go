@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus/loop"
 )
 
@@ -82,7 +83,7 @@ func (g *group) fetch(ctx context.Context) {
 		return
 	}
 	g.err = g.fetchSpan(ctx)
-	if g.stripes > 1 && errors.Is(g.err, ErrTooFewShards) && errors.Is(g.err, ErrChecksum) {
+	if g.stripes > 1 && errors.Is(g.err, layout.ErrTooFewShards) && errors.Is(g.err, layout.ErrChecksum) {
 		g.err = g.fetchStripes(ctx)
 	}
 	if g.err == nil && g.overdrawn {
@@ -185,7 +186,7 @@ func (f *groupFetch) retryUnreachable(ctx context.Context, began time.Time) erro
 	}
 	if f.count(fetchGood)+len(away) < f.source.layout.Data || time.Since(began) > wait {
 		reason := cmp.Or(errors.Join(errs...), errNoHolder)
-		return fmt.Errorf("%d of %d shards: %w: %w", f.count(fetchGood), f.source.layout.Data, ErrTooFewShards, reason)
+		return fmt.Errorf("%d of %d shards: %w: %w", f.count(fetchGood), f.source.layout.Data, layout.ErrTooFewShards, reason)
 	}
 	if err := loop.Sleep(ctx, reconnectPause); err != nil {
 		return err

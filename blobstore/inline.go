@@ -63,7 +63,7 @@ func readableLayout(e *proto.Extent) (layout.Layout, error) {
 		return layout.Of(e)
 	}
 	if uint64(len(e.GetContent())) != e.GetSize() {
-		return layout.Layout{}, fmt.Errorf("inline extent %x has %d bytes of %d: %w", e.GetId(), len(e.GetContent()), e.GetSize(), ErrInvalid)
+		return layout.Layout{}, fmt.Errorf("inline extent %x has %d bytes of %d: %w", e.GetId(), len(e.GetContent()), e.GetSize(), layout.ErrInvalid)
 	}
 	return layout.Layout{}, nil
 }

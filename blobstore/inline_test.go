@@ -243,9 +243,9 @@ func testInlineIsNoWayAroundAFullCluster(t *testing.T) {
 		change, undo func(n *testNode)
 		want         error
 	}{
-		{func(n *testNode) { n.setFull(true) }, func(n *testNode) { n.setFull(false) }, ErrNoSpace},
-		{func(n *testNode) { n.setSick(true) }, func(n *testNode) { n.setSick(false) }, ErrInsufficientNodes},
-		{func(n *testNode) { n.setDraining(true) }, func(n *testNode) { n.setDraining(false) }, ErrInsufficientNodes},
+		{func(n *testNode) { n.setFull(true) }, func(n *testNode) { n.setFull(false) }, layout.ErrNoSpace},
+		{func(n *testNode) { n.setSick(true) }, func(n *testNode) { n.setSick(false) }, layout.ErrInsufficientNodes},
+		{func(n *testNode) { n.setDraining(true) }, func(n *testNode) { n.setDraining(false) }, layout.ErrInsufficientNodes},
 	} {
 		test.change(c.nodes[2])
 		if err := push(testInline); err != nil {
@@ -292,12 +292,12 @@ func TestInlineContentOfAnotherLength(t *testing.T) {
 				return c.nodes[0].store.Pull(t.Context(), sha256Digest(good.content), bad, 98, 1, true)
 			},
 		} {
-			if _, err := read(); !errors.Is(err, ErrInvalid) {
+			if _, err := read(); !errors.Is(err, layout.ErrInvalid) {
 				t.Errorf("%s with %d bytes of 100: %v", name, len(content), err)
 			}
 		}
 	}
-	if _, err := c.nodes[0].store.Read(t.Context(), good.extents, 99, 2); !errors.Is(err, ErrInvalid) {
+	if _, err := c.nodes[0].store.Read(t.Context(), good.extents, 99, 2); !errors.Is(err, layout.ErrInvalid) {
 		t.Errorf("beyond the end: %v", err)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/blobstore/disk"
 )
 
 // pausingReader gives the first bytes of content, and the rest once it is released.
@@ -92,8 +94,8 @@ func TestMemoryForSmallBlobs(t *testing.T) {
 	}
 	n.checkPull(n.push(16, 1))
 	_, _, err = n.appendAll(Progress{}, bytes.NewReader(randomBytes(1<<20, 1)))
-	if !errors.Is(err, ErrBusy) {
-		t.Errorf("without memory: got %v, want ErrBusy", err)
+	if !errors.Is(err, disk.ErrBusy) {
+		t.Errorf("without memory: got %v, want disk.ErrBusy", err)
 	}
 	held.Release()
 	n.checkPull(n.push(1<<20, 1))

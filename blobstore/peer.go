@@ -134,7 +134,7 @@ func (s *Store) readRun(ctx context.Context, node string, run layout.ShardRun, b
 func (s *Store) readDisk(ctx context.Context, run layout.ShardRun, buf []byte) ([]uint32, error) {
 	checksums, data, err := s.ownReads.ReadCells(ctx, run.Request(), buf)
 	if err == nil && len(data) != len(buf) {
-		err = fmt.Errorf("%d bytes instead of %d: %w", len(data), len(buf), ErrChecksum)
+		err = fmt.Errorf("%d bytes instead of %d: %w", len(data), len(buf), layout.ErrChecksum)
 	}
 	return checksums, err
 }

@@ -8,12 +8,9 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// Protection says which failures new extents survive.
-type Protection = layout.Protection
-
 // Protection returns the protection of the cluster as it is, or as it would be once the nodes with the given ids have
 // been drained and removed. It says nothing about existing extents.
-func (s *Store) Protection(without ...string) Protection {
+func (s *Store) Protection(without ...string) layout.Protection {
 	return layout.Protect(s.nodes(), s.rules(), without...)
 }
 

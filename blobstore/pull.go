@@ -14,9 +14,6 @@ import (
 	"github.com/atollregistry/atoll/proto/traces"
 )
 
-// CacheStatus is the status of a cache.
-type CacheStatus = cache.Status
-
 // IsReadError reports whether sending a file has failed because of the file, not the connection.
 func IsReadError(err error) bool { return cache.IsReadError(err) }
 
@@ -54,7 +51,7 @@ func (s *Store) Pull(ctx context.Context, digest string, extents []*proto.Extent
 		return s.readFrom(ctx, nil, blob, offset, length)
 	}
 	if offset > size || length > size-offset {
-		return nil, fmt.Errorf("read blob: %d bytes from %d of %d: %w", length, offset, size, ErrInvalid)
+		return nil, fmt.Errorf("read blob: %d bytes from %d of %d: %w", length, offset, size, layout.ErrInvalid)
 	}
 	from := func(sources *extentSources) cache.Source {
 		return func(read context.Context, offset, length uint64) (io.ReadCloser, error) {
@@ -98,9 +95,9 @@ func (s *Store) Keeps(extents []*proto.Extent) bool {
 }
 
 // Cache returns the cache's status; ok is false if there is no cache.
-func (s *Store) Cache() (status CacheStatus, ok bool) {
+func (s *Store) Cache() (status cache.Status, ok bool) {
 	if s.cache == nil {
-		return CacheStatus{}, false
+		return cache.Status{}, false
 	}
 	return s.cache.Status(), true
 }

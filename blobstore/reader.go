@@ -88,7 +88,7 @@ func cutParts(extents []*proto.Extent, offset, length uint64) ([]part, error) {
 		offset = 0
 	}
 	if wanted > 0 {
-		return nil, fmt.Errorf("%d bytes are beyond the end: %w", wanted, ErrInvalid)
+		return nil, fmt.Errorf("%d bytes are beyond the end: %w", wanted, layout.ErrInvalid)
 	}
 	return parts, nil
 }
@@ -174,7 +174,7 @@ func (r *reader) next() ([]byte, error) {
 			r.err = fmt.Errorf("read blob: %w", context.Cause(r.ctx))
 			continue
 		}
-		if errors.Is(first.err, ErrTooFewShards) { // Repair may have put the bytes elsewhere since the read began.
+		if errors.Is(first.err, layout.ErrTooFewShards) { // Repair may have put the bytes elsewhere since the read began.
 			if relocated := r.relocate(first.source); relocated {
 				continue
 			}
@@ -236,7 +236,7 @@ func (r *reader) Close() error {
 	}
 	r.closed = true
 	if r.err == nil {
-		r.err = fmt.Errorf("read blob: reader closed: %w", ErrInvalid)
+		r.err = fmt.Errorf("read blob: reader closed: %w", layout.ErrInvalid)
 	}
 	r.end()
 	r.dropGroups()

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/consensus/waittest"
@@ -50,7 +51,7 @@ func TestReadAnyErasures(t *testing.T) {
 					c.remove(e, lost[i][m])
 				}
 				_, err := c.nodes[random.IntN(nodes)].pull(b, 0, uint64(size))
-				if k := int(b.extents[0].GetLayout().GetDataShards()); !errors.Is(err, ErrTooFewShards) && size > k*k {
+				if k := int(b.extents[0].GetLayout().GetDataShards()); !errors.Is(err, layout.ErrTooFewShards) && size > k*k {
 					t.Errorf("%d bytes without m+1 shards: %v", size, err)
 				}
 			}
@@ -115,7 +116,7 @@ func TestReadOnlyNeededCells(t *testing.T) {
 			t.Errorf("%d bytes at %d: %v", span[1], span[0], err)
 		}
 	}
-	if _, err := c.nodes[0].pull(b, uint64(start-1), 2); !errors.Is(err, ErrTooFewShards) {
+	if _, err := c.nodes[0].pull(b, uint64(start-1), 2); !errors.Is(err, layout.ErrTooFewShards) {
 		t.Errorf("a rotten byte was read: %v", err)
 	}
 }
@@ -210,7 +211,7 @@ func testReadTwoDeadHolders(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.nodes[3].cut()
-	if _, err := c.nodes[0].pull(b, 0, 250_000); !errors.Is(err, ErrTooFewShards) {
+	if _, err := c.nodes[0].pull(b, 0, 250_000); !errors.Is(err, layout.ErrTooFewShards) {
 		t.Errorf("read with three of five nodes dead: %v", err)
 	}
 }
@@ -241,7 +242,7 @@ func testReadWaitsForReconnection(t *testing.T) {
 	}
 	c.nodes[2].kill()
 	began := time.Now()
-	if _, err := c.nodes[0].pull(b, 0, 250_000); !errors.Is(err, ErrTooFewShards) || time.Since(began) < reconnectWait {
+	if _, err := c.nodes[0].pull(b, 0, 250_000); !errors.Is(err, layout.ErrTooFewShards) || time.Since(began) < reconnectWait {
 		t.Errorf("pull without enough holders: %v after %s", err, time.Since(began))
 	}
 	c.nodes[1].start()
@@ -308,7 +309,7 @@ func TestReadInvalid(t *testing.T) {
 		"few holders":  {[]*proto.Extent{{Id: e.Id, Size: e.Size, Layout: e.Layout, Holders: e.Holders[:2]}}, 0, 1},
 		"wrong layout": {[]*proto.Extent{{Id: e.Id, Size: e.Size, Layout: &proto.Layout{}, Holders: nil}}, 0, 1},
 	} {
-		if _, err := c.nodes[0].store.Read(context.Background(), test.extents, test.offset, test.length); !errors.Is(err, ErrInvalid) {
+		if _, err := c.nodes[0].store.Read(context.Background(), test.extents, test.offset, test.length); !errors.Is(err, layout.ErrInvalid) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -403,21 +404,21 @@ func TestClose(t *testing.T) {
 		if err == nil {
 			end()
 		}
-		return errors.Is(err, ErrClosed)
+		return errors.Is(err, disk.ErrClosed)
 	})
-	if _, err := io.ReadAll(reader); !errors.Is(err, ErrClosed) {
+	if _, err := io.ReadAll(reader); !errors.Is(err, disk.ErrClosed) {
 		t.Errorf("read after close: %v", err)
 	}
 	_ = reader.Close()
 	go func() { _, _ = unblock.Write(make([]byte, 50_000)) }() // Ends when the pipe is closed.
-	if err := <-appended; !errors.Is(err, ErrClosed) {
+	if err := <-appended; !errors.Is(err, disk.ErrClosed) {
 		t.Errorf("append after close: %v", err)
 	}
 	_ = blocked.Close()
 	if err := <-closed; err != nil {
 		t.Error(err)
 	}
-	if _, err := store.Read(context.Background(), b.extents, 0, 1); !errors.Is(err, ErrClosed) {
+	if _, err := store.Read(context.Background(), b.extents, 0, 1); !errors.Is(err, disk.ErrClosed) {
 		t.Errorf("read after close: %v", err)
 	}
 }
@@ -522,7 +523,7 @@ func TestUnreadableFileIsTheShardsFault(t *testing.T) {
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Symlink(path, path); err != nil { // To open it is ELOOP: ErrDisk, as EIO is.
+	if err := os.Symlink(path, path); err != nil { // To open it is ELOOP: disk.ErrDisk, as EIO is.
 		t.Fatal(err)
 	}
 	waittest.For(t, waitLimit, "the shard was asked for", func() bool {

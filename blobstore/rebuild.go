@@ -34,7 +34,7 @@ func (s *Store) rebuildShard(ctx context.Context, extent *proto.Extent, number i
 	case err := <-done:
 		return err
 	case <-r.stalled:
-		return fmt.Errorf("rebuild shard %d of extent %x: %w: %w", number, extent.GetId(), ErrDisk, errStalled)
+		return fmt.Errorf("rebuild shard %d of extent %x: %w: %w", number, extent.GetId(), disk.ErrDisk, errStalled)
 	}
 }
 
@@ -84,7 +84,7 @@ func (r *rebuild) run(ctx context.Context, extent *proto.Extent, number int) err
 		return err
 	}
 	if number >= l.Shards() {
-		return fmt.Errorf("extent %x has no shard %d: %w", extent.GetId(), number, ErrInvalid)
+		return fmt.Errorf("extent %x has no shard %d: %w", extent.GetId(), number, layout.ErrInvalid)
 	}
 	inTime := stall + time.Duration(l.ShardBytes()/upkeep.SlowBytesPerSecond)*time.Second
 	if r.within(inTime, func() error { return s.keepShard(ctx, extent.GetId(), l, number) }) == nil {
@@ -171,7 +171,7 @@ func (s *Store) checkShard(ctx context.Context, extentID []byte, l layout.Layout
 	}
 	defer shard.Release()
 	if shard.Layout != l {
-		return fmt.Errorf("shard %s does not have the layout that is stored in the metadata: %w", id, ErrChecksum)
+		return fmt.Errorf("shard %s does not have the layout that is stored in the metadata: %w", id, layout.ErrChecksum)
 	}
 	_, err = shard.Disk.Verify(id, func(int) error { return ctx.Err() })
 	return err

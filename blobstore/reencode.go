@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -48,7 +49,7 @@ func (s *Store) reencode(ctx context.Context, extent *proto.Extent, plan extentP
 	}
 	for _, e := range extents {
 		if slices.Contains(e.GetHolders(), "") {
-			return nil, fmt.Errorf("store extent %x again: a node was too slow: %w", extent.GetId(), ErrInsufficientNodes)
+			return nil, fmt.Errorf("store extent %x again: a node was too slow: %w", extent.GetId(), layout.ErrInsufficientNodes)
 		}
 	}
 	return extents, nil
@@ -77,7 +78,7 @@ func (s *Store) storeAgain(ctx context.Context, extent *proto.Extent, newAppende
 		extents = append(extents, more...)
 	}
 	if size != extent.GetSize() {
-		return nil, fmt.Errorf("store extent %x again: %d bytes of %d: %w", extent.GetId(), size, extent.GetSize(), ErrChecksum)
+		return nil, fmt.Errorf("store extent %x again: %d bytes of %d: %w", extent.GetId(), size, extent.GetSize(), layout.ErrChecksum)
 	}
 	return extents, nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/link"
 	"github.com/atollregistry/atoll/blobstore/upkeep"
@@ -28,10 +29,10 @@ const cutOffWait = time.Second
 // it, or a later task finds and uses it.
 func (s *Store) Repair(ctx context.Context, tasks []*proto.RepairTask) ([]error, error) {
 	if len(tasks) > upkeep.MaxRepairTasks {
-		return nil, fmt.Errorf("%d repair tasks at once, more than %d: %w", len(tasks), upkeep.MaxRepairTasks, ErrInvalid)
+		return nil, fmt.Errorf("%d repair tasks at once, more than %d: %w", len(tasks), upkeep.MaxRepairTasks, layout.ErrInvalid)
 	}
 	if !slices.ContainsFunc(s.cluster.Nodes(), func(n layout.NodeInfo) bool { return n.ID == s.cluster.Self() }) {
-		return nil, fmt.Errorf("node %s holds no shards, since it is a witness or no member: %w", s.cluster.Self(), ErrInvalid)
+		return nil, fmt.Errorf("node %s holds no shards, since it is a witness or no member: %w", s.cluster.Self(), layout.ErrInvalid)
 	}
 	working, end, err := s.begin(ctx)
 	if err != nil {
@@ -53,7 +54,7 @@ func (s *Store) Repair(ctx context.Context, tasks []*proto.RepairTask) ([]error,
 	case errs := <-batch:
 		return errs, nil
 	case <-timer.C:
-		return nil, fmt.Errorf("carry out %d repair tasks: some had not ended %s after they were cancelled: %w", len(tasks), cutOffWait, ErrDisk)
+		return nil, fmt.Errorf("carry out %d repair tasks: some had not ended %s after they were cancelled: %w", len(tasks), cutOffWait, disk.ErrDisk)
 	}
 }
 
@@ -153,7 +154,7 @@ func (s *Store) replaceExtent(ctx context.Context, task *proto.RepairTask) error
 func noGain(extent *proto.Extent, fresh *proto.Layout) error {
 	old := extent.GetLayout()
 	return fmt.Errorf("extent %x has all shards as %d+%d, and the nodes that this one reaches allow no more than %d+%d: %w", extent.GetId(),
-		old.GetDataShards(), old.GetParityShards(), fresh.GetDataShards(), fresh.GetParityShards(), ErrInsufficientNodes)
+		old.GetDataShards(), old.GetParityShards(), fresh.GetDataShards(), fresh.GetParityShards(), layout.ErrInsufficientNodes)
 }
 
 // movesAtOnce is how many moves one command records: enough to make small shards cheap, and few enough that little has
@@ -233,7 +234,7 @@ func (s *Store) repairOn(ctx context.Context, node string, tasks []*proto.Repair
 		return nil, link.FromStatus(err)
 	}
 	if len(answer.GetErrors()) != len(tasks) {
-		return nil, fmt.Errorf("%d answers to %d tasks: %w", len(answer.GetErrors()), len(tasks), ErrInvalid)
+		return nil, fmt.Errorf("%d answers to %d tasks: %w", len(answer.GetErrors()), len(tasks), layout.ErrInvalid)
 	}
 	errs := make([]error, len(tasks))
 	for i, text := range answer.GetErrors() {

@@ -239,7 +239,7 @@ func TestRebuildImpossible(t *testing.T) {
 	holder := c.holderOf(e, 0)
 	c.Report(e, 0)
 	errs, err := holder.store.Repair(context.Background(), []*proto.RepairTask{{Extent: c.Now([]*proto.Extent{e})[0]}})
-	if err != nil || !errors.Is(errs[0], ErrTooFewShards) {
+	if err != nil || !errors.Is(errs[0], layout.ErrTooFewShards) {
 		t.Errorf("repair: %v, %v", errs, err)
 	}
 	if _, err := os.Stat(c.shardPath(e, 0)); !errors.Is(err, fs.ErrNotExist) {
@@ -263,7 +263,7 @@ func TestRebuildDoesNotWaitForTheDead(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	defer cancel()
 	errs, err := worker.store.Repair(ctx, []*proto.RepairTask{{Extent: e}})
-	if err != nil || !errors.Is(errs[0], ErrTooFewShards) {
+	if err != nil || !errors.Is(errs[0], layout.ErrTooFewShards) {
 		t.Errorf("repair: %v, %v", errs, err)
 	}
 }
@@ -281,9 +281,9 @@ func testRepairLeavesAHungDisk(t *testing.T) {
 	holder.store.cfg.StallTimeout = testStall
 	release := holder.hang()
 	task := &proto.RepairTask{Extent: c.Now([]*proto.Extent{e})[0]}
-	for _, why := range []error{errStalled, ErrDisk} {
+	for _, why := range []error{errStalled, disk.ErrDisk} {
 		errs, err := holder.store.Repair(t.Context(), []*proto.RepairTask{task})
-		if err != nil || !errors.Is(errs[0], ErrDisk) || !errors.Is(errs[0], why) {
+		if err != nil || !errors.Is(errs[0], disk.ErrDisk) || !errors.Is(errs[0], why) {
 			t.Errorf("repair: %v, %v; want %v", errs, err, why)
 		}
 	}
@@ -425,7 +425,7 @@ func TestReencodeOnlyForTheBetter(t *testing.T) {
 	c.nodes[1].Suspect(c.nodes[4].id, errors.New("no route"))
 	task := c.nodes[0].planReplacement(e)
 	errs, err := c.nodes[1].store.Repair(t.Context(), []*proto.RepairTask{task})
-	if err != nil || !errors.Is(errs[0], ErrInsufficientNodes) {
+	if err != nil || !errors.Is(errs[0], layout.ErrInsufficientNodes) {
 		t.Errorf("repair: %v, %v", errs, err)
 	}
 	if now := c.Now([]*proto.Extent{e})[0]; !bytes.Equal(now.GetId(), e.GetId()) {

@@ -108,19 +108,13 @@ func (s *Store) Book(bytes uint64) (release func(), err error) {
 	release = func() { s.booked.Add(-int64(bytes)) }
 	if uint64(s.booked.Add(int64(bytes))) > layout.NewSurvey(s.rules(), nodes).Pushable() {
 		release()
-		return nil, fmt.Errorf("%d bytes don't fit beside the room that is kept for pushes, so add nodes or space: %w", bytes, ErrNoSpace)
+		return nil, fmt.Errorf("%d bytes don't fit beside the room that is kept for pushes, so add nodes or space: %w", bytes, layout.ErrNoSpace)
 	}
 	return release, nil
 }
 
-// Healing says whether the cluster has the room to heal after losing its largest node.
-type Healing = upkeep.Healing
-
-// ShortageError says how much space is missing for some work.
-type ShortageError = upkeep.ShortageError
-
 // Healing fails with ErrInsufficientNodes if too few nodes would be left for any repair, or with the catalog's error.
-func (s *Store) Healing() (Healing, error) {
+func (s *Store) Healing() (upkeep.Healing, error) {
 	return upkeep.ForecastHealing(s.rules(), s.nodes(), s.catalog)
 }
 

@@ -130,7 +130,7 @@ func (g *group) unspill() error {
 		return fmt.Errorf("read scratch file: %w", err)
 	}
 	if crc32.ChecksumIEEE(data) != block.checksum {
-		return fmt.Errorf("read scratch file: %w", ErrChecksum)
+		return fmt.Errorf("read scratch file: %w", layout.ErrChecksum)
 	}
 	s.blocks = s.blocks[1:]
 	g.pieces = [][]byte{data}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/upkeep"
 	"github.com/atollregistry/atoll/proto"
@@ -117,7 +118,7 @@ func TestScrubSparesWhatIsGone(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.remove(e, 0)
-	if _, err := n.store.disks.All[0].Verify(id, func(int) error { return nil }); !errors.Is(err, ErrShardUnknown) {
+	if _, err := n.store.disks.All[0].Verify(id, func(int) error { return nil }); !errors.Is(err, disk.ErrShardUnknown) {
 		t.Errorf("verify a shard that is gone: %v", err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/proto"
@@ -329,7 +330,7 @@ func (a *appender) acquire(ctx context.Context, bytes int) (*stripe, error) {
 	}
 	waiting, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	watch := flow.NewWatchdog(a.store.memoryGrants.Load, func() { cancel(ErrBusy) })
+	watch := flow.NewWatchdog(a.store.memoryGrants.Load, func() { cancel(disk.ErrBusy) })
 	watch.Arm(a.store.memoryWait)
 	defer watch.Disarm()
 	buf, err := a.store.buffers.Acquire(waiting, bytes)

@@ -199,7 +199,7 @@ func TestAppendOwnDiskFull(t *testing.T) {
 	}
 	c.nodes[0].checkPull(&blob{content: content, extents: extents})
 	c.nodes[1].setFull(true)
-	if _, _, err := c.nodes[0].appendAll(Progress{}, bytes.NewReader(content)); !errors.Is(err, ErrNoSpace) {
+	if _, _, err := c.nodes[0].appendAll(Progress{}, bytes.NewReader(content)); !errors.Is(err, layout.ErrNoSpace) {
 		t.Errorf("with room on one node only: %v", err)
 	}
 }
@@ -302,11 +302,11 @@ func TestAppendTooManyFail(t *testing.T) {
 		c.nodes[2].cut()
 	}}
 	_, _, err := c.nodes[0].appendAll(Progress{UploadID: "u"}, source)
-	if !errors.Is(err, ErrTooFewShards) {
+	if !errors.Is(err, layout.ErrTooFewShards) {
 		t.Errorf("error is %v", err)
 	}
 	_, _, err = c.nodes[0].appendAll(Progress{UploadID: "u"}, bytes.NewReader(content))
-	if !errors.Is(err, ErrInsufficientNodes) {
+	if !errors.Is(err, layout.ErrInsufficientNodes) {
 		t.Errorf("error is %v", err)
 	}
 }

@@ -162,7 +162,7 @@ func cellsOfManual(nodes []layout.NodeInfo) []string {
 	auto := layout.Protect(nodes, rules)
 	rules.Redundancy = proto.Redundancy_REDUNDANCY_ZONE
 	zone := layout.Protect(nodes, rules)
-	cost := func(p Protection) string { return fmt.Sprintf("%d+%d, %.2f×", p.Data, p.Parity, p.Factor()) }
+	cost := func(p layout.Protection) string { return fmt.Sprintf("%d+%d, %.2f×", p.Data, p.Parity, p.Factor()) }
 	cells := []string{strconv.Itoa(auto.Parity), cost(auto), "no", cost(zone), "go on"}
 	switch {
 	case !zone.Zones:

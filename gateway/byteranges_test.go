@@ -19,6 +19,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 	"github.com/atollregistry/atoll/gateway/headers"
 	"github.com/atollregistry/atoll/proto"
@@ -34,7 +35,7 @@ type patternBlobs struct {
 func (*patternBlobs) Append(
 	context.Context, blobstore.Progress, io.Reader, func(context.Context, blobstore.Recorded) error,
 ) (blobstore.Progress, []*proto.Extent, uint64, error) {
-	return blobstore.Progress{}, nil, 0, blobstore.ErrNoSpace
+	return blobstore.Progress{}, nil, 0, layout.ErrNoSpace
 }
 
 func (b *patternBlobs) Read(_ context.Context, _ []*proto.Extent, offset, length uint64) (io.ReadCloser, error) {
@@ -53,7 +54,7 @@ func (r *patternReader) Read(p []byte) (int, error) {
 		return 0, io.EOF
 	}
 	if limit := r.blobs.failAfter; limit > 0 && r.read >= limit {
-		return 0, blobstore.ErrTooFewShards
+		return 0, layout.ErrTooFewShards
 	}
 	n := int(min(uint64(len(p)), r.end-r.next))
 	for i := range n {
@@ -210,7 +211,7 @@ func TestMultipartReadErrors(t *testing.T) {
 	r := newRegistry(t, Config{})
 	digest := r.push("a", strings.Repeat("x", 1000000))
 	for _, after := range []int{0, 1, 99999} {
-		r.blobs.failReads(blobstore.ErrTooFewShards, after)
+		r.blobs.failReads(layout.ErrTooFewShards, after)
 		response, err := r.try(http.MethodGet, "/v2/a/blobs/"+digest, nil, "Range", "bytes=0-99999,600000-700000")
 		if err != nil && after == 0 {
 			t.Fatalf("at once: %v", err)

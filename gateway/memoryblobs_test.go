@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -111,7 +112,7 @@ func (b *memoryBlobs) Read(_ context.Context, extents []*proto.Extent, offset, l
 		all = append(all, b.extents[string(extent.Id)]...)
 	}
 	if offset+length > uint64(len(all)) {
-		return nil, blobstore.ErrInvalid
+		return nil, layout.ErrInvalid
 	}
 	part := all[offset : offset+length]
 	if b.readErr != nil {

@@ -21,7 +21,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/gateway/connection"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata"
@@ -153,9 +153,9 @@ var scriptErrors = map[string]error{
 	"unavailable":     metadata.ErrUnavailable,
 	"outcome-unknown": metadata.ErrOutcomeUnknown,
 	"holder-unknown":  metadata.ErrHolderUnknown,
-	"no-space":        fmt.Errorf("write extent: %w", blobstore.ErrNoSpace),
-	"too-few-nodes":   blobstore.ErrInsufficientNodes,
-	"too-few-shards":  blobstore.ErrTooFewShards,
+	"no-space":        fmt.Errorf("write extent: %w", layout.ErrNoSpace),
+	"too-few-nodes":   layout.ErrInsufficientNodes,
+	"too-few-shards":  layout.ErrTooFewShards,
 	"stale":           errStale,
 	"tag-immutable":   fmt.Errorf("put manifest: %w", &metadata.TagImmutableError{Tag: "v1"}),
 	"too-many":        metadata.ErrTooManyUploads,

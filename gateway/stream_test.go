@@ -18,6 +18,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/gateway/connection"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
@@ -231,7 +232,7 @@ func TestUnwantedBody(t *testing.T) {
 func TestReadErrorBeforeTheFirstByte(t *testing.T) {
 	r := newRegistry(t, Config{})
 	digest := r.push("a", strings.Repeat("x", 100000))
-	r.blobs.failReads(blobstore.ErrTooFewShards, 0)
+	r.blobs.failReads(layout.ErrTooFewShards, 0)
 	response := r.want(http.StatusServiceUnavailable, http.MethodGet, "/v2/a/blobs/"+digest, nil)
 	for _, name := range []string{"Docker-Content-Digest", "Etag", "Accept-Ranges", "Cache-Control"} {
 		if value := response.Header.Get(name); value != "" {
@@ -253,7 +254,7 @@ func TestReadErrorInTheMiddle(t *testing.T) {
 	r := newRegistry(t, Config{Logger: zerolog.New(&log)})
 	digest := r.push("a", strings.Repeat("x", 1000000))
 	for _, after := range []int{1, 100, 999999} {
-		r.blobs.failReads(blobstore.ErrTooFewShards, after)
+		r.blobs.failReads(layout.ErrTooFewShards, after)
 		response, err := r.try(http.MethodGet, "/v2/a/blobs/"+digest, nil)
 		if err != nil {
 			continue // not even the header arrived

@@ -95,11 +95,11 @@ func (n *Node) giveUpMetadata(ctx context.Context, damage string) (err error) {
 	cfg := folder.Consensus(n.cfg.Cluster.Address, func(error) {})
 	cfg.GroupID = func() string { return folder.Identity.ClusterID }
 	if lost, _ := consensus.HasLostWrites(cfg); lost { // If that can't be read, no rescue could run either.
-		return ErrWritesLost
+		return consensus.ErrWritesLost
 	}
 	index, term := statePosition(folder)
 	err = n.awaitVoucher(ctx, folder, consensus.LastCommitted(cfg, index, term))
-	if errors.Is(err, ErrWritesLost) {
+	if errors.Is(err, consensus.ErrWritesLost) {
 		return errors.Join(err, consensus.NoteLostWrites(cfg))
 	}
 	if err != nil {
@@ -149,7 +149,7 @@ func (n *Node) awaitVoucher(ctx context.Context, folder *datafolder.Folder, comm
 			}
 		}
 		if lost {
-			return ErrWritesLost
+			return consensus.ErrWritesLost
 		}
 		if loop.Sleep(ctx, vouchInterval) != nil {
 			break

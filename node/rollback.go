@@ -9,18 +9,10 @@ import (
 
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/node/membership"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
 // What a node does around the guard against rollbacks, which is in consensus (docs/recover.md#a-node-was-reset-to-a-snapshot).
-
-var (
-	// ErrCopy ends a process that runs on a copy of the data folder of a node that is running.
-	ErrCopy = membership.ErrCopy
-	// ErrWritesLost ends a node that has acknowledged writes which its cluster has lost in a rollback.
-	ErrWritesLost = consensus.ErrWritesLost
-)
 
 // guardLevel is the level at which all nodes have the guard.
 const guardLevel = 3

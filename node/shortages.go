@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/blobstore/disk"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/node/datafolder"
@@ -20,7 +20,7 @@ import (
 // shortageInterval is how often a node checks its disk space and file descriptors.
 const shortageInterval = time.Second
 
-var errLogDisksFull = fmt.Errorf("too few voters have disk space for the log; 'atoll status' names the full ones: %w", blobstore.ErrNoSpace)
+var errLogDisksFull = fmt.Errorf("too few voters have disk space for the log; 'atoll status' names the full ones: %w", layout.ErrNoSpace)
 
 // shortages watch what the node's machine can run out of.
 type shortages struct {

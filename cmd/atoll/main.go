@@ -16,11 +16,13 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cluster"
 	"github.com/atollregistry/atoll/cmd/atoll/serve/systemd"
+	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/outside"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/edge"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/lineage"
+	"github.com/atollregistry/atoll/node/membership"
 )
 
 func main() {
@@ -54,7 +56,7 @@ const (
 
 func exitCode(err error) int {
 	if errors.Is(err, identity.ErrRemoved) || errors.Is(err, lineage.ErrSuperseded) ||
-		errors.Is(err, node.ErrCopy) || errors.Is(err, node.ErrWritesLost) || errors.Is(err, edge.ErrRefused) {
+		errors.Is(err, membership.ErrCopy) || errors.Is(err, consensus.ErrWritesLost) || errors.Is(err, edge.ErrRefused) {
 		return exitRemoved
 	}
 	if errors.Is(err, cluster.ErrUnreadable) || errors.Is(err, cluster.ErrUnanswered) {

@@ -10,11 +10,13 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cluster"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/needtest"
 	clusterapi "github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/lineage"
+	"github.com/atollregistry/atoll/node/membership"
 	"github.com/atollregistry/atoll/node/ramdisk"
 )
 
@@ -92,7 +94,7 @@ func TestCancelled(t *testing.T) {
 
 // A service manager can tell a node that was removed from one that failed.
 func TestExitCode(t *testing.T) {
-	for err, want := range map[error]int{fmt.Errorf("join: %w", identity.ErrRemoved): 3, fmt.Errorf("join: %w", lineage.ErrSuperseded): 3, node.ErrCopy: 3, node.ErrWritesLost: 3, node.ErrFatal: 1} {
+	for err, want := range map[error]int{fmt.Errorf("join: %w", identity.ErrRemoved): 3, fmt.Errorf("join: %w", lineage.ErrSuperseded): 3, membership.ErrCopy: 3, consensus.ErrWritesLost: 3, node.ErrFatal: 1} {
 		if got := exitCode(err); got != want {
 			t.Errorf("%v ends with %d, want %d", err, got, want)
 		}

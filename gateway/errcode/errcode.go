@@ -8,6 +8,7 @@ import (
 	"net/http"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus/brief"
 	"github.com/atollregistry/atoll/gateway/limit"
@@ -174,16 +175,16 @@ var replies = []Reply{
 
 	diskReply(layout.DiskOutOfInodes), diskReply(layout.DiskExhausted), diskReply(layout.DiskWithoutSize), diskReply(layout.DiskClosed),
 	diskReply(layout.DiskReadOnly), diskReply(layout.DiskNotPermitted), diskReply(layout.DiskFailed), diskReply(layout.DiskHanging),
-	{Err: blobstore.ErrNoSpace, Status: http.StatusInsufficientStorage, Code: Unavailable, Message: "the cluster is out of space: an operator must add capacity or delete images", RetryAfter: retryOperator},
-	{Err: blobstore.ErrInsufficientNodes, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "too few healthy nodes to store a blob safely: try again, or tell an operator", RetryAfter: retryElection},
-	{Err: blobstore.ErrTooFewShards, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "too many nodes are down or shards damaged: part of the blob cannot be read or stored", RetryAfter: retryElection},
-	{Err: blobstore.ErrBusy, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "the cluster is busy: try again", RetryAfter: retrySoon},
-	{Err: blobstore.ErrShardUnknown, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "part of the blob is missing: try again, or tell an operator", RetryAfter: retryElection},
-	{Err: blobstore.ErrChecksum, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "part of the blob is damaged: try again, or tell an operator", RetryAfter: retryElection},
-	{Err: blobstore.ErrDisk, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "a disk failed: try again, or tell an operator", RetryAfter: retrySoon},
-	{Err: blobstore.ErrClosed, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "this node is shutting down: try again, another node will answer", RetryAfter: retrySoon},
+	{Err: layout.ErrNoSpace, Status: http.StatusInsufficientStorage, Code: Unavailable, Message: "the cluster is out of space: an operator must add capacity or delete images", RetryAfter: retryOperator},
+	{Err: layout.ErrInsufficientNodes, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "too few healthy nodes to store a blob safely: try again, or tell an operator", RetryAfter: retryElection},
+	{Err: layout.ErrTooFewShards, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "too many nodes are down or shards damaged: part of the blob cannot be read or stored", RetryAfter: retryElection},
+	{Err: disk.ErrBusy, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "the cluster is busy: try again", RetryAfter: retrySoon},
+	{Err: disk.ErrShardUnknown, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "part of the blob is missing: try again, or tell an operator", RetryAfter: retryElection},
+	{Err: layout.ErrChecksum, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "part of the blob is damaged: try again, or tell an operator", RetryAfter: retryElection},
+	{Err: disk.ErrDisk, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "a disk failed: try again, or tell an operator", RetryAfter: retrySoon},
+	{Err: disk.ErrClosed, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "this node is shutting down: try again, another node will answer", RetryAfter: retrySoon},
 	{Err: blobstore.ErrHashState, Status: http.StatusInternalServerError, Code: Unknown, Message: "internal error"},
-	{Err: blobstore.ErrInvalid, Status: http.StatusInternalServerError, Code: Unknown, Message: "internal error"},
+	{Err: layout.ErrInvalid, Status: http.StatusInternalServerError, Code: Unknown, Message: "internal error"},
 
 	// From calls with deadlines of their own: a client that disconnects is handled before this table.
 	{Err: context.DeadlineExceeded, Status: http.StatusServiceUnavailable, Code: Unavailable, Message: "the cluster did not answer in time: try again", RetryAfter: retryElection},

@@ -31,7 +31,17 @@ func TestEveryErrorHasAReply(t *testing.T) {
 		}
 		return true
 	})
-	for file, prefix := range map[string]string{"../refusal/errors.go": "refusal.Err", "../limit/clients.go": "limit.Err", "../limit/rate.go": "limit.Err", "../login/errors.go": "login.Err", "../login/token.go": "login.Err", "../../metadata/errors.go": "metadata.Err", "../../blobstore/errors.go": "blobstore.Err"} {
+	for file, prefix := range map[string]string{
+		"../refusal/errors.go":             "refusal.Err",
+		"../limit/clients.go":              "limit.Err",
+		"../limit/rate.go":                 "limit.Err",
+		"../login/errors.go":               "login.Err",
+		"../login/token.go":                "login.Err",
+		"../../metadata/errors.go":         "metadata.Err",
+		"../../blobstore/errors.go":        "blobstore.Err",
+		"../../blobstore/disk/errors.go":   "disk.Err",
+		"../../blobstore/layout/errors.go": "layout.Err",
+	} {
 		pkg, name, found := strings.Cut(prefix, ".")
 		if !found {
 			pkg, name = "", prefix
@@ -42,7 +52,7 @@ func TestEveryErrorHasAReply(t *testing.T) {
 			if pkg != "" {
 				sentinel = pkg + "." + sentinel
 			}
-			if !known[sentinel] {
+			if !known[sentinel] && sentinel != "layout.ErrZoneAway" { // That comes with ErrInsufficientNodes.
 				t.Errorf("%s has no row in the table of replies", sentinel)
 			}
 		}

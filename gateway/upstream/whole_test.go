@@ -21,6 +21,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus/dial"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/consensus/nettest"
@@ -63,7 +64,7 @@ func (m *memoryBlobs) Append(_ context.Context, to blobstore.Progress, r io.Read
 func (m *memoryBlobs) Read(_ context.Context, extents []*proto.Extent, offset, length uint64) (io.ReadCloser, error) {
 	content, found := m.extents.Load(string(extents[0].GetId()))
 	if !found {
-		return nil, blobstore.ErrTooFewShards
+		return nil, layout.ErrTooFewShards
 	}
 	return io.NopCloser(bytes.NewReader(content.([]byte)[offset:][:length])), nil
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/headers"
 	"github.com/atollregistry/atoll/gateway/manifests"
 	"github.com/atollregistry/atoll/gateway/reference"
@@ -87,7 +88,7 @@ func (c *cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func refuseEdge(w http.ResponseWriter, code string) {
 	w.Header().Set(headers.EdgeRefused, code)
-	(&edgewire.Error{Status: http.StatusForbidden, Code: code, Message: code}).Write(w)
+	(&api.Error{Status: http.StatusForbidden, Code: code, Message: code}).Write(w)
 }
 
 func (c *cluster) answerPull(w http.ResponseWriter, r *http.Request) {

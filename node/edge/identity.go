@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
 )
@@ -47,7 +48,7 @@ func (p *process) storedIdentity() (*identity, error) {
 }
 
 func hasCode(err error, code string) bool {
-	refused, ok := errors.AsType[*edgewire.Error](err)
+	refused, ok := errors.AsType[*api.Error](err)
 	return ok && refused.Code == code
 }
 

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
 )
@@ -195,7 +196,7 @@ func (w *warmer) settle(image *warmImage, err error) {
 		w.cfg.Log.Info().Str("repository", image.Repository).Str("digest", image.Digest).Msg("the image is warm")
 		return
 	}
-	refused, isRefusal := errors.AsType[*edgewire.Error](err)
+	refused, isRefusal := errors.AsType[*api.Error](err)
 	lasts := errors.Is(err, errNoRoom) || isRefusal && refused.Status <= http.StatusForbidden
 	if image.failures++; !lasts && image.failures < warmAttempts {
 		return

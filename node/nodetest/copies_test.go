@@ -12,7 +12,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/needtest"
 	"github.com/atollregistry/atoll/consensus/nettest"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/membership"
 	"github.com/atollregistry/atoll/node/peers"
 )
 
@@ -65,7 +65,7 @@ func testCopyOfARunningNodeExits(t *testing.T) {
 		m.Start()
 		m.WaitReady()
 		copied.Start()
-		if err := copied.WaitEnd(); !errors.Is(err, node.ErrCopy) || !strings.Contains(err.Error(), "node n3 answers at "+m.Config.Cluster.Address) {
+		if err := copied.WaitEnd(); !errors.Is(err, membership.ErrCopy) || !strings.Contains(err.Error(), "node n3 answers at "+m.Config.Cluster.Address) {
 			t.Fatalf("a copy %s has ended with: %v", test.name, err)
 		}
 		status, err := c.Leader().Status()

@@ -8,7 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/blobstore/upkeep"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -102,11 +103,11 @@ func (o *Operations) tryDrain(ctx context.Context, name string) (warning string,
 		}
 		return o.Blobs.CheckDrain(ctx, member.Id)
 	})
-	if shortage, ok := errors.AsType[*blobstore.ShortageError](err); ok {
+	if shortage, ok := errors.AsType[*upkeep.ShortageError](err); ok {
 		return "", socket.Refusal(fmt.Sprintf("can't drain node %s: the other nodes can't hold its shards: about %s are missing beside the room that is kept for pushes: %s",
 			name, policy.FormatBytes(shortage.MissingBytes), o.departure(member).roomRemedy()))
 	}
-	if errors.Is(err, blobstore.ErrInsufficientNodes) || errors.Is(err, blobstore.ErrNoSpace) {
+	if errors.Is(err, layout.ErrInsufficientNodes) || errors.Is(err, layout.ErrNoSpace) {
 		return "", socket.Refusal(fmt.Sprintf("can't drain node %s: the other nodes can't hold its shards: %v: %s", name, err,
 			o.departure(member).roomRemedy()))
 	}
@@ -138,7 +139,7 @@ func (o *Operations) member(name string) (*atoll.Node, error) {
 type departure struct {
 	name string
 	// before and after are the protection of blobs with and without the node.
-	before, after blobstore.Protection
+	before, after layout.Protection
 	// placesBefore and placesAfter count the places that can have votes.
 	placesBefore, placesAfter int
 	// left counts the other nodes.

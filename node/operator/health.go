@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/identity"
@@ -105,7 +105,7 @@ func (s *assessment) judgeRolledBack(v votes) {
 
 // judgePlacement adds that new blobs find too few nodes. Nodes that are full have problems of their own.
 func (s *assessment) judgePlacement(in situation) {
-	if s.Works.Quorum && errors.Is(in.placement, blobstore.ErrInsufficientNodes) &&
+	if s.Works.Quorum && errors.Is(in.placement, layout.ErrInsufficientNodes) &&
 		slices.ContainsFunc(s.Nodes, assessedNode.isAway) {
 		s.worsen(cluster.HealthDegraded, seeOutage,
 			"pushes of new layers are refused, since too few data nodes are left to store them with redundancy: %s",

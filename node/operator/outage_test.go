@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
@@ -49,7 +49,7 @@ func sketch(words string) (nodes []assessedNode) {
 
 var (
 	errCutOff = fmt.Errorf("%w for 15s", ErrNoMajority)
-	tooFew    = blobstore.ErrInsufficientNodes
+	tooFew    = layout.ErrInsufficientNodes
 )
 
 var outages = []struct {

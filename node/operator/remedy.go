@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/upkeep"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
@@ -86,7 +85,7 @@ func (s *assessment) placementRemedy(in situation) string {
 	if _, isOfDisk := errors.AsType[layout.DiskState](in.placement); isOfDisk && s.diskRemedy() != "" {
 		return s.diskRemedy()
 	}
-	if errors.Is(in.placement, blobstore.ErrNoSpace) {
+	if errors.Is(in.placement, layout.ErrNoSpace) {
 		if filled := s.namesOf(func(n assessedNode) bool { return n.filledByOthers }); len(filled) > 0 {
 			return fmt.Sprintf("delete files of other programs on %s, or enlarge the disks", listOf(filled, "and"))
 		}

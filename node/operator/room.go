@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/gateway/api/trends"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/internal/scrape"
@@ -22,7 +22,7 @@ func (o *Operations) Healing() *trends.Healing {
 	}
 	forecast, err := o.Blobs.Healing()
 	if err != nil {
-		if !errors.Is(err, blobstore.ErrInsufficientNodes) {
+		if !errors.Is(err, layout.ErrInsufficientNodes) {
 			o.Log.Warn().Err(err).Msg("cannot tell whether there is room to heal")
 		}
 		return nil

@@ -10,7 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/internal/scrape"
@@ -33,7 +33,7 @@ type prospects struct {
 	// noPushesWithout are the zones, and the nodes without a zone, whose loss would stop pushes, like "zone a" or "node n1".
 	noPushesWithout []string
 	// protection is that of new blobs while all nodes are there, and setting the cluster's setting redundancy.
-	protection blobstore.Protection
+	protection layout.Protection
 	setting    atoll.Redundancy
 }
 

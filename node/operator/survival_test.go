@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -122,18 +122,18 @@ func TestThinExtentsAreAProblemUnlessTheyConverge(t *testing.T) {
 
 func TestNotesOnZones(t *testing.T) {
 	const auto, node, zone = atoll.Redundancy_REDUNDANCY_UNSPECIFIED, atoll.Redundancy_REDUNDANCY_NODE, atoll.Redundancy_REDUNDANCY_ZONE
-	protected := blobstore.Protection{Zones: true, Data: 2, Parity: 1, ZoneData: 2}
-	costly := blobstore.Protection{Why: "it costs", Data: 3, Parity: 1, ZoneData: 1}
+	protected := layout.Protection{Zones: true, Data: 2, Parity: 1, ZoneData: 2}
+	costly := layout.Protection{Why: "it costs", Data: 3, Parity: 1, ZoneData: 1}
 	for _, test := range []struct {
 		name, nodes string
 		setting     atoll.Redundancy
-		protection  blobstore.Protection
+		protection  layout.Protection
 		stored      *metadata.Margin
 		expected    cluster.Survival
 		// said has words of the problems and then of the notes, one each.
 		said []string
 	}{
-		{"no zones", "_* _ _", auto, blobstore.Protection{Parity: 1}, margin(1), cluster.Survival{Nodes: 1}, nil},
+		{"no zones", "_* _ _", auto, layout.Protection{Parity: 1}, margin(1), cluster.Survival{Nodes: 1}, nil},
 		{"protected", "a* b c", auto, protected, margin(1), cluster.Survival{1, true}, nil},
 		{
 			"too costly", "a* a b b _w", auto, costly, margin(1, "a"), cluster.Survival{1, true},
@@ -201,7 +201,7 @@ func TestRefusedPushesAreAnnounced(t *testing.T) {
 }
 
 func TestDeparture(t *testing.T) {
-	protected, exposed := blobstore.Protection{Zones: true}, blobstore.Protection{Why: "it costs"}
+	protected, exposed := layout.Protection{Zones: true}, layout.Protection{Why: "it costs"}
 	for name, test := range map[string]struct {
 		d                departure
 		refusal, warning string
@@ -214,12 +214,12 @@ func TestDeparture(t *testing.T) {
 			departure{before: protected, after: exposed, placesBefore: 3, placesAfter: 2, demanded: true}, "redundancy is zone", "ends the quorum",
 		},
 		"two rooms without a witness": {
-			departure{before: protected, after: blobstore.Protection{Zones: true, NoPushesWithout: []string{"b"}}, placesBefore: 2, placesAfter: 2},
+			departure{before: protected, after: layout.Protection{Zones: true, NoPushesWithout: []string{"b"}}, placesBefore: 2, placesAfter: 2},
 			"", "the loss of zone b would stop pushes",
 		},
 		"the witness": {departure{before: protected, after: protected, placesBefore: 3, placesAfter: 2, witness: true}, "", "add a witness"},
 		"pushes would stop": {
-			departure{before: protected, after: blobstore.Protection{Zones: true, NoPushesWithout: []string{"b"}}, placesBefore: 3, placesAfter: 3},
+			departure{before: protected, after: layout.Protection{Zones: true, NoPushesWithout: []string{"b"}}, placesBefore: 3, placesAfter: 3},
 			"", "the loss of zone b would stop pushes",
 		},
 	} {

@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus/share"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/refusal"
@@ -181,7 +181,7 @@ func allowance(quota, free, freeBeforeEviction uint64) uint64 {
 }
 
 func (m *Meter) refuse(held uint64) error {
-	cause, bound, remedy := blobstore.ErrNoSpace, "their share of the free space", "add capacity, or to set a quota that covers them"
+	cause, bound, remedy := layout.ErrNoSpace, "their share of the free space", "add capacity, or to set a quota that covers them"
 	if m.quota.Bytes > 0 { // The push may fit once others have ended, so the client should try again.
 		cause, bound, remedy = limit.ErrClientBusy, "the quota of "+policy.FormatBytes(m.quota.Bytes)+" and "+bound, "raise the quota"
 	}

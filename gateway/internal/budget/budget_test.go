@@ -7,7 +7,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -63,7 +63,7 @@ func TestUploadsEndAtTheirBudget(t *testing.T) {
 		{name: "many on record", repository: "ci/app", size: 8 * mib, recorded: true, wantMiB: 180, want: limit.ErrClientBusy},
 		{name: "abandoned ones give way", repository: "ci/app", disks: disks{used: 170 * mib, abandoned: 170 * mib}, size: 8 * mib, wantMiB: 180, want: limit.ErrClientBusy},
 		{name: "the quota on full disks", repository: "ci/app", disks: disks{used: 360 * mib}, size: 8 * mib, wantMiB: 20, want: limit.ErrClientBusy},
-		{name: "no quota", repository: "free/app", size: 30 * mib, wantMiB: 300, want: blobstore.ErrNoSpace},
+		{name: "no quota", repository: "free/app", size: 30 * mib, wantMiB: 300, want: layout.ErrNoSpace},
 	} {
 		d := &test.disks
 		b := New(d, d)

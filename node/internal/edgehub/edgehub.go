@@ -133,6 +133,6 @@ func answering[In, Out any](answer func(context.Context, *Caller, In) (Out, erro
 	}
 }
 
-func refuse(status int, code, format string, args ...any) *edgewire.Error {
-	return &edgewire.Error{Status: status, Code: code, Message: fmt.Sprintf(format, args...)}
+func refuse(status int, code, format string, args ...any) *api.Error {
+	return &api.Error{Status: status, Code: code, Message: fmt.Sprintf(format, args...)}
 }

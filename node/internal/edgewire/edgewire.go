@@ -40,9 +40,6 @@ const (
 	Hold = 50 * time.Second
 )
 
-// Error is a refusal by the cluster.
-type Error = api.Error
-
 // The codes of errors on which an edge acts.
 const (
 	// CodeRemoved and CodeToken end the edge.
@@ -209,7 +206,7 @@ func ReadJSON(w http.ResponseWriter, r *http.Request, into any) error {
 		err = json.Unmarshal(content, into)
 	}
 	if err != nil {
-		return &Error{Status: http.StatusBadRequest, Code: "invalid", Message: "the edge's message can't be read: " + err.Error()}
+		return &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: "the edge's message can't be read: " + err.Error()}
 	}
 	return nil
 }

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/blobstore/cache"
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
@@ -67,7 +66,7 @@ func (f *oldFolder) search(ctx context.Context, dir string) error {
 		} else if err == nil && entry.Type() == fs.ModeSymlink {
 			err = errLink
 		}
-		if ctx.Err() != nil || errors.Is(err, blobstore.ErrNoSpace) {
+		if ctx.Err() != nil || errors.Is(err, layout.ErrNoSpace) {
 			return errors.Join(ctx.Err(), err)
 		}
 		if err != nil && path == root {

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus/loop"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/metadata"
@@ -260,7 +261,7 @@ func (p *pusher) putBlob(ctx context.Context, repository string, blob *proto.Blo
 	switch cause := sender.Wait(); {
 	case err == nil, cause == nil, errors.Is(cause, io.ErrClosedPipe):
 		return err
-	case errors.Is(cause, blobstore.ErrTooFewShards):
+	case errors.Is(cause, layout.ErrTooFewShards):
 		return tooFewShards(p.silent())
 	default:
 		return cause // The registry only knows that the request broke off.

@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/settings"
@@ -163,7 +164,7 @@ func (m *machine) exited(err error) {
 	switch {
 	case errors.Is(err, identity.ErrRemoved) && m.mayBeRemoved:
 		m.retire()
-	case errors.Is(err, node.ErrWritesLost) && m.site.rolledBack:
+	case errors.Is(err, consensus.ErrWritesLost) && m.site.rolledBack:
 		m.process = nil
 		m.needsRescue = true
 	case strings.Contains(told(err), "you need a new token"): // The CA was rotated before it could join.

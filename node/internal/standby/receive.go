@@ -11,7 +11,7 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
-	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/reference"
 	"github.com/atollregistry/atoll/metadata"
@@ -73,7 +73,7 @@ func asRefusal(err error) error {
 	if answer := api.ErrorOf(err); answer != nil && answer.Status < http.StatusInternalServerError {
 		return refused("%s", answer.Message)
 	}
-	if errors.Is(err, blobstore.ErrNoSpace) {
+	if errors.Is(err, layout.ErrNoSpace) {
 		return refused("the primary's disks are full: make room there")
 	}
 	return err

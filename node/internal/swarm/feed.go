@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/edge/chain"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
 )
@@ -126,7 +127,7 @@ func (f *feed) readStream() error {
 
 // isRefusal reports whether the cluster has said that this edge may not have the blob.
 func isRefusal(err error) bool {
-	refused, ok := errors.AsType[*edgewire.Error](err)
+	refused, ok := errors.AsType[*api.Error](err)
 	return ok && slices.Contains([]int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound}, refused.Status)
 }
 

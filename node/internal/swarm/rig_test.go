@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/headers"
 	"github.com/atollregistry/atoll/node/edge/chain"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
@@ -69,7 +70,7 @@ func newHeldRig(t *testing.T) *rig {
 	})
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		if r.refuses.Load() {
-			(&edgewire.Error{Status: http.StatusForbidden, Message: "removed"}).Write(w)
+			(&api.Error{Status: http.StatusForbidden, Message: "removed"}).Write(w)
 		} else if err := r.answer(w, request); err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		}

@@ -9,11 +9,12 @@ import (
 	"sync"
 
 	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
 )
 
 // errUnreadable makes the edge turn to another node.
-var errUnreadable = &edgewire.Error{Status: http.StatusServiceUnavailable, Code: "unavailable", Message: "the node can't read the blob: its log says why"}
+var errUnreadable = &api.Error{Status: http.StatusServiceUnavailable, Code: "unavailable", Message: "the node can't read the blob: its log says why"}
 
 // filler answers probes, since reading shards would slow down the streams that need them. It is random, so that no
 // tunnel compresses it.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
+	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/edge/chain"
 	"github.com/atollregistry/atoll/node/internal/edgewire"
 )
@@ -80,7 +81,7 @@ type relayed struct {
 func (t *Tracker) Assign(ctx context.Context, signer *edgewire.Authority, edge edgewire.Edge, epoch uint64, b Blob, r chain.Report) (a Assignment, err error) {
 	longest := max(len(r.Zone), len(r.Address), len(r.Parent.ID), len(r.Parent.Address), len(r.Fault))
 	if _, _, err := net.SplitHostPort(r.Address); err != nil || longest > maxFieldBytes {
-		return a, &edgewire.Error{Status: http.StatusBadRequest, Code: "invalid", Message: fmt.Sprintf(
+		return a, &api.Error{Status: http.StatusBadRequest, Code: "invalid", Message: fmt.Sprintf(
 			"the edge's report is not valid: set --peer-address to HOST:PORT, and keep it and --zone within %d bytes", maxFieldBytes)}
 	}
 	site, _, _ := strings.Cut(r.Zone, "/")

@@ -1,12 +1,12 @@
 package upkeepmetrics
 
 import (
-	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/cache"
 	"github.com/atollregistry/atoll/node/internal/scrape"
 )
 
 // Cache returns the metrics of a cache, which reports false if there is none.
-func Cache(cache func() (blobstore.CacheStatus, bool)) scrape.Func {
+func Cache(cache func() (cache.Status, bool)) scrape.Func {
 	return func(out scrape.Output) {
 		s, ok := cache()
 		if !ok {
