@@ -12,8 +12,6 @@ import (
 
 	"golang.org/x/text/encoding"
 	utf "golang.org/x/text/encoding/unicode"
-
-	"github.com/atollregistry/atoll/metadata/yamltext"
 )
 
 // MaxBytes is the largest file. Certificate chains have some KiB; all of a system's CAs, with descriptions, some MiB.
@@ -132,7 +130,7 @@ func Secret(source string, content []byte) (string, error) {
 
 // Explain adds to the error about a text that it has a Markdown fence, if it has one. It returns nil for nil.
 func Explain(text string, err error) error {
-	if cause := yamltext.CheckFence(text); err != nil && cause != nil {
+	if cause := checkFence(text); err != nil && cause != nil {
 		return fmt.Errorf("%w (%w)", err, cause)
 	}
 	return err
@@ -144,7 +142,7 @@ func Word(content []byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if err := yamltext.CheckFence(text); err != nil {
+	if err := checkFence(text); err != nil {
 		return "", err
 	}
 	word := Trim(text)

@@ -8,6 +8,8 @@ import (
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/atollregistry/atoll/gateway/textfile"
 )
 
 // decorated matches a value in the quotes of a word processor, or in those of Markdown.
@@ -21,7 +23,7 @@ func DoubtValue(what, value string) (warnings []string) {
 	first, _ := utf8.DecodeRuneInString(value)
 	last, _ := utf8.DecodeLastRuneInString(value)
 	switch {
-	case strings.Contains(value, "\n") && fence.MatchString(value):
+	case strings.Contains(value, "\n") && textfile.IsFence(value):
 		return []string{what + " begins with a code fence of a Markdown page: remove it, unless it belongs to it"}
 	case decorated.MatchString(value):
 		return []string{what + " is in curly quotes or backticks, which count as part of it: remove them, unless they belong to it"}
@@ -65,18 +67,4 @@ func plainScalars(nodes []*yaml.Node) (scalars []*yaml.Node) {
 		scalars = append(scalars, plainScalars(node.Content)...)
 	}
 	return scalars
-}
-
-// CheckFence refuses a text of any format that was copied from a Markdown page together with the fence of its code block.
-func CheckFence(text string) error {
-	for i, line := range strings.Split(text, "\n") {
-		if fence.MatchString(line) {
-			return fenceError(i + 1)
-		}
-	}
-	return nil
-}
-
-func fenceError(line int) error {
-	return fmt.Errorf("line %d is a code fence of a Markdown page: remove it", line)
 }

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"github.com/atollregistry/atoll/gateway/textfile"
 )
 
 // bracketed matches an IPv6 address without quotes, which YAML reads as a list.
@@ -14,9 +16,6 @@ var bracketed = regexp.MustCompile(`[ ,\[]\[[0-9A-Fa-f.]*:[0-9A-Fa-f:.]*\]`)
 
 // bareStar matches a * without quotes, which YAML reads as an alias.
 var bareStar = regexp.MustCompile(`(^|[ ,\[])\*([^A-Za-z0-9_]|$)`)
-
-// fence matches a line that begins or ends a block of code in Markdown.
-var fence = regexp.MustCompile("^ *(```|~~~)")
 
 const curlyQuotes = "“”„‘’‚«»"
 
@@ -48,8 +47,8 @@ func Lookalikes(text string) (faults []error) {
 		switch {
 		case len(faults) == maxLookalikes:
 			return faults
-		case fence.MatchString(line):
-			faults = append(faults, fenceError(number))
+		case textfile.IsFence(line):
+			faults = append(faults, textfile.FenceError(number))
 		case odd >= 0 && line[odd] == '\t':
 			faults = append(faults, fmt.Errorf("line %d has a tab: use spaces", number))
 		case odd >= 0:
