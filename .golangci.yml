@@ -56,15 +56,15 @@ linters:
             - {pkg: github.com/spf13, desc: "only cmd/atoll has commands with flags"}
         ldap:
           list-mode: lax
-          files: ["!**/gateway/directory/*.go", "!**/metadata/policy/dn.go"] # The policy only parses the names of groups.
+          files: ["!**/gateway/access/directory/*.go", "!**/metadata/policy/dn.go"] # The policy only parses the names of groups.
           deny:
-            - {pkg: github.com/go-ldap, desc: "only gateway/directory asks directories"}
+            - {pkg: github.com/go-ldap, desc: "only gateway/access/directory asks directories"}
         backups:
           list-mode: lax
-          files: ["!**/node/internal/place/*.go", "!**/node/s3test/*.go"]
+          files: ["!**/node/backup/place/*.go", "!**/node/nodetest/s3test/*.go"]
           deny:
-            - {pkg: github.com/minio, desc: "only node/internal/place knows S3"}
-            - {pkg: filippo.io/age, desc: "only node/internal/place encrypts backups"}
+            - {pkg: github.com/minio, desc: "only node/backup/place knows S3"}
+            - {pkg: filippo.io/age, desc: "only node/backup/place encrypts backups"}
         clients:
           list-mode: lax
           files: ["!**/*_test.go", "!**/*test/*.go", "!**/cmd/screenshots/*.go", "!**/cmd/performance/containerd.go"]

@@ -23,9 +23,9 @@ import (
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/link"
 	"github.com/atollregistry/atoll/blobstore/upkeep/upkeeptest"
-	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/consensus/waittest"
-	"github.com/atollregistry/atoll/node/ramdisk"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
+	"github.com/atollregistry/atoll/consensus/util/waittest"
+	"github.com/atollregistry/atoll/node/nodetest/ramdisk"
 )
 
 func TestMain(m *testing.M) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 )
 
 // This file has the records follow the disks: shards count as missing while their disk is out of service, and count again when it is back.

@@ -14,7 +14,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/upkeep"
-	"github.com/atollregistry/atoll/consensus/outside"
+	"github.com/atollregistry/atoll/consensus/util/outside"
 	"github.com/atollregistry/atoll/proto"
 )
 

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 )
 
 // maxFetches bounds the groups that a store fetches at once. More would not make the nodes faster, and each group is in

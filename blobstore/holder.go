@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore/link"
-	"github.com/atollregistry/atoll/consensus/flow"
+	"github.com/atollregistry/atoll/consensus/util/flow"
 	"github.com/atollregistry/atoll/proto"
 )
 

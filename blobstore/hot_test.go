@@ -6,7 +6,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore/buffer"
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/blobstore/layout"
-	"github.com/atollregistry/atoll/node/alloctest"
+	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 )
 
 func BenchmarkHot(b *testing.B)    { alloctest.Bench(b, hotFunctions) }

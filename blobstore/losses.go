@@ -8,7 +8,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/upkeep"
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 	"github.com/atollregistry/atoll/proto"
 )
 

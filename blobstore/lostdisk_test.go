@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/consensus/waittest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
+	"github.com/atollregistry/atoll/consensus/util/waittest"
 )
 
 // TestLostDiskIsRepaired: the shards of a disk that fails are rebuilt, while its node

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
 // TestMemoryIsBounded passes 512 MiB through a cluster of three, all in this

@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/atollregistry/atoll/consensus/waittest"
-	"github.com/atollregistry/atoll/node/ramdisk"
+	"github.com/atollregistry/atoll/consensus/util/waittest"
+	"github.com/atollregistry/atoll/node/nodetest/ramdisk"
 )
 
 func TestMain(m *testing.M) {

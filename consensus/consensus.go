@@ -28,11 +28,11 @@ import (
 	"github.com/rs/zerolog"
 	"google.golang.org/grpc"
 
-	"github.com/atollregistry/atoll/consensus/durable"
 	"github.com/atollregistry/atoll/consensus/internal/guard"
 	"github.com/atollregistry/atoll/consensus/internal/life"
 	"github.com/atollregistry/atoll/consensus/internal/logstore"
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/durable"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/consensus/internal/logstore"
-	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 )
 
 // close ends a node in order, as a process does that was told to stop.

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/consensus/waittest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
+	"github.com/atollregistry/atoll/consensus/util/waittest"
 )
 
 // move starts a node, which must have been killed, at another address.

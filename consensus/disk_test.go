@@ -13,7 +13,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/internal/life"
 	"github.com/atollregistry/atoll/consensus/internal/logstore"
-	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 )
 
 // The files in Config.Dir that tests read or damage.

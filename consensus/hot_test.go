@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/node/alloctest"
+	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 )
 
 func BenchmarkHot(b *testing.B)    { alloctest.Bench(b, hotFunctions) }

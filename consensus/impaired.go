@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 )
 
 // Raft keeps a leader for as long as its small heartbeats get through, even if the followers can't call it, or its entries are lost.

@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 	autopilot "github.com/hashicorp/raft-autopilot"
 
-	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/consensus/waittest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
+	"github.com/atollregistry/atoll/consensus/util/waittest"
 )
 
 func (c *cluster) votersAre(what string, ids ...string) {

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/consensus/waittest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
+	"github.com/atollregistry/atoll/consensus/util/waittest"
 )
 
 // groups gives each node of a test the group that it says it belongs to.

@@ -16,8 +16,8 @@ import (
 	"github.com/atollregistry/atoll/consensus/internal/guard"
 	"github.com/atollregistry/atoll/consensus/internal/life"
 	"github.com/atollregistry/atoll/consensus/internal/logstore"
-	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/consensus/waittest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
+	"github.com/atollregistry/atoll/consensus/util/waittest"
 )
 
 // eager takes a snapshot every few entries and keeps little of the log.

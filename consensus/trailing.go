@@ -4,7 +4,7 @@ import (
 	"context"
 	"math"
 
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 )
 
 // entryOverheadBytes is about what raft-boltdb stores for an entry besides its data.

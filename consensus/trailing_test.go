@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/consensus/waittest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
+	"github.com/atollregistry/atoll/consensus/util/waittest"
 )
 
 func TestLogIsKeptByBytes(t *testing.T) { nettest.Run(t, testLogIsKeptByBytes) }

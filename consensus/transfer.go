@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/atollregistry/atoll/consensus/flow"
+	"github.com/atollregistry/atoll/consensus/util/flow"
 )
 
 // A node that needs entries which the log no longer has gets the whole state. Raft's InstallSnapshot must know the size

@@ -4,7 +4,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/flow"
+	"github.com/atollregistry/atoll/consensus/util/flow"
 )
 
 // storedBytesPerTimeout is how much of a call a node must store within each Config.NetworkTimeout. No bytes move while it

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/flow"
+	"github.com/atollregistry/atoll/consensus/util/flow"
 )
 
 func TestSnapshotMayTravelSlowlyAndBeRestored(t *testing.T) {

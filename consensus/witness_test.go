@@ -7,8 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/consensus/waittest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
+	"github.com/atollregistry/atoll/consensus/util/waittest"
 )
 
 // formInPlaces forms a cluster of n nodes without zones, and returns a function that gives them places.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 )
 
 // clientPause is how long a client of a workload rests between two writes, and between two reads.

@@ -1,4 +1,4 @@
-// Package docs puts the manual into the program. Package gateway/help reads it.
+// Package docs puts the manual into the program. Package gateway/web/help reads it.
 package docs
 
 import "embed"

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/atollregistry/atoll/gateway/audit"
-	"github.com/atollregistry/atoll/gateway/errcode"
-	"github.com/atollregistry/atoll/gateway/inprocess"
-	"github.com/atollregistry/atoll/gateway/login"
+	"github.com/atollregistry/atoll/gateway/access/audit"
+	"github.com/atollregistry/atoll/gateway/access/login"
+	"github.com/atollregistry/atoll/gateway/api/errcode"
+	"github.com/atollregistry/atoll/gateway/api/inprocess"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
+	"github.com/atollregistry/atoll/gateway/oci/refusal"
 	"github.com/atollregistry/atoll/gateway/redirect"
-	"github.com/atollregistry/atoll/gateway/reference"
-	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/metadata"
 )
 

@@ -13,10 +13,10 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/gateway/connection"
-	"github.com/atollregistry/atoll/gateway/errcode"
-	"github.com/atollregistry/atoll/gateway/login"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/access/login"
+	"github.com/atollregistry/atoll/gateway/api/errcode"
+	"github.com/atollregistry/atoll/gateway/listener/connection"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 // testPolicy has repositories of team a, of team b, and public ones.

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/errcode"
-	"github.com/atollregistry/atoll/gateway/login"
+	"github.com/atollregistry/atoll/gateway/api/errcode"
 	"github.com/atollregistry/atoll/metadata"
 )
 

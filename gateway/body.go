@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/refusal"
+	"github.com/atollregistry/atoll/gateway/oci/refusal"
 )
 
 // body reads a request's body. It limits how long the client may be silent, checks the length announced by

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
 // TestPushByHand runs the commands that docs/protocol.md has for curl.

@@ -6,10 +6,10 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/headers"
-	"github.com/atollregistry/atoll/gateway/login"
-	"github.com/atollregistry/atoll/gateway/refusal"
+	"github.com/atollregistry/atoll/gateway/oci/headers"
+	"github.com/atollregistry/atoll/gateway/oci/refusal"
 )
 
 // An edge passes its clients' pulls on with their own credentials, so they take the path of every pull. Only two things differ:

@@ -4,8 +4,8 @@ import (
 	"context"
 	"strings"
 
-	"github.com/atollregistry/atoll/consensus/brief"
-	"github.com/atollregistry/atoll/gateway/proxies"
+	"github.com/atollregistry/atoll/consensus/util/brief"
+	"github.com/atollregistry/atoll/gateway/listener/proxies"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )

@@ -14,13 +14,13 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore"
-	"github.com/atollregistry/atoll/gateway/internal/bodies"
-	"github.com/atollregistry/atoll/gateway/internal/budget"
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/limit"
-	"github.com/atollregistry/atoll/gateway/login"
+	"github.com/atollregistry/atoll/gateway/limit/bodies"
+	"github.com/atollregistry/atoll/gateway/oci/refusal"
 	"github.com/atollregistry/atoll/gateway/push"
+	"github.com/atollregistry/atoll/gateway/push/budget"
 	"github.com/atollregistry/atoll/gateway/redirect"
-	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/errcode"
+	"github.com/atollregistry/atoll/gateway/api/errcode"
 )
 
 // harborAPI is where scripts that were written for Harbor go on calling after a move.

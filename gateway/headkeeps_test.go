@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/gateway/manifests"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/manifests"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 // TestHeadKeeps: HEAD keeps a blob, since a client that is told it exists does not push it. GET does not.

@@ -15,9 +15,9 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/gateway/connection"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
+	"github.com/atollregistry/atoll/gateway/listener/connection"
 )
 
 // Malicious requests. Attacks on authorization are in attack_test.go.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/gateway/manifests"
+	"github.com/atollregistry/atoll/gateway/oci/manifests"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node/alloctest"
+	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 )
 
 func BenchmarkHot(b *testing.B)    { alloctest.Bench(b, hotFunctions) }

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/atollregistry/atoll/gateway/limit"
-	"github.com/atollregistry/atoll/gateway/refusal"
+	"github.com/atollregistry/atoll/gateway/oci/refusal"
 )
 
 // newTransferLimit returns the limit of the setting limits.NAME.

@@ -21,9 +21,9 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/crypto/bcrypt"
 
-	"github.com/atollregistry/atoll/gateway/errcode"
+	"github.com/atollregistry/atoll/gateway/access/login"
+	"github.com/atollregistry/atoll/gateway/api/errcode"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
-	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/gateway/errcode"
-	"github.com/atollregistry/atoll/gateway/manifests"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/api/errcode"
+	"github.com/atollregistry/atoll/gateway/oci/manifests"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 // TestRequiredIndexChildren: with the option, an index must follow what it lists, at every level. Children that are no

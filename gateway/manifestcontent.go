@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/atollregistry/atoll/gateway/reference"
-	"github.com/atollregistry/atoll/gateway/refusal"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
+	"github.com/atollregistry/atoll/gateway/oci/refusal"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/attachment"
 	"github.com/atollregistry/atoll/proto"

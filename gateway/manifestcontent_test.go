@@ -12,10 +12,10 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/consensus/share"
+	"github.com/atollregistry/atoll/consensus/util/share"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
-	"github.com/atollregistry/atoll/gateway/manifests"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/manifests"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )

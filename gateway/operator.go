@@ -3,8 +3,8 @@ package gateway
 import (
 	"net/http"
 
-	"github.com/atollregistry/atoll/gateway/inprocess"
-	"github.com/atollregistry/atoll/gateway/login"
+	"github.com/atollregistry/atoll/gateway/access/login"
+	"github.com/atollregistry/atoll/gateway/api/inprocess"
 )
 
 // AsOperator wraps the handler of New so that requests need no login and have all rights. It is for requests that only

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/atollregistry/atoll/gateway/headers"
+	"github.com/atollregistry/atoll/gateway/oci/headers"
 )
 
 // TestOwnHeaders: they are in every response, errors included, and replace the registry's own.

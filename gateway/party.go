@@ -5,9 +5,9 @@ import (
 	"context"
 	"strings"
 
-	"github.com/atollregistry/atoll/consensus/share"
+	"github.com/atollregistry/atoll/consensus/util/share"
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/limit"
-	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/gateway/redirect"
 	"github.com/atollregistry/atoll/metadata/policy"
 )

@@ -4,8 +4,8 @@ import (
 	"net"
 	"testing"
 
-	"github.com/atollregistry/atoll/gateway/connection"
 	"github.com/atollregistry/atoll/gateway/limit"
+	"github.com/atollregistry/atoll/gateway/listener/connection"
 )
 
 func TestPlaces(t *testing.T) {

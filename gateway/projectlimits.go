@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"github.com/atollregistry/atoll/gateway/inprocess"
-	"github.com/atollregistry/atoll/gateway/internal/budget"
+	"github.com/atollregistry/atoll/gateway/api/inprocess"
 	"github.com/atollregistry/atoll/gateway/push"
+	"github.com/atollregistry/atoll/gateway/push/budget"
 )
 
 // ProjectLimits bounds what a team's pushes can take from others. *metadata.Store is one.

@@ -17,10 +17,10 @@ import (
 	"github.com/pires/go-proxyproto/tlvparse"
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/gateway/connection"
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
-	"github.com/atollregistry/atoll/gateway/login"
-	"github.com/atollregistry/atoll/gateway/proxies"
+	"github.com/atollregistry/atoll/gateway/listener/connection"
+	"github.com/atollregistry/atoll/gateway/listener/proxies"
 )
 
 // proxied is a server whose connections begin with a given header.

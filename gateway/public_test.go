@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/access/directory"
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/directory"
-	"github.com/atollregistry/atoll/gateway/login"
-	"github.com/atollregistry/atoll/gateway/proxies"
+	"github.com/atollregistry/atoll/gateway/listener/proxies"
 	"github.com/atollregistry/atoll/proto"
 )
 

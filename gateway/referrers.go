@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/atollregistry/atoll/gateway/manifests"
+	"github.com/atollregistry/atoll/gateway/oci/manifests"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/atollregistry/atoll/gateway/headers"
+	"github.com/atollregistry/atoll/gateway/oci/headers"
 	"github.com/atollregistry/atoll/gateway/push"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/gateway/errcode"
-	"github.com/atollregistry/atoll/gateway/manifests"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/api/errcode"
+	"github.com/atollregistry/atoll/gateway/oci/manifests"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 // FuzzRequests sends arbitrary sequences of requests. Every response is valid, none is a 500, and no digest has other

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore"
-	"github.com/atollregistry/atoll/gateway/connection"
+	"github.com/atollregistry/atoll/gateway/listener/connection"
 	"github.com/atollregistry/atoll/gateway/redirect"
 )
 

@@ -3,7 +3,7 @@ package gateway
 import (
 	"strconv"
 
-	"github.com/atollregistry/atoll/gateway/headers"
+	"github.com/atollregistry/atoll/gateway/oci/headers"
 	"github.com/atollregistry/atoll/metadata"
 )
 

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 	"github.com/atollregistry/atoll/metadata"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/gateway/refusal"
+	"github.com/atollregistry/atoll/gateway/oci/refusal"
 	"github.com/atollregistry/atoll/metadata"
 )
 

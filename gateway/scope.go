@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/atollregistry/atoll/gateway/login"
+	"github.com/atollregistry/atoll/gateway/access/login"
 )
 
 // scope is TYPE:NAME:ACTION[,ACTION]..., as in distribution's token specification.

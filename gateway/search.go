@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/internal/v1search"
-	"github.com/atollregistry/atoll/gateway/refusal"
+	"github.com/atollregistry/atoll/gateway/api/contents/v1search"
+	"github.com/atollregistry/atoll/gateway/oci/refusal"
 )
 
 // actionSearch is what docker asks for in the catalog's scope when it searches with a refresh token. It gets the catalog.

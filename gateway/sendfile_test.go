@@ -17,8 +17,8 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/gateway/connection"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
+	"github.com/atollregistry/atoll/gateway/listener/connection"
 	"github.com/atollregistry/atoll/proto"
 )
 

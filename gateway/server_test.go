@@ -13,8 +13,8 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/gateway/connection"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
+	"github.com/atollregistry/atoll/gateway/listener/connection"
 )
 
 // startTLS starts a TLS server with a test certificate.

@@ -6,8 +6,8 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/atollregistry/atoll/gateway/reference"
-	"github.com/atollregistry/atoll/gateway/refusal"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
+	"github.com/atollregistry/atoll/gateway/oci/refusal"
 )
 
 // wantsPage reports whether a browser asks, and there is a web UI to show it.

@@ -3,7 +3,7 @@ package gateway
 import (
 	"context"
 
-	"github.com/atollregistry/atoll/gateway/headers"
+	"github.com/atollregistry/atoll/gateway/oci/headers"
 )
 
 // isAboutSourceUse reports whether a request is about how an imported image was used at its source.

@@ -4,11 +4,11 @@ import (
 	"context"
 	"slices"
 
-	"github.com/atollregistry/atoll/gateway/audit"
-	"github.com/atollregistry/atoll/gateway/errcode"
-	"github.com/atollregistry/atoll/gateway/login"
-	"github.com/atollregistry/atoll/gateway/reference"
-	"github.com/atollregistry/atoll/gateway/refusal"
+	"github.com/atollregistry/atoll/gateway/access/audit"
+	"github.com/atollregistry/atoll/gateway/access/login"
+	"github.com/atollregistry/atoll/gateway/api/errcode"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
+	"github.com/atollregistry/atoll/gateway/oci/refusal"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/login"
+	"github.com/atollregistry/atoll/gateway/access/login"
 )
 
 func allowedStaleLogins() *login.StaleLogins {

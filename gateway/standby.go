@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/atollregistry/atoll/gateway/refusal"
+	"github.com/atollregistry/atoll/gateway/oci/refusal"
 	"github.com/atollregistry/atoll/metadata"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"github.com/atollregistry/atoll/gateway/login"
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/proto"
 )
 

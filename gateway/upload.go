@@ -9,10 +9,10 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/atollregistry/atoll/gateway/headers"
+	"github.com/atollregistry/atoll/gateway/oci/headers"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
+	"github.com/atollregistry/atoll/gateway/oci/refusal"
 	"github.com/atollregistry/atoll/gateway/push"
-	"github.com/atollregistry/atoll/gateway/reference"
-	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )

@@ -7,9 +7,9 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/atollregistry/atoll/gateway/headers"
+	"github.com/atollregistry/atoll/gateway/oci/headers"
+	"github.com/atollregistry/atoll/gateway/oci/refusal"
 	"github.com/atollregistry/atoll/gateway/redirect"
-	"github.com/atollregistry/atoll/gateway/refusal"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"

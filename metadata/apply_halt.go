@@ -10,7 +10,7 @@ import (
 )
 
 // An entry that fails without proof of damage halts the machine right before it. The state can still be read, and Apply goes on
-// once the entry is refused (apply_refuse.go). node/internal/halt/DESIGN.md describes the whole procedure.
+// once the entry is refused (apply_refuse.go). node/datafolder/halt/DESIGN.md describes the whole procedure.
 
 // ErrHalted means that the machine can't apply an entry. Machine.CheckHalt tells whether that is a bug.
 var ErrHalted = errors.New("halted")

@@ -15,7 +15,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/consensus"
-	"github.com/atollregistry/atoll/consensus/durable"
+	"github.com/atollregistry/atoll/consensus/util/durable"
 	"github.com/atollregistry/atoll/metadata/internal/state"
 	"github.com/atollregistry/atoll/proto"
 )

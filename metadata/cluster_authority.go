@@ -10,7 +10,7 @@ import (
 
 // The cluster's certificate authority signs the certificates of nodes. It is in the state so that any node can
 // admit another one, and so that all nodes change to a new authority together. The certificates' content is up to
-// node/identity/authority.go.
+// node/cluster/identity/authority.go.
 
 const (
 	// maxAuthorityCertificates is how many are trusted at a time: the current one and its successor.

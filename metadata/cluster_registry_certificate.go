@@ -10,8 +10,8 @@ import (
 )
 
 // The certificate that clients see, if an ACME authority signs it. It is in the state so that one node can order it for
-// all, and any node can answer the authority's challenges. Its content is up to gateway/certificate/acme.go.
-// The record also has the CA of node/internal/registryca.
+// all, and any node can answer the authority's challenges. Its content is up to gateway/listener/certificate/acme.go.
+// The record also has the CA of node/keys/registryca.
 
 // maxRegistryCertificateBytes bounds the record. A chain has a few KiB, a challenge less than 300 bytes.
 const maxRegistryCertificateBytes = 128 << 10

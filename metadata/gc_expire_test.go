@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus"
-	"github.com/atollregistry/atoll/consensus/waittest"
+	"github.com/atollregistry/atoll/consensus/util/waittest"
 	"github.com/atollregistry/atoll/proto"
 )
 

@@ -22,7 +22,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/metadata/internal/state"
-	"github.com/atollregistry/atoll/node/ramdisk"
+	"github.com/atollregistry/atoll/node/nodetest/ramdisk"
 	"github.com/atollregistry/atoll/proto"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus"
-	"github.com/atollregistry/atoll/node/alloctest"
+	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 	"github.com/atollregistry/atoll/proto"
 )
 

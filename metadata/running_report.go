@@ -13,7 +13,7 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// Sites report which images they run. Only what differs from a reporter's last list enters the log. node/internal/reports/DESIGN.md has
+// Sites report which images they run. Only what differs from a reporter's last list enters the log. node/retention/running/DESIGN.md has
 // the design.
 
 const (

@@ -11,7 +11,7 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// The cluster records what it has seen at upstreams, at the sources of mirrors and in imported files. gateway/internal/sighting/DESIGN.md
+// The cluster records what it has seen at upstreams, at the sources of mirrors and in imported files. gateway/upstream/sighting/DESIGN.md
 // has the design.
 
 const (

@@ -44,7 +44,7 @@ func (s *Store) LocalNextSigner(next *proto.Signer) *proto.Signer {
 	return NextSigner(s.LocalSigner(next.GetName()), next)
 }
 
-// acceptsAllOf reports whether next accepts every signature that old accepts. In doubt it says no. It follows node/internal/trust.
+// acceptsAllOf reports whether next accepts every signature that old accepts. In doubt it says no. It follows node/security/signers.
 func acceptsAllOf(next, old *proto.Signer) bool {
 	switch {
 	case old.GetTrustedRoot() != "":

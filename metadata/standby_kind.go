@@ -14,7 +14,7 @@ import (
 )
 
 // A standby gets every kind of message that a restore brings back, as it is and ahead of all content, unless declareFollowing says
-// otherwise. Raw buckets are indexes, which it builds by itself. node/internal/standby/DESIGN.md has the whole design.
+// otherwise. Raw buckets are indexes, which it builds by itself. node/standby/DESIGN.md has the whole design.
 
 // stage orders the kinds. A record needs only those of its own stage and of earlier ones.
 type stage int

@@ -12,7 +12,7 @@ import (
 // saves each feature from asking whether it exists yet.
 //
 // A state below that level is outdated. Its node takes part in Raft, but serves no client and does no background work
-// until the leader has raised the level (node/upgrade). That happens by log entries and never at opening, since all
+// until the leader has raised the level (node/cluster/upgrade). That happens by log entries and never at opening, since all
 // replicas must change at the same log index. Operators can read such a state through the socket, where the buckets of
 // later levels are empty, and can change only what keeps the cluster together.
 

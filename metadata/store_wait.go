@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 )
 
 // PollIf is loop.Poll for a duty that has work only in some states. Until needed says so, it sleeps on and wakes only when this node's

@@ -12,8 +12,8 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
-	"github.com/atollregistry/atoll/consensus/brief"
-	"github.com/atollregistry/atoll/consensus/share"
+	"github.com/atollregistry/atoll/consensus/util/brief"
+	"github.com/atollregistry/atoll/consensus/util/share"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )

@@ -11,14 +11,14 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/internal/floating"
-	"github.com/atollregistry/atoll/node/internal/scrape"
+	"github.com/atollregistry/atoll/node/addresses"
+	"github.com/atollregistry/atoll/node/health/scrape"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // openAddresses comes before the first heartbeat.
 func (p *parts) openAddresses() {
-	p.floating = &floating.Service{
+	p.floating = &addresses.Service{
 		Store: p.store, Peers: p.peers, Log: p.component("addresses"),
 		Unready: p.unreadyForAddresses, Confirmed: p.ready.isCurrent, Closing: p.ready.closing.Load,
 		ClientFault: p.health.AddressFault, IsReached: p.health.IsReached,
@@ -59,7 +59,7 @@ func (p *parts) floatingPorts() (hostPorts []string) {
 	return hostPorts
 }
 
-func addressCapability(c *core, service *floating.Service) capability {
+func addressCapability(c *core, service *addresses.Service) capability {
 	return capability{
 		routes:   func(a *api.API) { service.Register(api.Group{API: a, Trail: &c.trail}) },
 		rpc:      func(server *grpc.Server) { atoll.RegisterAddressesServer(server, service) },

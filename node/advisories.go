@@ -8,18 +8,18 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/internal/findings"
-	"github.com/atollregistry/atoll/node/internal/inventory"
-	"github.com/atollregistry/atoll/node/internal/scrape"
-	"github.com/atollregistry/atoll/node/internal/trust"
+	"github.com/atollregistry/atoll/node/health/scrape"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/security/findings"
+	"github.com/atollregistry/atoll/node/security/inventory"
+	"github.com/atollregistry/atoll/node/security/signers"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // advisoriesDir is the folder in the data folder for the temporary files of feeds.
 const advisoriesDir = "advisories"
 
-func openAdvisories(c *core, layers *inventory.Inventory, verifier *trust.Verifier, operations *operator.Operations) (*findings.Finder, capability) {
+func openAdvisories(c *core, layers *inventory.Inventory, verifier *signers.Verifier, operations *operator.Operations) (*findings.Finder, capability) {
 	finder := findings.New(findings.Config{
 		Store: c.store, Blobs: c.blobs, Inventory: layers, Verifier: verifier,
 		Dir: filepath.Join(c.folder.Path, advisoriesDir), Room: c.spareBytes, Now: c.now, Log: c.component("advisories"),

@@ -9,15 +9,15 @@ import (
 	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/gateway/webhook"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/internal/apply"
-	"github.com/atollregistry/atoll/node/internal/issuerkeys"
+	"github.com/atollregistry/atoll/node/access/issuerkeys"
+	"github.com/atollregistry/atoll/node/apply"
 	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/space"
+	"github.com/atollregistry/atoll/node/retention"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // applyCapability dumps what is configured in the cluster, and applies such files.
-func applyCapability(c *core, keeper *space.Keeper, hooks *webhook.Webhooks, issuers *issuerkeys.Keeper, operations *operator.Operations) capability {
+func applyCapability(c *core, keeper *retention.Keeper, hooks *webhook.Webhooks, issuers *issuerkeys.Keeper, operations *operator.Operations) capability {
 	engine := apply.New(apply.Config{
 		Access: &operations.Access, Space: keeper, Issuers: issuers, Passwords: c.passwordFolder(),
 		CheckWebhook:  func(hook *atoll.Webhook) error { return webhook.Check(hook, hooks.Guard) },

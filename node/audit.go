@@ -8,10 +8,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/gateway/audit"
-	"github.com/atollregistry/atoll/node/internal/auditexport"
-	"github.com/atollregistry/atoll/node/internal/scrape"
+	"github.com/atollregistry/atoll/consensus/util/loop"
+	"github.com/atollregistry/atoll/gateway/access/audit"
+	"github.com/atollregistry/atoll/node/access/auditexport"
+	"github.com/atollregistry/atoll/node/health/scrape"
 )
 
 // openAudit opens the audit log; nil if there is none.

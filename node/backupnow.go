@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/await"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/api/backups"
+	"github.com/atollregistry/atoll/gateway/api/cluster/backups"
 	"github.com/atollregistry/atoll/node/backup"
-	"github.com/atollregistry/atoll/node/internal/await"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

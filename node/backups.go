@@ -6,8 +6,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/atollregistry/atoll/node/backup"
-	"github.com/atollregistry/atoll/node/internal/refill"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/recovery/refill"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net/url"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/internal/trust"
+	"github.com/atollregistry/atoll/node/security/signers"
 )
 
 // openCapabilities is the one place where a capability joins the node. Each comes from a file of its own.
@@ -21,7 +21,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 	feed, eventCapability := openEvents(c, a)
 	hooks, webhookCapability := openWebhooks(c, feed, public, p.operations)
 	space, retentionCapability := openRetention(c)
-	verifier := trust.New(c.store, c.blobs)
+	verifier := signers.New(c.store, c.blobs)
 	inventory, inventoryCapability := openInventory(c, p.layerReader)
 	finder, advisoryCapability := openAdvisories(c, inventory, verifier, p.operations)
 	gatekeeper, gateCapability := openGates(c, upstreams, verifier, finder, inventory.Hurry)

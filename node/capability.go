@@ -12,8 +12,8 @@ import (
 
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/api"
+	"github.com/atollregistry/atoll/gateway/web/cite"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/internal/cite"
 )
 
 // capability is what a feature adds to a node. It sets only the fields that it needs.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/redirect"
-	"github.com/atollregistry/atoll/node/internal/clientpath"
-	"github.com/atollregistry/atoll/node/transport"
+	"github.com/atollregistry/atoll/node/cluster/transport"
+	"github.com/atollregistry/atoll/node/health/clientpath"
 )
 
 // newProber returns what tries the other nodes as their clients do.

@@ -3,8 +3,8 @@ package node
 import (
 	"net"
 
-	"github.com/atollregistry/atoll/consensus/linux"
-	"github.com/atollregistry/atoll/gateway/connection"
+	"github.com/atollregistry/atoll/consensus/util/linux"
+	"github.com/atollregistry/atoll/gateway/listener/connection"
 )
 
 const (

@@ -5,14 +5,14 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/copies"
 	"github.com/atollregistry/atoll/gateway/upstream"
-	"github.com/atollregistry/atoll/node/internal/gatekeeper"
-	"github.com/atollregistry/atoll/node/internal/inventory"
-	"github.com/atollregistry/atoll/node/internal/trust"
+	"github.com/atollregistry/atoll/node/security/gates"
+	"github.com/atollregistry/atoll/node/security/inventory"
+	"github.com/atollregistry/atoll/node/security/signers"
 )
 
 // contentCapability lets people browse, tag, copy and delete what the registry holds.
 func contentCapability(
-	c *core, cache *upstream.Upstreams, verifier *trust.Verifier, layers *inventory.Inventory, keeper *gatekeeper.Keeper, finder contents.Findings,
+	c *core, cache *upstream.Upstreams, verifier *signers.Verifier, layers *inventory.Inventory, keeper *gates.Keeper, finder contents.Findings,
 ) capability {
 	return capability{routes: func(a *api.API) {
 		copies.Config{Registry: &c.handler, Admit: keeper.CheckCopy, Store: c.store}.Register(a)

@@ -8,13 +8,13 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore"
-	"github.com/atollregistry/atoll/consensus/dial"
-	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/consensus/util/dial"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/access/trail"
+	"github.com/atollregistry/atoll/node/cluster/peers"
 	"github.com/atollregistry/atoll/node/datafolder"
-	"github.com/atollregistry/atoll/node/internal/statefile"
-	"github.com/atollregistry/atoll/node/operator/trail"
-	"github.com/atollregistry/atoll/node/peers"
+	"github.com/atollregistry/atoll/node/datafolder/statefile"
 	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
 )

@@ -3,9 +3,9 @@ package node
 import (
 	"context"
 
+	"github.com/atollregistry/atoll/node/cluster/identity"
+	"github.com/atollregistry/atoll/node/cluster/transport"
 	"github.com/atollregistry/atoll/node/datafolder"
-	"github.com/atollregistry/atoll/node/identity"
-	"github.com/atollregistry/atoll/node/transport"
 )
 
 // openCredentials returns what this node shows the others: from files if the operator has made them, or else what the cluster makes.

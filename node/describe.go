@@ -3,7 +3,7 @@ package node
 import (
 	"fmt"
 
-	"github.com/atollregistry/atoll/consensus/linux"
+	"github.com/atollregistry/atoll/consensus/util/linux"
 	"github.com/atollregistry/atoll/node/datafolder"
 	atoll "github.com/atollregistry/atoll/proto"
 )

@@ -11,15 +11,15 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/edges"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/internal/edgehub"
-	"github.com/atollregistry/atoll/node/internal/edgewire"
-	"github.com/atollregistry/atoll/node/internal/gatekeeper"
-	"github.com/atollregistry/atoll/node/internal/refill"
-	"github.com/atollregistry/atoll/node/internal/scrape"
+	"github.com/atollregistry/atoll/node/edge/edgehub"
+	"github.com/atollregistry/atoll/node/edge/edgewire"
+	"github.com/atollregistry/atoll/node/health/scrape"
+	"github.com/atollregistry/atoll/node/recovery/refill"
+	"github.com/atollregistry/atoll/node/security/gates"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-func edgeCapability(c *core, refiller *refill.Refiller, keeper *gatekeeper.Keeper) capability {
+func edgeCapability(c *core, refiller *refill.Refiller, keeper *gates.Keeper) capability {
 	hub := edgehub.New(edgehub.Config{
 		Store: c.store, Peers: c.peers, Gates: keeper, Audit: c.trail.Audit, Log: c.component("edges"),
 		Registry: &c.untraced,

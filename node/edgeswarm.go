@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/atollregistry/atoll/gateway/upstream"
-	"github.com/atollregistry/atoll/node/internal/edgehub"
-	"github.com/atollregistry/atoll/node/internal/edgewire"
-	"github.com/atollregistry/atoll/node/internal/swarm"
+	"github.com/atollregistry/atoll/node/edge/edgehub"
+	"github.com/atollregistry/atoll/node/edge/edgewire"
+	"github.com/atollregistry/atoll/node/edge/swarm"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

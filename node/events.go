@@ -5,7 +5,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/events"
-	"github.com/atollregistry/atoll/node/internal/scrape"
+	"github.com/atollregistry/atoll/node/health/scrape"
 )
 
 func openEvents(c *core, a *api.API) (*events.Events, capability) {

@@ -8,8 +8,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/api/freeze"
-	"github.com/atollregistry/atoll/node/internal/scrape"
+	"github.com/atollregistry/atoll/gateway/api/cluster/freeze"
+	"github.com/atollregistry/atoll/node/health/scrape"
 )
 
 // freezeCapability lets an operator stop all changes of images.

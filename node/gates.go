@@ -11,12 +11,12 @@ import (
 
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/api/gates"
+	gatesapi "github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/internal/findings"
-	"github.com/atollregistry/atoll/node/internal/gatekeeper"
-	"github.com/atollregistry/atoll/node/internal/trust"
+	"github.com/atollregistry/atoll/node/security/findings"
+	"github.com/atollregistry/atoll/node/security/gates"
+	"github.com/atollregistry/atoll/node/security/signers"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -24,20 +24,20 @@ import (
 const askFlushTimeout = 3 * time.Second
 
 func openGates(
-	c *core, cache *upstream.Upstreams, verifier *trust.Verifier, finder *findings.Finder, hurry func(repository, digest string),
-) (*gatekeeper.Keeper, capability) {
-	keeper := gatekeeper.New(gatekeeper.Config{
+	c *core, cache *upstream.Upstreams, verifier *signers.Verifier, finder *findings.Finder, hurry func(repository, digest string),
+) (*gates.Keeper, capability) {
+	keeper := gates.New(gates.Config{
 		Store: c.store, Blobs: c.blobs, Upstreams: cache, Mirrors: c.mirrors(), Log: c.component("gate"),
 		Verify: verifier.VerifyFor, Scan: gateScanner{finder}.scan, CannotScan: finder.Cannot, Hurry: hurry,
-		Trusting: func(signers []*atoll.Signer) (gatekeeper.Verify, gatekeeper.Scan) {
-			other := trust.New(storeWithSigners{c.store, signers}, c.blobs)
+		Trusting: func(trusted []*atoll.Signer) (gates.Verify, gates.Scan) {
+			other := signers.New(storeWithSigners{c.store, trusted}, c.blobs)
 			return other.VerifyFor, gateScanner{finder.Trusting(other)}.scan
 		},
 		FlushPulls: func(ctx context.Context) error { return flushAllPulls(ctx, c) },
 		OnPanic:    c.reportPanics("gates"),
 	})
 	return keeper, capability{
-		routes:   func(a *api.API) { gates.Register(a, c.store, keeper, &c.trail) },
+		routes:   func(a *api.API) { gatesapi.Register(a, c.store, keeper, &c.trail) },
 		rpc:      func(server *grpc.Server) { atoll.RegisterPullsServer(server, pullsService{store: c.store}) },
 		gateway:  func(cfg *gateway.Config) { cfg.Gates, cfg.IsBuildCache = keeper, keeper.IsBuildCache },
 		metrics:  keeper.Metrics(),

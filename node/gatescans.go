@@ -6,7 +6,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/metadata/gate"
-	"github.com/atollregistry/atoll/node/internal/findings"
+	"github.com/atollregistry/atoll/node/security/findings"
 )
 
 type gateScanner struct{ finder *findings.Finder }

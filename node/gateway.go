@@ -7,20 +7,20 @@ import (
 	"net/http"
 	"net/netip"
 
-	"github.com/atollregistry/atoll/consensus/share"
+	"github.com/atollregistry/atoll/consensus/util/share"
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/certificate"
-	"github.com/atollregistry/atoll/gateway/connection"
-	"github.com/atollregistry/atoll/gateway/headers"
 	"github.com/atollregistry/atoll/gateway/limit"
-	"github.com/atollregistry/atoll/gateway/proxies"
+	"github.com/atollregistry/atoll/gateway/listener/certificate"
+	"github.com/atollregistry/atoll/gateway/listener/connection"
+	"github.com/atollregistry/atoll/gateway/listener/proxies"
+	"github.com/atollregistry/atoll/gateway/oci/headers"
 	"github.com/atollregistry/atoll/gateway/redirect"
 	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/gateway/web"
-	"github.com/atollregistry/atoll/node/internal/auditexport"
-	"github.com/atollregistry/atoll/node/internal/registryca"
-	"github.com/atollregistry/atoll/node/upgrade"
+	"github.com/atollregistry/atoll/node/access/auditexport"
+	"github.com/atollregistry/atoll/node/cluster/upgrade"
+	"github.com/atollregistry/atoll/node/keys/registryca"
 )
 
 // registryPort serves clients.

@@ -6,9 +6,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/api/entries"
-	"github.com/atollregistry/atoll/node/internal/halt"
-	"github.com/atollregistry/atoll/node/internal/scrape"
+	"github.com/atollregistry/atoll/gateway/api/cluster/entries"
+	"github.com/atollregistry/atoll/node/datafolder/halt"
+	"github.com/atollregistry/atoll/node/health/scrape"
 )
 
 func haltCapability(c *core, halts *halt.Applier) capability {

@@ -8,8 +8,8 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/cluster/upgrade"
 	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/upgrade"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

@@ -5,8 +5,8 @@ import (
 	"net"
 	"time"
 
+	"github.com/atollregistry/atoll/node/cluster/hostbook"
 	"github.com/atollregistry/atoll/node/datafolder"
-	"github.com/atollregistry/atoll/node/internal/hostbook"
 )
 
 // openHostBook comes before the first connection to another node.

@@ -6,8 +6,8 @@ import (
 	"net"
 	"net/url"
 
-	"github.com/atollregistry/atoll/gateway/proxies"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/listener/proxies"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 // ownHosts returns the hosts under which clients reach the registry. Without a public URL, there may be more.

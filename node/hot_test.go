@@ -15,9 +15,9 @@ import (
 
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/gateway"
-	"github.com/atollregistry/atoll/gateway/login"
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/alloctest"
+	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

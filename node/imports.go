@@ -3,7 +3,7 @@ package node
 import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/transfers"
+	"github.com/atollregistry/atoll/node/operator/transfers"
 )
 
 func importCapability(c *core, operations *operator.Operations) capability {

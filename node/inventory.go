@@ -8,8 +8,8 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/packages"
-	"github.com/atollregistry/atoll/node/internal/inventory"
-	"github.com/atollregistry/atoll/node/upgrade"
+	"github.com/atollregistry/atoll/node/cluster/upgrade"
+	"github.com/atollregistry/atoll/node/security/inventory"
 )
 
 // inventoryDir is the folder in the data folder for the temporary files of the processes that read layers.

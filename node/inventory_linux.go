@@ -3,7 +3,7 @@ package node
 import (
 	"io"
 
-	"github.com/atollregistry/atoll/node/internal/inventory/unpack"
+	"github.com/atollregistry/atoll/node/security/inventory/unpack"
 )
 
 // ReadLayer is all that the program of WithLayerReader has to do, with the node's arguments and its own standard input and output. It

@@ -2,9 +2,9 @@ package node
 
 import (
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/api/keys"
-	"github.com/atollregistry/atoll/node/internal/keylist"
-	"github.com/atollregistry/atoll/node/internal/registryca"
+	"github.com/atollregistry/atoll/gateway/api/cluster/keys"
+	"github.com/atollregistry/atoll/node/keys/keylist"
+	"github.com/atollregistry/atoll/node/keys/registryca"
 )
 
 // keyCapability lists the keys. issuer is nil unless registry.tls.issue is set.

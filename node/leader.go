@@ -12,12 +12,12 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus"
-	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/gateway/certificate"
+	"github.com/atollregistry/atoll/consensus/util/loop"
+	"github.com/atollregistry/atoll/gateway/listener/certificate"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/cluster/peers"
+	"github.com/atollregistry/atoll/node/cluster/upgrade"
 	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/peers"
-	"github.com/atollregistry/atoll/node/upgrade"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

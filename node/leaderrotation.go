@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/cluster/identity"
 )
 
 // rotateInterval is how often the leader checks a rotation of the certificate authority.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 )
 
 // summaryInterval is how often the leader writes down the kinds and descriptions of repositories whose tags have changed. Lists don't

@@ -11,7 +11,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/mirrors"
 	"github.com/atollregistry/atoll/gateway/mirror"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/internal/refill"
+	"github.com/atollregistry/atoll/node/recovery/refill"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

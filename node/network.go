@@ -7,9 +7,9 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/gateway/redirect"
-	"github.com/atollregistry/atoll/node/internal/health"
-	"github.com/atollregistry/atoll/node/internal/scrape"
-	"github.com/atollregistry/atoll/node/transport"
+	"github.com/atollregistry/atoll/node/cluster/transport"
+	"github.com/atollregistry/atoll/node/health"
+	"github.com/atollregistry/atoll/node/health/scrape"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

@@ -15,17 +15,17 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore"
-	"github.com/atollregistry/atoll/consensus/dial"
-	"github.com/atollregistry/atoll/consensus/outside"
+	"github.com/atollregistry/atoll/consensus/util/dial"
+	"github.com/atollregistry/atoll/consensus/util/outside"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/debug"
-	"github.com/atollregistry/atoll/node/identity"
-	"github.com/atollregistry/atoll/node/internal/hostbook"
+	"github.com/atollregistry/atoll/node/cluster/hostbook"
+	"github.com/atollregistry/atoll/node/cluster/identity"
+	"github.com/atollregistry/atoll/node/cluster/transport"
+	"github.com/atollregistry/atoll/node/cluster/upgrade"
+	"github.com/atollregistry/atoll/node/health/debug"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	"github.com/atollregistry/atoll/node/settings"
-	"github.com/atollregistry/atoll/node/transport"
-	"github.com/atollregistry/atoll/node/upgrade"
 )
 
 // Node is one process of the cluster.

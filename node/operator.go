@@ -8,14 +8,14 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/atollregistry/atoll/gateway"
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/access"
 	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/operator/access"
 	"github.com/atollregistry/atoll/node/operator/socket"
+	"github.com/atollregistry/atoll/node/operator/task"
 	"github.com/atollregistry/atoll/node/settings"
-	"github.com/atollregistry/atoll/node/task"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

@@ -9,10 +9,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/consensus/outside"
-	"github.com/atollregistry/atoll/gateway/follow"
-	"github.com/atollregistry/atoll/node/internal/scrape"
+	"github.com/atollregistry/atoll/consensus/util/follow"
+	"github.com/atollregistry/atoll/consensus/util/loop"
+	"github.com/atollregistry/atoll/consensus/util/outside"
+	"github.com/atollregistry/atoll/node/health/scrape"
 	"github.com/atollregistry/atoll/node/settings"
 )
 

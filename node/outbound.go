@@ -4,7 +4,7 @@ import (
 	"net"
 	"net/url"
 
-	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 )
 
 // newGuard returns what keeps this node from connecting to its own cluster as if it were another registry.

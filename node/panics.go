@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 )
 
 // panicLasts is how long a panic stays in the status. Work that panics whenever it begins again stays there without a gap.

@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/node/internal/auditexport"
+	"github.com/atollregistry/atoll/consensus/util/loop"
+	"github.com/atollregistry/atoll/node/access/auditexport"
 )
 
 func TestPanicOfOptionalWorkShowsForAWhile(t *testing.T) {

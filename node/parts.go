@@ -20,32 +20,32 @@ import (
 	"github.com/atollregistry/atoll/blobstore/link"
 	"github.com/atollregistry/atoll/blobstore/upkeep"
 	"github.com/atollregistry/atoll/consensus"
-	"github.com/atollregistry/atoll/consensus/flow"
-	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/consensus/outside"
+	"github.com/atollregistry/atoll/consensus/util/flow"
+	"github.com/atollregistry/atoll/consensus/util/loop"
+	"github.com/atollregistry/atoll/consensus/util/outside"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/addresses"
 	"github.com/atollregistry/atoll/node/backup"
+	"github.com/atollregistry/atoll/node/cluster/hostbook"
+	"github.com/atollregistry/atoll/node/cluster/identity"
+	"github.com/atollregistry/atoll/node/cluster/membership"
+	"github.com/atollregistry/atoll/node/cluster/peers"
+	"github.com/atollregistry/atoll/node/cluster/transport"
+	"github.com/atollregistry/atoll/node/cluster/transport/line"
+	"github.com/atollregistry/atoll/node/cluster/upgrade"
 	"github.com/atollregistry/atoll/node/datafolder"
-	"github.com/atollregistry/atoll/node/debug"
-	"github.com/atollregistry/atoll/node/identity"
-	"github.com/atollregistry/atoll/node/internal/clientpath"
-	"github.com/atollregistry/atoll/node/internal/floating"
-	"github.com/atollregistry/atoll/node/internal/halt"
-	"github.com/atollregistry/atoll/node/internal/health"
-	"github.com/atollregistry/atoll/node/internal/hostbook"
-	"github.com/atollregistry/atoll/node/internal/scrape"
-	"github.com/atollregistry/atoll/node/internal/sealing"
-	"github.com/atollregistry/atoll/node/internal/statefile"
-	"github.com/atollregistry/atoll/node/internal/upkeepmetrics"
-	"github.com/atollregistry/atoll/node/lineage"
-	"github.com/atollregistry/atoll/node/membership"
+	"github.com/atollregistry/atoll/node/datafolder/halt"
+	"github.com/atollregistry/atoll/node/datafolder/statefile"
+	"github.com/atollregistry/atoll/node/health"
+	"github.com/atollregistry/atoll/node/health/clientpath"
+	"github.com/atollregistry/atoll/node/health/debug"
+	"github.com/atollregistry/atoll/node/health/scrape"
+	"github.com/atollregistry/atoll/node/health/tracing"
+	"github.com/atollregistry/atoll/node/keys/sealing"
 	"github.com/atollregistry/atoll/node/operator"
-	"github.com/atollregistry/atoll/node/peers"
+	"github.com/atollregistry/atoll/node/operator/upkeepmetrics"
+	"github.com/atollregistry/atoll/node/recovery/lineage"
 	"github.com/atollregistry/atoll/node/settings"
-	"github.com/atollregistry/atoll/node/tracing"
-	"github.com/atollregistry/atoll/node/transport"
-	"github.com/atollregistry/atoll/node/transport/line"
-	"github.com/atollregistry/atoll/node/upgrade"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -78,7 +78,7 @@ type parts struct {
 	shortages shortages
 	optionals *optionals
 	backups   *backup.Schedule
-	floating  *floating.Service
+	floating  *addresses.Service
 	compactor *statefile.Compactor
 	sealer    *sealing.Sealer
 	// followed are the files that can be replaced while the node runs, by setting.

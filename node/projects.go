@@ -8,14 +8,14 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/projects"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/internal/gatekeeper"
-	"github.com/atollregistry/atoll/node/internal/scrape"
-	"github.com/atollregistry/atoll/node/internal/troubles"
+	"github.com/atollregistry/atoll/node/health/scrape"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/retention/troubles"
+	"github.com/atollregistry/atoll/node/security/gates"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-func projectCapability(c *core, keeper *gatekeeper.Keeper, operations *operator.Operations) capability {
+func projectCapability(c *core, keeper *gates.Keeper, operations *operator.Operations) capability {
 	finder := troubles.New(c.store)
 	return capability{
 		routes: func(a *api.API) {

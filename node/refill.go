@@ -7,9 +7,9 @@ import (
 
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/internal/refill"
-	"github.com/atollregistry/atoll/node/internal/timeline"
+	"github.com/atollregistry/atoll/node/health/timeline"
 	"github.com/atollregistry/atoll/node/operator"
+	"github.com/atollregistry/atoll/node/recovery/refill"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

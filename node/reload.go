@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/atollregistry/atoll/gateway/audit"
+	"github.com/atollregistry/atoll/gateway/access/audit"
 	"github.com/atollregistry/atoll/node/settings"
 )
 

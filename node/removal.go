@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/node/identity"
-	"github.com/atollregistry/atoll/node/membership"
-	"github.com/atollregistry/atoll/node/transport"
+	"github.com/atollregistry/atoll/consensus/util/loop"
+	"github.com/atollregistry/atoll/node/cluster/identity"
+	"github.com/atollregistry/atoll/node/cluster/membership"
+	"github.com/atollregistry/atoll/node/cluster/transport"
 	"github.com/atollregistry/atoll/proto"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/node/identity"
-	"github.com/atollregistry/atoll/node/membertest"
+	"github.com/atollregistry/atoll/node/cluster/identity"
+	"github.com/atollregistry/atoll/node/nodetest/membertest"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

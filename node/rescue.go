@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/node/internal/rescue"
+	"github.com/atollregistry/atoll/consensus/util/loop"
+	"github.com/atollregistry/atoll/node/recovery/rescue"
 )
 
 // Rescue is called instead of Run for a node that has stopped with acknowledged writes that its cluster has lost. It runs the node

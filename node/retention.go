@@ -6,12 +6,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/atollregistry/atoll/gateway"
-	"github.com/atollregistry/atoll/node/space"
+	"github.com/atollregistry/atoll/node/retention"
 )
 
 // openRetention applies the rules of retention, counts pulls for them, and evicts history when pushes need its room.
-func openRetention(c *core) (*space.Keeper, capability) {
-	keeper := space.New(c.store, c.component("space"))
+func openRetention(c *core) (*retention.Keeper, capability) {
+	keeper := retention.New(c.store, c.component("space"))
 	keeper.ReadFrom(c.blobs)
 	keeper.Unaccounted = c.blobs.Unaccounted
 	keeper.FlushPulls = func(ctx context.Context) error { return flushAllPulls(ctx, c) }

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 )
 
 // A node without a quorum answers from its own state, which may lack a revocation. One that has just started can't know how much it has

@@ -10,12 +10,12 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/gateway/connection"
-	"github.com/atollregistry/atoll/node/debug"
-	"github.com/atollregistry/atoll/node/identity"
-	"github.com/atollregistry/atoll/node/membership"
-	"github.com/atollregistry/atoll/node/transport"
+	"github.com/atollregistry/atoll/consensus/util/loop"
+	"github.com/atollregistry/atoll/gateway/listener/connection"
+	"github.com/atollregistry/atoll/node/cluster/identity"
+	"github.com/atollregistry/atoll/node/cluster/membership"
+	"github.com/atollregistry/atoll/node/cluster/transport"
+	"github.com/atollregistry/atoll/node/health/debug"
 )
 
 // headerTimeout bounds reading a request's header on the operations port and the operator's

@@ -9,14 +9,14 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/internal/reports"
-	"github.com/atollregistry/atoll/node/internal/scrape"
+	"github.com/atollregistry/atoll/node/health/scrape"
+	"github.com/atollregistry/atoll/node/retention/running"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
 // runningCapability takes the reports of the images that sites run.
 func runningCapability(c *core, cache *upstream.Upstreams, refuser contents.Refuser) capability {
-	keeper := &reports.Keeper{Store: c.store, Upstreams: cache, Refuser: refuser, Now: c.now, Log: c.component("running")}
+	keeper := &running.Keeper{Store: c.store, Upstreams: cache, Refuser: refuser, Now: c.now, Log: c.component("running")}
 	return capability{
 		routes:   func(a *api.API) { keeper.Register(api.Group{API: a, Trail: &c.trail, Store: c.store}) },
 		metrics:  []prometheus.Collector{scrape.Func(keeper.Scrape)},

@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/atollregistry/atoll/gateway/web/cite"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node/internal/cite"
 )
 
 func scrubCapability(c *core) capability {

@@ -9,11 +9,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/util/follow"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/follow"
-	"github.com/atollregistry/atoll/node/identity"
-	"github.com/atollregistry/atoll/node/internal/scrape"
-	"github.com/atollregistry/atoll/node/internal/sealing"
+	"github.com/atollregistry/atoll/node/cluster/identity"
+	"github.com/atollregistry/atoll/node/health/scrape"
+	"github.com/atollregistry/atoll/node/keys/sealing"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
 

@@ -10,10 +10,10 @@ import (
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus"
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 	"github.com/atollregistry/atoll/node/datafolder"
-	"github.com/atollregistry/atoll/node/internal/shortage"
-	"github.com/atollregistry/atoll/node/internal/statefile"
+	"github.com/atollregistry/atoll/node/datafolder/statefile"
+	"github.com/atollregistry/atoll/node/health/shortage"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

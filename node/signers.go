@@ -7,19 +7,19 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/gates"
-	"github.com/atollregistry/atoll/gateway/api/signers"
+	signersapi "github.com/atollregistry/atoll/gateway/api/signers"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/internal/trust"
+	"github.com/atollregistry/atoll/node/security/signers"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-func signerCapability(c *core, verifier *trust.Verifier, previewer gates.Previewer) capability {
+func signerCapability(c *core, verifier *signers.Verifier, previewer gates.Previewer) capability {
 	return capability{
-		routes:  signers.Config{Store: c.store, Describe: trust.Describe, Trail: &c.trail, Previewer: previewer}.Register,
+		routes:  signersapi.Config{Store: c.store, Describe: signers.Describe, Trail: &c.trail, Previewer: previewer}.Register,
 		metrics: []prometheus.Collector{verifier},
 		manual:  "docs/signatures.md#when-a-signature-is-not-verified",
 		problems: func(context.Context) (problems, notes []string, err error) {
-			return verifier.Problems(), signers.Notes(c.store.LocalSigners()), nil
+			return verifier.Problems(), signersapi.Notes(c.store.LocalSigners()), nil
 		},
 		restorers: map[string]restorer{metadata.DefinesSigner: restoreWith(c.store, restoreSigner)},
 	}
@@ -30,12 +30,12 @@ func restoreSigner(ctx context.Context, store *metadata.Store, signer *atoll.Sig
 }
 
 // verifications gives the results of a verifier the form of the API. It implements contents.Verifier.
-type verifications struct{ verifier *trust.Verifier }
+type verifications struct{ verifier *signers.Verifier }
 
 func (v verifications) Image(ctx context.Context, repository, digest string) (*contents.Verification, error) {
 	result, err := v.verifier.Verify(ctx, repository, digest)
 	shown := verificationOf(result)
-	statement := func(s trust.Signature, predicateType string) contents.VerifiedStatement {
+	statement := func(s signers.Signature, predicateType string) contents.VerifiedStatement {
 		return contents.VerifiedStatement{Signer: s.Signer, Identity: s.Identity, Format: s.Format, PredicateType: predicateType, Subject: s.Subject, Digest: s.Manifest}
 	}
 	for _, signature := range result.Signatures {
@@ -59,6 +59,6 @@ func (v verifications) List(ctx context.Context, repository string, digests []st
 	return shown, err
 }
 
-func verificationOf(result trust.Result) *contents.Verification {
+func verificationOf(result signers.Result) *contents.Verification {
 	return &contents.Verification{SignedBy: append([]string{}, result.Signers()...), Unverified: result.Unverified, Incomplete: result.Incomplete}
 }

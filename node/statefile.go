@@ -9,11 +9,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 
-	"github.com/atollregistry/atoll/consensus/linux"
+	"github.com/atollregistry/atoll/consensus/util/linux"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
-	"github.com/atollregistry/atoll/node/internal/scrape"
-	"github.com/atollregistry/atoll/node/internal/statefile"
+	"github.com/atollregistry/atoll/node/datafolder/statefile"
+	"github.com/atollregistry/atoll/node/health/scrape"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

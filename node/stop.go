@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/gateway/connection"
-	"github.com/atollregistry/atoll/node/internal/floating"
+	"github.com/atollregistry/atoll/consensus/util/loop"
+	"github.com/atollregistry/atoll/gateway/listener/connection"
+	"github.com/atollregistry/atoll/node/addresses"
 	"github.com/atollregistry/atoll/node/operator"
 )
 
@@ -52,7 +52,7 @@ func (p *parts) stop(work context.Context, cancel context.CancelFunc, clients *c
 		p.floating.HandOver(work, p.cfg.ShutdownTimeout/2)
 		p.awaitRedirected(work, since)
 		p.partFrom(ctx, work, clients, quiet, since.Add(p.cfg.ShutdownTimeout/acceptShare))
-		p.floating.HandOver(work, floating.MoveTimeout) // These are the addresses that long transfers have kept here.
+		p.floating.HandOver(work, addresses.MoveTimeout) // These are the addresses that long transfers have kept here.
 	}
 	p.awaitWriters(ctx, work)
 	closeAfterAnswers(adminServer)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/node/internal/timeline"
+	"github.com/atollregistry/atoll/node/health/timeline"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/upstreams"
 	"github.com/atollregistry/atoll/gateway/upstream"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/internal/refill"
-	"github.com/atollregistry/atoll/node/internal/scrape"
+	"github.com/atollregistry/atoll/node/health/scrape"
+	"github.com/atollregistry/atoll/node/recovery/refill"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

@@ -3,7 +3,7 @@ package node
 import (
 	"io"
 
-	"github.com/atollregistry/atoll/gateway/audit"
+	"github.com/atollregistry/atoll/gateway/access/audit"
 	"github.com/atollregistry/atoll/metadata"
 )
 

@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: halt.proto
 
-// Log entries that a bug keeps nodes from applying (node/internal/halt/DESIGN.md).
+// Log entries that a bug keeps nodes from applying (node/datafolder/halt/DESIGN.md).
 
 package proto
 

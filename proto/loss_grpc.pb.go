@@ -4,7 +4,7 @@
 // - protoc             v3.21.12
 // source: loss.proto
 
-// Blobs that their shards can't restore, and how they are refilled (node/internal/refill/DESIGN.md). From level 6 on.
+// Blobs that their shards can't restore, and how they are refilled (node/recovery/refill/DESIGN.md). From level 6 on.
 
 package proto
 

@@ -3118,7 +3118,7 @@ func (x *TaskFault) GetTried() []string {
 	return nil
 }
 
-// LineCall comes before the request of a call on a line (node/transport/line).
+// LineCall comes before the request of a call on a line (node/cluster/transport/line).
 type LineCall struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As in gRPC: /atoll.v1.Consensus/Propose.

@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: timeline.proto
 
-// What has happened to the cluster (node/internal/timeline/DESIGN.md). From level 5 on.
+// What has happened to the cluster (node/health/timeline/DESIGN.md). From level 5 on.
 
 package proto
 

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/linux"
+	"github.com/atollregistry/atoll/consensus/util/linux"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/blobstore/layout"
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 )
 
 // writeInPieces stores a shard by writes of so many bytes.

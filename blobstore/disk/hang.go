@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
-	"github.com/atollregistry/atoll/consensus/outside"
+	"github.com/atollregistry/atoll/consensus/util/outside"
 )
 
 // No call to a file system can be interrupted, and a failing disk may never answer one. Without precautions, it would

@@ -17,7 +17,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/blobstore/layout"
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
 // These tests use a file system of their own, in a file. They need root, loop

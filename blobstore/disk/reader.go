@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
-	"github.com/atollregistry/atoll/consensus/outside"
+	"github.com/atollregistry/atoll/consensus/util/outside"
 	"github.com/atollregistry/atoll/proto"
 )
 

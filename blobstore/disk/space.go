@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
-	"github.com/atollregistry/atoll/consensus/linux"
-	"github.com/atollregistry/atoll/consensus/outside"
+	"github.com/atollregistry/atoll/consensus/util/linux"
+	"github.com/atollregistry/atoll/consensus/util/outside"
 )
 
 // This file measures the space of disks, and divides what is left among the shards that are being written.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
-	"github.com/atollregistry/atoll/consensus/outside"
+	"github.com/atollregistry/atoll/consensus/util/outside"
 )
 
 // This file keeps the cause of each refusal, and derives the disk's one state from it.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/blobstore/layout"
-	"github.com/atollregistry/atoll/consensus/linux"
+	"github.com/atollregistry/atoll/consensus/util/linux"
 )
 
 func openFolders(t *testing.T, dirs ...string) *Disks {

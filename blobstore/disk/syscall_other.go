@@ -5,7 +5,7 @@ package disk
 import (
 	"os"
 
-	"github.com/atollregistry/atoll/consensus/linux"
+	"github.com/atollregistry/atoll/consensus/util/linux"
 )
 
 // No node runs here. See package linux.

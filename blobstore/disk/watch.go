@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
-	"github.com/atollregistry/atoll/consensus/linux"
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/linux"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 )
 
 // This file probes a disk, takes it out of service, and takes it back.

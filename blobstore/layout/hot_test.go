@@ -3,7 +3,7 @@ package layout
 import (
 	"testing"
 
-	"github.com/atollregistry/atoll/node/alloctest"
+	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 )
 
 func BenchmarkHot(b *testing.B)    { alloctest.Bench(b, hotFunctions) }

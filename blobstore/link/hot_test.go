@@ -6,7 +6,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/atollregistry/atoll/node/alloctest"
+	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 	"github.com/atollregistry/atoll/proto"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
-	"github.com/atollregistry/atoll/consensus/flow"
+	"github.com/atollregistry/atoll/consensus/util/flow"
 )
 
 // Links are separate from gRPC's connections but use the same certificates. A link carries one call after the other.

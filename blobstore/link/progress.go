@@ -3,7 +3,7 @@ package link
 import (
 	"sync"
 
-	"github.com/atollregistry/atoll/consensus/flow"
+	"github.com/atollregistry/atoll/consensus/util/flow"
 )
 
 // Progress shows other goroutines how far one call has come. The zero value is ready, and it is safe for concurrent use.

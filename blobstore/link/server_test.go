@@ -23,7 +23,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/blobstore/layout"
-	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/proto"
 )
 

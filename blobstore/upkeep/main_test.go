@@ -6,7 +6,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
-	"github.com/atollregistry/atoll/node/ramdisk"
+	"github.com/atollregistry/atoll/node/nodetest/ramdisk"
 )
 
 func TestMain(m *testing.M) {

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/signtest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/signtest"
 	"github.com/atollregistry/atoll/node/nodetest"
 )
 

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
-	"github.com/atollregistry/atoll/gateway/signtest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/signtest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/nodetest"
 )

@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/atollregistry/atoll/gateway/registrytest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 )
 
 func TestApplyDropsNothingSilently(t *testing.T) {

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/gateway/registrytest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/nodetest"
-	"github.com/atollregistry/atoll/node/s3test"
+	"github.com/atollregistry/atoll/node/nodetest/s3test"
 	"github.com/atollregistry/atoll/node/settings"
 )
 

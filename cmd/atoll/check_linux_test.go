@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/cluster/identity"
 	"github.com/atollregistry/atoll/node/nodetest"
 	"github.com/atollregistry/atoll/node/settings"
 )

@@ -5,10 +5,10 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/api/copies"
 	"github.com/atollregistry/atoll/gateway/api/tasks"
-	"github.com/atollregistry/atoll/gateway/registrytest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 	"github.com/atollregistry/atoll/node/nodetest"
 )
 

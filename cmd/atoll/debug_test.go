@@ -16,7 +16,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
 // debugArchive runs 'atoll cluster debug', and returns its files, unpacked, by name.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"unicode"
 
-	"github.com/atollregistry/atoll/gateway/help"
+	"github.com/atollregistry/atoll/gateway/web/help"
 )
 
 var (

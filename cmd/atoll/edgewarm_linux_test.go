@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api/edges"
-	"github.com/atollregistry/atoll/gateway/registrytest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 	"github.com/atollregistry/atoll/node/nodetest"
 )
 

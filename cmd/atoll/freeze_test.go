@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/gateway/api/timeline"
-	"github.com/atollregistry/atoll/gateway/registrytest"
+	"github.com/atollregistry/atoll/gateway/api/cluster/timeline"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 	"github.com/atollregistry/atoll/node/settings"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/gateway/api/gates"
-	"github.com/atollregistry/atoll/gateway/signtest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/signtest"
 )
 
 // gateCheck returns what the command prints, whether the image passes or not.

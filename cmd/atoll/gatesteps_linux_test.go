@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/api/gates"
-	"github.com/atollregistry/atoll/gateway/signtest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/signtest"
 	"github.com/atollregistry/atoll/node/nodetest"
 )
 

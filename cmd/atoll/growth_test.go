@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/atollregistry/atoll/node/alloctest"
 	"github.com/atollregistry/atoll/node/nodetest"
+	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 )
 
 var growthImages = flag.Int("growth-images", 0, "TestCostGrowsAsTheWork compares this many images with a tenth of them")

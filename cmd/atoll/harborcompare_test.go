@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/internal/harbor/harbortest"
-	"github.com/atollregistry/atoll/gateway/signtest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/signtest"
 )
 
 // move is a small Harbor and a cluster with logins. The test's working directory has its files.

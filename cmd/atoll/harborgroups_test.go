@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/internal/harbor/harbortest"
-	"github.com/atollregistry/atoll/gateway/slapdtest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/slapdtest"
 	"github.com/atollregistry/atoll/node/settings"
 )
 

@@ -19,13 +19,13 @@ type importRule struct {
 const (
 	anything = `.*`
 	// shared know nothing of Raft or registries, and every layer may use them.
-	shared = `consensus/(brief|dial|durable|flow|linux|loop|outside|share)|proto`
+	shared = `consensus/util|proto`
 	// harnesses exist for tests.
-	harnesses = `.*test$|node/ramdisk`
+	harnesses = `.*test$|node/nodetest/ramdisk`
 )
 
 var importRules = []importRule{
-	{from: `proto|consensus/(brief|dial|durable|flow|linux|loop|outside|share)`, to: anything, except: `proto|consensus/(linux|loop|share)`, reason: "every layer uses these, so they can use no layer"},
+	{from: shared, to: anything, except: shared, reason: "every layer uses these, so they can use no layer"},
 	{from: `consensus`, to: anything, except: `consensus|proto|` + harnesses, tests: true, reason: "consensus replicates commands, and knows nothing of registries"},
 	{from: `metadata`, to: anything, except: `metadata|consensus|proto|` + harnesses, tests: true, reason: "the state machine decides from its records alone"},
 	{from: `blobstore`, to: anything, except: `blobstore|` + shared + `|` + harnesses, tests: true, reason: "shards must be readable and repairable without the metadata or Raft"},
@@ -39,9 +39,9 @@ var importRules = []importRule{
 		reason: "decisions are pure functions, which need no store",
 	},
 	{from: `gateway/web`, to: `metadata|blobstore|gateway/(upstream|mirror|webhook)`, reason: "the web UI can do only what the API allows"},
-	{from: `gateway/(outbound|transfer)`, to: `metadata$|blobstore|gateway/(api|login)`, reason: "a copy sees this cluster as any client does, so permissions and quotas apply"},
+	{from: `gateway/transfer`, to: `metadata$|blobstore|gateway/(api|access/login)`, reason: "a copy sees this cluster as any client does, so permissions and quotas apply"},
 	{from: `cmd/atoll`, to: `metadata$|blobstore|consensus`, except: shared, reason: "commands ask a node, and open none of its stores"},
-	{from: `jepsen|cmd/bench`, to: anything, except: `jepsen|cmd/bench|consensus/(needtest|waittest)`, tests: true, reason: "these judge atoll from outside, and must not share its mistakes"},
+	{from: `jepsen|cmd/bench`, to: anything, except: `jepsen|cmd/bench|consensus/util/(needtest|waittest)`, tests: true, reason: "these judge atoll from outside, and must not share its mistakes"},
 	{from: `consensus|metadata|blobstore|gateway|node|cmd/atoll`, to: harnesses + `|jepsen|deploy`, reason: "no test helper belongs in the program"},
 }
 
@@ -77,9 +77,9 @@ func TestImportsFollowTheRules(t *testing.T) {
 
 func TestImportRulesForbid(t *testing.T) {
 	for _, edge := range []string{
-		"proto metadata", "consensus metadata/policy", "metadata blobstore", "blobstore/disk metadata", "blobstore consensus", "gateway/mirror node/task",
+		"proto metadata", "consensus metadata/policy", "metadata blobstore", "blobstore/disk metadata", "blobstore consensus", "gateway/mirror node/operator/task",
 		"gateway consensus", "node/backup cmd/atoll/cli", "gateway/api gateway", "node/backup node", "metadata/retention metadata", "gateway/web metadata",
-		"gateway/transfer/live metadata", "cmd/atoll/cli metadata", "jepsen/workload proto", "node gateway/registrytest",
+		"gateway/transfer/live metadata", "cmd/atoll/cli metadata", "jepsen/workload proto", "node gateway/gatewaytest/registrytest",
 	} {
 		from, to, _ := strings.Cut(edge, " ")
 		if !slices.ContainsFunc(importRules, func(r importRule) bool { return r.forbids(from, to, false) }) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/issuertest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/issuertest"
 	"github.com/atollregistry/atoll/node/settings"
 )
 

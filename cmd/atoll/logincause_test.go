@@ -15,9 +15,9 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/atollregistry/atoll/gateway/access/audit"
 	"github.com/atollregistry/atoll/gateway/api/access"
-	"github.com/atollregistry/atoll/gateway/audit"
-	"github.com/atollregistry/atoll/gateway/issuertest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/issuertest"
 	"github.com/atollregistry/atoll/node/settings"
 )
 

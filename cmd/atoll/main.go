@@ -17,12 +17,12 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cluster"
 	"github.com/atollregistry/atoll/cmd/atoll/serve/systemd"
 	"github.com/atollregistry/atoll/consensus"
-	"github.com/atollregistry/atoll/consensus/outside"
+	"github.com/atollregistry/atoll/consensus/util/outside"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/cluster/identity"
+	"github.com/atollregistry/atoll/node/cluster/membership"
 	"github.com/atollregistry/atoll/node/edge"
-	"github.com/atollregistry/atoll/node/identity"
-	"github.com/atollregistry/atoll/node/lineage"
-	"github.com/atollregistry/atoll/node/membership"
+	"github.com/atollregistry/atoll/node/recovery/lineage"
 )
 
 func main() {

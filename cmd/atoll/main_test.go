@@ -11,13 +11,13 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cluster"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/consensus"
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 	clusterapi "github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node"
-	"github.com/atollregistry/atoll/node/identity"
-	"github.com/atollregistry/atoll/node/lineage"
-	"github.com/atollregistry/atoll/node/membership"
-	"github.com/atollregistry/atoll/node/ramdisk"
+	"github.com/atollregistry/atoll/node/cluster/identity"
+	"github.com/atollregistry/atoll/node/cluster/membership"
+	"github.com/atollregistry/atoll/node/nodetest/ramdisk"
+	"github.com/atollregistry/atoll/node/recovery/lineage"
 )
 
 func TestMain(m *testing.M) {

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cluster"
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/node/nodetest"
 )
 

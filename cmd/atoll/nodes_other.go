@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/atollregistry/atoll/consensus/linux"
+	"github.com/atollregistry/atoll/consensus/util/linux"
 )
 
 func runProcess(ctx context.Context, args []string) error {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/serve"
-	"github.com/atollregistry/atoll/consensus/waittest"
+	"github.com/atollregistry/atoll/consensus/util/waittest"
 )
 
 // A goroutine may run on any thread, so one that kept its priority would compete with the node.

@@ -13,7 +13,7 @@ import (
 
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/atollregistry/atoll/node/s3test"
+	"github.com/atollregistry/atoll/node/nodetest/s3test"
 )
 
 // warnings runs a command, and returns what it has written to the standard error.

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
-	"github.com/atollregistry/atoll/gateway/issuertest"
-	"github.com/atollregistry/atoll/gateway/registrytest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/issuertest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 	"github.com/atollregistry/atoll/node"
 )
 

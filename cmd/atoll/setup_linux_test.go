@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
 // Without systemd, both commands print how to run the node, and finish when they are repeated. cmd/release tests them with systemd.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cluster"
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/api/access"
 	clusterapi "github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/api/contents"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/atollregistry/atoll/node/upgrade"
+	"github.com/atollregistry/atoll/node/cluster/upgrade"
 )
 
 func newVersionCommand() *cobra.Command {

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/atollregistry/atoll/cmd/atoll/config"
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
 // takesEmpty has all arguments and flags that may be empty, apart from a node's settings.

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
 func startTest(t *testing.T, script string) *process {

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
 var scaleProgram = flag.String("scale-program", "", "the atoll that TestScale measures (default: a build of this tree)")

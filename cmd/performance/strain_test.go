@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/bench"
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
 // While a crowd fills the links, no pull, push or tag read fails, and nobody is elected.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
 // Without -version, the files and the program name the commit, wherever it is checked out and whatever GOFLAGS says.
@@ -14,9 +14,9 @@ func TestVersionIsTheCommit(t *testing.T) {
 	needtest.Programs(t, "git")
 	t.Setenv("GOFLAGS", "-buildvcs=false")
 	sh := newShell(t)
-	dir := sh.run(`mkdir -p clone/{cmd/atoll,node/upgrade}; cp $TOP/node/upgrade/release.go clone/node/upgrade; cd clone
+	dir := sh.run(`mkdir -p clone/{cmd/atoll,node/cluster/upgrade}; cp $TOP/node/upgrade/release.go clone/node/upgrade; cd clone
 		printf 'module github.com/atollregistry/atoll\ngo 1.24\n' > go.mod
-		echo 'package main; import ("os"; "github.com/atollregistry/atoll/node/upgrade")
+		echo 'package main; import ("os"; "github.com/atollregistry/atoll/node/cluster/upgrade")
 			func main() { os.Stdout.WriteString(upgrade.Release()) }' > cmd/atoll/main.go
 		git init -q; git add .
 		GIT_COMMITTER_DATE=2026-01-02T03:04:05Z git -c user.name=Ann -c user.email=ann@example.net -c commit.gpgsign=false commit -qm one

@@ -48,7 +48,7 @@ func (r *release) identify(ctx context.Context) error {
 		r.version = cmp.Or(r.version, linked.version)
 	}
 	if r.version != "" {
-		r.buildFlags = []string{"-ldflags=-X github.com/atollregistry/atoll/node/upgrade.given=v" + strings.TrimPrefix(r.version, "v")}
+		r.buildFlags = []string{"-ldflags=-X github.com/atollregistry/atoll/node/cluster/upgrade.given=v" + strings.TrimPrefix(r.version, "v")}
 	}
 	if r.native == "" {
 		r.native, err = r.build(ctx, nativePlatform)

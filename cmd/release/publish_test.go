@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
 const commitAll = `git add --all; git -c user.name=Ann -c user.email=ann@example.net -c commit.gpgsign=false commit --quiet --message one`

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
 var withMachines = flag.Bool("machines", false, "install the package on Debian with systemd, in containers; takes root, Docker and mmdebstrap")

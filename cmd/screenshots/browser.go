@@ -11,7 +11,7 @@ import (
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 
-	"github.com/atollregistry/atoll/gateway/browsertest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/browsertest"
 )
 
 // picture is a picture of a page.

@@ -9,7 +9,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/linux"
+	"github.com/atollregistry/atoll/consensus/util/linux"
 )
 
 // PageBytes is the page size of databases with an anchor (bolt.Options.PageSize).

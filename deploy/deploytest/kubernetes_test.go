@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/jepsen/netlab"
 )
 
@@ -70,7 +70,7 @@ func newKubernetes(t *testing.T) *kubernetes {
 func buildPrograms(t *testing.T, dir string) {
 	this := filepath.Join(dir, "atoll:dev")
 	run(t, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-buildvcs=false", "-o", this,
-		"-ldflags=-s -w -X github.com/atollregistry/atoll/node/upgrade.given="+thisRelease, "../../cmd/atoll")
+		"-ldflags=-s -w -X github.com/atollregistry/atoll/node/cluster/upgrade.given="+thisRelease, "../../cmd/atoll")
 	run(t, "sh", "-ec", `LC_ALL=C sed "s/$1/$2/g" "$3" > "$4"; chmod 755 "$3" "$4"`, "sh", thisRelease, nextRelease, this, filepath.Join(dir, "atoll:next"))
 	write(t, dir+entrypoint, "") // where a container has its own mounted
 }

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/node/ramdisk"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/node/nodetest/ramdisk"
 )
 
 // patience bounds every wait, on a machine that is busy with other tests.

@@ -21,9 +21,9 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/jepsen/netlab"
-	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/cluster/identity"
 	"github.com/atollregistry/atoll/node/nodetest"
 )
 

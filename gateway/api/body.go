@@ -7,7 +7,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
-	"github.com/atollregistry/atoll/gateway/internal/bodies"
+	"github.com/atollregistry/atoll/gateway/limit/bodies"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node/alloctest"
+	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 )
 
 type teamMember struct {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/atollregistry/atoll/consensus/brief"
+	"github.com/atollregistry/atoll/consensus/util/brief"
 )
 
 // maxLaggards bounds the nodes or edges that one warning names.

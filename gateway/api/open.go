@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/netip"
 
-	"github.com/atollregistry/atoll/gateway/proxies"
+	"github.com/atollregistry/atoll/gateway/listener/proxies"
 )
 
 // isOpenTo reports whether the caller may operate the cluster without a login. They must have asked for this machine by an address or

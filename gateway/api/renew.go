@@ -5,7 +5,7 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/atollregistry/atoll/gateway/login"
+	"github.com/atollregistry/atoll/gateway/access/login"
 )
 
 var errLoginOver = &Error{Status: http.StatusUnauthorized, Code: "unauthenticated", Message: "your login has ended: log in again"}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/atollregistry/atoll/consensus/share"
-	"github.com/atollregistry/atoll/gateway/refusal"
+	"github.com/atollregistry/atoll/consensus/util/share"
+	"github.com/atollregistry/atoll/gateway/oci/refusal"
 )
 
 // Limiter is a share.Pool with a limited queue and waiting time.

@@ -10,8 +10,8 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/time/rate"
 
-	"github.com/atollregistry/atoll/gateway/internal/bounded"
-	"github.com/atollregistry/atoll/gateway/refusal"
+	"github.com/atollregistry/atoll/consensus/util/bounded"
+	"github.com/atollregistry/atoll/gateway/oci/refusal"
 )
 
 const (

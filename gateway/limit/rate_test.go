@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/refusal"
+	"github.com/atollregistry/atoll/gateway/oci/refusal"
 )
 
 func newTestRate(perSecond, burst int) *Rate {

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/atollregistry/atoll/gateway/internal/sighting"
-	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/gateway/transfer/live"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
+	"github.com/atollregistry/atoll/gateway/upstream/sighting"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )

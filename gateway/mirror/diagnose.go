@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/atollregistry/atoll/gateway/diagnosis"
 	"github.com/atollregistry/atoll/gateway/transfer"
+	"github.com/atollregistry/atoll/gateway/transfer/diagnosis"
 	"github.com/atollregistry/atoll/proto"
 )
 

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/atollregistry/atoll/gateway/inprocess"
-	"github.com/atollregistry/atoll/gateway/internal/sighting"
-	"github.com/atollregistry/atoll/gateway/login"
-	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/gateway/access/login"
+	"github.com/atollregistry/atoll/gateway/api/inprocess"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/gateway/transfer/live"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
+	"github.com/atollregistry/atoll/gateway/upstream/sighting"
 	"github.com/atollregistry/atoll/proto"
 )
 

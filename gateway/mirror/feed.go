@@ -10,7 +10,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/client"
 	"github.com/atollregistry/atoll/gateway/api/events"
-	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"github.com/rs/zerolog"
 	pb "google.golang.org/protobuf/proto"
 
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 	"github.com/atollregistry/atoll/proto"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/refusal"
+	"github.com/atollregistry/atoll/gateway/oci/refusal"
 	"github.com/atollregistry/atoll/metadata"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/atollregistry/atoll/gateway/headers"
+	"github.com/atollregistry/atoll/gateway/oci/headers"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/proxies"
+	"github.com/atollregistry/atoll/gateway/listener/proxies"
 	"github.com/atollregistry/atoll/proto"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/proxies"
+	"github.com/atollregistry/atoll/gateway/listener/proxies"
 	"github.com/atollregistry/atoll/proto"
 )
 

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 	"github.com/atollregistry/atoll/proto"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 // repository is the copy of one Selection. Its memory grows with the repository's tags and digests, and goes with it.

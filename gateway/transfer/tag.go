@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 // copyImage copies an image, has attach copy what is attached to it, and sets its tag. The source's tag is read once, and

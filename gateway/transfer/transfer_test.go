@@ -16,11 +16,11 @@ import (
 
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/atollregistry/atoll/gateway/outbound"
-	"github.com/atollregistry/atoll/gateway/registrytest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/gateway/transfer/layout"
 	"github.com/atollregistry/atoll/gateway/transfer/live"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 )
 
 func must[T any](value T, err error) T {

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/internal/sighting"
-	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
+	"github.com/atollregistry/atoll/gateway/upstream/sighting"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/attachment"
 	"github.com/atollregistry/atoll/proto"

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/share"
-	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/consensus/util/share"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 	"github.com/atollregistry/atoll/proto"
 )
 

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/diagnosis"
-	"github.com/atollregistry/atoll/gateway/outbound"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
+	"github.com/atollregistry/atoll/gateway/transfer/diagnosis"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 	"github.com/atollregistry/atoll/proto"
 )
 

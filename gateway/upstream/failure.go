@@ -4,7 +4,7 @@ import (
 	"errors"
 	"net/http"
 
-	"github.com/atollregistry/atoll/gateway/refusal"
+	"github.com/atollregistry/atoll/gateway/oci/refusal"
 	"github.com/atollregistry/atoll/proto"
 )
 

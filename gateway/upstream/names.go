@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/atollregistry/atoll/gateway/outbound"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )

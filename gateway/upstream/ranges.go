@@ -6,9 +6,9 @@ import (
 	"io"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/gateway/headers"
-	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/consensus/util/loop"
+	"github.com/atollregistry/atoll/gateway/oci/headers"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 )
 
 // Lazy pullers read a few ranges of a layer, and can't wait until all of it is verified. A range comes from the spool if the transfer

@@ -6,7 +6,7 @@ import (
 	"hash"
 	"io"
 
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 // checkSize refuses a blob that is wrongly empty: it has no last bytes to hold back.

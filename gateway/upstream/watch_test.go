@@ -14,9 +14,9 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
-	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/gateway/registrytest"
+	"github.com/atollregistry/atoll/consensus/util/loop"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 	"github.com/atollregistry/atoll/proto"
 )
 

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/gateway/internal/sighting"
+	"github.com/atollregistry/atoll/consensus/util/loop"
+	"github.com/atollregistry/atoll/gateway/upstream/sighting"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )

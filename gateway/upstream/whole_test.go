@@ -22,13 +22,13 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/blobstore/layout"
-	"github.com/atollregistry/atoll/consensus/dial"
-	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/gateway/outbound"
-	"github.com/atollregistry/atoll/gateway/registrytest"
+	"github.com/atollregistry/atoll/consensus/util/dial"
+	"github.com/atollregistry/atoll/consensus/util/loop"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/membertest"
+	"github.com/atollregistry/atoll/node/nodetest/membertest"
 	"github.com/atollregistry/atoll/proto"
 )
 

@@ -5,9 +5,9 @@ import (
 	"net/http"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/api/backups"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
-	"github.com/atollregistry/atoll/gateway/api/freeze"
+	"github.com/atollregistry/atoll/gateway/api/cluster/backups"
+	"github.com/atollregistry/atoll/gateway/api/cluster/freeze"
 )
 
 // repair is the state of repair, with what the page says of it.

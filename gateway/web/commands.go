@@ -8,7 +8,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
-	"github.com/atollregistry/atoll/gateway/proxies"
+	"github.com/atollregistry/atoll/gateway/listener/proxies"
 )
 
 // command is a line by which a program gets an artifact. A test runs each with its program, so pages show none for other programs.

@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/diagnosis"
+	"github.com/atollregistry/atoll/gateway/transfer/diagnosis"
 )
 
 // showDiagnosis has the API check another registry, and shows the steps with a link back. After an error it has shown nothing.

@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/internal/bodies"
+	"github.com/atollregistry/atoll/gateway/limit/bodies"
 )
 
 const (

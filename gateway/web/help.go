@@ -6,10 +6,10 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/access"
-	"github.com/atollregistry/atoll/gateway/help"
-	"github.com/atollregistry/atoll/gateway/login"
+	"github.com/atollregistry/atoll/gateway/web/help"
 )
 
 // helpView is a page of the manual, or else what a search for Words has found.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/gateway/help"
+	"github.com/atollregistry/atoll/gateway/web/help"
 )
 
 func TestEveryPageHasASectionOfTheManual(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/copies"
 	"github.com/atollregistry/atoll/gateway/api/gates"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 type compareView struct {

@@ -6,9 +6,9 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/access"
-	"github.com/atollregistry/atoll/gateway/login"
 )
 
 // Callback is the page where issuers send people back.

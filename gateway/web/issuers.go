@@ -5,9 +5,9 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/issuers"
-	"github.com/atollregistry/atoll/gateway/login"
 )
 
 // issuerForm is a dialog that adds or changes an issuer, with its fields as they are saved, or as they were typed if that has failed.

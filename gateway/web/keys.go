@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/api/keys"
+	"github.com/atollregistry/atoll/gateway/api/cluster/keys"
 )
 
 func (p *Pages) showKeys(w http.ResponseWriter, r *http.Request) {

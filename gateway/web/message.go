@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/atollregistry/atoll/gateway/help"
-	"github.com/atollregistry/atoll/gateway/message"
+	"github.com/atollregistry/atoll/gateway/web/help"
+	"github.com/atollregistry/atoll/gateway/web/message"
 	"github.com/atollregistry/atoll/gateway/web/wording"
 )
 

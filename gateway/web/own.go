@@ -4,10 +4,10 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/permissions"
-	"github.com/atollregistry/atoll/gateway/login"
 )
 
 // ownView is the page about oneself.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/login"
 )
 
 // cannedAPI has JSON for routes like "GET /status". It answers all others with null.

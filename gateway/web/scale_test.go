@@ -13,18 +13,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/events"
 	"github.com/atollregistry/atoll/gateway/api/projects"
 	trendsapi "github.com/atollregistry/atoll/gateway/api/trends"
-	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node/alloctest"
-	"github.com/atollregistry/atoll/node/membertest"
+	"github.com/atollregistry/atoll/node/nodetest/alloctest"
+	"github.com/atollregistry/atoll/node/nodetest/membertest"
 	"github.com/atollregistry/atoll/proto"
 )
 

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/access"
-	"github.com/atollregistry/atoll/gateway/login"
 )
 
 // LoginPage is what an operator sets for the login page.

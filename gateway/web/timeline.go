@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	timelineapi "github.com/atollregistry/atoll/gateway/api/timeline"
+	timelineapi "github.com/atollregistry/atoll/gateway/api/cluster/timeline"
 	"github.com/atollregistry/atoll/gateway/web/internal/plot"
 )
 

@@ -13,10 +13,10 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/access"
-	"github.com/atollregistry/atoll/gateway/internal/bodies"
-	"github.com/atollregistry/atoll/gateway/login"
+	"github.com/atollregistry/atoll/gateway/limit/bodies"
 	"github.com/atollregistry/atoll/gateway/web/internal/markdown"
 	"github.com/atollregistry/atoll/gateway/web/wording"
 )

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 	pb "google.golang.org/protobuf/proto"
 
-	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 	"github.com/atollregistry/atoll/proto"
 )
 

@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/consensus/waittest"
+	"github.com/atollregistry/atoll/consensus/util/loop"
+	"github.com/atollregistry/atoll/consensus/util/waittest"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/membertest"
+	"github.com/atollregistry/atoll/node/nodetest/membertest"
 	"github.com/atollregistry/atoll/proto"
 )
 

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 )
 
 // verdict is what an answer means for an event.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
 // program builds atoll. Call it before a deadline is set: with empty caches it takes minutes.

@@ -40,7 +40,7 @@ func brokenCopies() []Mutant {
 	}, {
 		Name:   "clone-admitted",
 		Breaks: "two processes with one identity are taken for one that has moved",
-		Patches: []Patch{{File: "node/membership/twins.go",
+		Patches: []Patch{{File: "node/cluster/membership/twins.go",
 			Old: "\treturn second.NonceCount <= 1\n", New: "\treturn false\n"}},
 		Workloads: []string{"register"},
 		Nemesis:   "clone",

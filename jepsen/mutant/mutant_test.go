@@ -17,7 +17,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
 // atollRoot is the root of the module that this package is in.

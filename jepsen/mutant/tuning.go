@@ -37,18 +37,18 @@ func Tuning() []Patch {
 		set(raft, "SnapshotInterval:  time.Second,", "SnapshotInterval:  3 * time.Second,"),
 		set(raft, "SnapshotThreshold: 4096,", "SnapshotThreshold: 500,"),
 		set(raft, "TrailingLogs:      4096,", "TrailingLogs:      200,"),
-		set("node/internal/statefile/room.go", "logShare = 16", "logShare = 1 << 40"),
+		set("node/datafolder/statefile/room.go", "logShare = 16", "logShare = 1 << 40"),
 		// Votes go to new nodes, and from dead ones, within the run.
 		set(raft, "StabilizationTime: 10 * time.Second,", "StabilizationTime: 3 * time.Second,"),
 		set(raft, "ReplaceVoterAfter: 60 * time.Second,", "ReplaceVoterAfter: 20 * time.Second,"),
-		set("node/membership/service.go", "const replaceAfter = 30 * time.Second", "const replaceAfter = 10 * time.Second"),
+		set("node/cluster/membership/service.go", "const replaceAfter = 30 * time.Second", "const replaceAfter = 10 * time.Second"),
 
 		// Nodes compare their states often: two comparisons are needed to see a difference.
 		set("node/leader.go", "checkpointInterval = 30 * time.Second", "checkpointInterval = 3 * time.Second"),
 		// The state's clock goes back soon after a jump, even if nodes have just been restarted.
 		set("metadata/clock_trust.go", "settledAfter = 2 * time.Minute", "settledAfter = 5 * time.Second"),
 		// Connections between nodes give way to new ones under load.
-		set("node/transport/grpc.go", "connectionAge   = 10 * time.Minute", "connectionAge   = 15 * time.Second"),
+		set("node/cluster/transport/grpc.go", "connectionAge   = 10 * time.Minute", "connectionAge   = 15 * time.Second"),
 		// History outlasts the grace of blobs, and still ends within the run.
 		set("metadata/gc_ages.go", "DefaultHistoryAge = 30 * 24 * time.Hour", "DefaultHistoryAge = 20 * time.Second"),
 		// Answers to commands are forgotten within the run, and commands refused that come

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/waittest"
+	"github.com/atollregistry/atoll/consensus/util/waittest"
 )
 
 // namespaceOf returns what the kernel calls the namespace of a host.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/waittest"
+	"github.com/atollregistry/atoll/consensus/util/waittest"
 )
 
 // there and back are the directions of a network of two.

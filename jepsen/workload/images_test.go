@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/jepsen/history"
 	"github.com/atollregistry/atoll/jepsen/model"
 )

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/atollregistry/atoll/node/alloctest"
+	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 	"github.com/atollregistry/atoll/proto"
 )
 

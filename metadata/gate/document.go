@@ -77,7 +77,7 @@ func IsFeedConfig(blob []byte) bool {
 // TailBytes is how much IsFeedTable needs of a blob: more than a table's list of files.
 const TailBytes = 128 << 10
 
-// tableFile matches the names that gateway/advisory gives to the files of a table.
+// tableFile matches the names that gateway/advisories gives to the files of a table.
 var tableFile = regexp.MustCompile(`^(NOTICE|[0-9]{4})$`)
 
 // IsFeedTable reports whether a blob with this head, tail and size is a zip archive with only the files of a feed's table. So it is

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/node/alloctest"
+	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 	"github.com/atollregistry/atoll/proto"
 )
 

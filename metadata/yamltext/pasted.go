@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/atollregistry/atoll/gateway/textfile"
+	"github.com/atollregistry/atoll/consensus/util/textfile"
 )
 
 // decorated matches a value in the quotes of a word processor, or in those of Markdown.

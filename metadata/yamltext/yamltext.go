@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/atollregistry/atoll/gateway/textfile"
+	"github.com/atollregistry/atoll/consensus/util/textfile"
 )
 
 // bracketed matches an IPv6 address without quotes, which YAML reads as a list.

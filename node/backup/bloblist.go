@@ -11,8 +11,8 @@ import (
 	"slices"
 
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/backup/place"
 	"github.com/atollregistry/atoll/node/datafolder"
-	"github.com/atollregistry/atoll/node/internal/place"
 )
 
 // A stored state never changes. So a node notes which blobs each one needs, and does not fetch and open them all for every backup.

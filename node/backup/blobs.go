@@ -10,9 +10,9 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/atollregistry/atoll/node/internal/place"
+	"github.com/atollregistry/atoll/node/backup/place"
 	"github.com/atollregistry/atoll/node/operator/socket"
-	"github.com/atollregistry/atoll/node/verify"
+	"github.com/atollregistry/atoll/node/recovery/verify"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/atollregistry/atoll/node/internal/place"
+	"github.com/atollregistry/atoll/node/backup/place"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
 

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/atollregistry/atoll/gateway/api/keys"
+	"github.com/atollregistry/atoll/gateway/api/cluster/keys"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/internal/place"
-	"github.com/atollregistry/atoll/node/verify"
+	"github.com/atollregistry/atoll/node/backup/place"
+	"github.com/atollregistry/atoll/node/recovery/verify"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

@@ -13,8 +13,8 @@ import (
 	"syscall"
 
 	"github.com/atollregistry/atoll/blobstore/disk"
-	"github.com/atollregistry/atoll/consensus/linux"
-	"github.com/atollregistry/atoll/node/internal/place"
+	"github.com/atollregistry/atoll/consensus/util/linux"
+	"github.com/atollregistry/atoll/node/backup/place"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
 

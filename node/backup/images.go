@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/verify"
+	"github.com/atollregistry/atoll/node/recovery/verify"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/atollregistry/atoll/node/internal/place"
+	"github.com/atollregistry/atoll/node/backup/place"
 )
 
 // The name of a scheduled backup's state is all the record there is of it. It gets that name only after its blobs are durable:

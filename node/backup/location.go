@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/dial"
-	"github.com/atollregistry/atoll/consensus/flow"
-	"github.com/atollregistry/atoll/node/internal/place"
+	"github.com/atollregistry/atoll/consensus/util/dial"
+	"github.com/atollregistry/atoll/consensus/util/flow"
+	"github.com/atollregistry/atoll/node/backup/place"
 	"github.com/atollregistry/atoll/node/settings"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/verify"
+	"github.com/atollregistry/atoll/node/recovery/verify"
 )
 
 // eachBlob calls visit for all blobs that repositories or their history have, and large manifests.

@@ -10,11 +10,11 @@ import (
 
 	pb "google.golang.org/protobuf/proto"
 
-	"github.com/atollregistry/atoll/consensus/brief"
+	"github.com/atollregistry/atoll/consensus/util/brief"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/gate"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/access"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

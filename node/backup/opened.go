@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/internal/place"
+	"github.com/atollregistry/atoll/node/backup/place"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

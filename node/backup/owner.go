@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/internal/place"
+	"github.com/atollregistry/atoll/node/backup/place"
 )
 
 const statePrefix, stateSuffix = "metadata-", ".atoll"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/atollregistry/atoll/node/internal/place"
+	"github.com/atollregistry/atoll/node/backup/place"
 	"github.com/atollregistry/atoll/node/settings"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/atollregistry/atoll/consensus/brief"
-	"github.com/atollregistry/atoll/consensus/flow"
+	"github.com/atollregistry/atoll/consensus/util/brief"
+	"github.com/atollregistry/atoll/consensus/util/flow"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

@@ -3,7 +3,7 @@ package backup
 import (
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

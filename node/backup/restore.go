@@ -16,14 +16,14 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/gateway/errcode"
-	"github.com/atollregistry/atoll/gateway/headers"
+	"github.com/atollregistry/atoll/consensus/util/loop"
+	"github.com/atollregistry/atoll/gateway/api/errcode"
+	"github.com/atollregistry/atoll/gateway/oci/headers"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/internal/place"
-	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/access"
+	"github.com/atollregistry/atoll/node/backup/place"
+	"github.com/atollregistry/atoll/node/cluster/upgrade"
 	"github.com/atollregistry/atoll/node/operator/socket"
-	"github.com/atollregistry/atoll/node/upgrade"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

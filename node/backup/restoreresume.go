@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/access"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	atoll "github.com/atollregistry/atoll/proto"
 )

@@ -12,10 +12,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/attachment"
-	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/access"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/atollregistry/atoll/node/backup/place"
 	"github.com/atollregistry/atoll/node/datafolder"
-	"github.com/atollregistry/atoll/node/internal/place"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/atollregistry/atoll/gateway/api/keys"
+	"github.com/atollregistry/atoll/gateway/api/cluster/keys"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/internal/sealing"
+	"github.com/atollregistry/atoll/node/keys/sealing"
 )
 
 // sealedIn returns the secrets of a backup that only their seal key brings back, and those that it has left out.

@@ -12,11 +12,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/atollregistry/atoll/consensus/brief"
+	"github.com/atollregistry/atoll/consensus/util/brief"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/internal/place"
-	"github.com/atollregistry/atoll/node/verify"
+	"github.com/atollregistry/atoll/node/backup/place"
+	"github.com/atollregistry/atoll/node/recovery/verify"
 )
 
 // Source is a backup as a transfer.Files, from which single repositories and images come back into a running cluster.

@@ -14,7 +14,7 @@ import (
 	"syscall"
 
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/internal/place"
+	"github.com/atollregistry/atoll/node/backup/place"
 	"github.com/atollregistry/atoll/node/operator"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )

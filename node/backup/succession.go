@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/node/internal/place"
+	"github.com/atollregistry/atoll/consensus/util/loop"
+	"github.com/atollregistry/atoll/node/backup/place"
 )
 
 // takeOverTimeout bounds the wait for the lock, which the nodes' refused attempts take now and then.

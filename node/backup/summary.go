@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/atollregistry/atoll/node/internal/place"
+	"github.com/atollregistry/atoll/node/backup/place"
 )
 
 // maxSummaryBytes is more than a summary with all its faults has.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/internal/place"
+	"github.com/atollregistry/atoll/node/backup/place"
 )
 
 // maxPasses bounds how often a backup begins again because blobs of its state were deleted before their turn. A further pass has

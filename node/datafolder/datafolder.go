@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"uuid"
 
-	"github.com/atollregistry/atoll/consensus/durable"
-	"github.com/atollregistry/atoll/consensus/linux"
+	"github.com/atollregistry/atoll/consensus/util/durable"
+	"github.com/atollregistry/atoll/consensus/util/linux"
 	"github.com/atollregistry/atoll/metadata/seal"
 )
 

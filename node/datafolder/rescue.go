@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/atollregistry/atoll/consensus/durable"
+	"github.com/atollregistry/atoll/consensus/util/durable"
 )
 
 // RescueDir has the log and state with a node's lost writes. It exists from the beginning to the end of a rescue.

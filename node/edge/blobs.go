@@ -7,8 +7,8 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/node/internal/swarm"
+	"github.com/atollregistry/atoll/consensus/util/loop"
+	"github.com/atollregistry/atoll/node/edge/swarm"
 )
 
 const (

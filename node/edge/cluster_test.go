@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/headers"
-	"github.com/atollregistry/atoll/gateway/manifests"
-	"github.com/atollregistry/atoll/gateway/reference"
-	"github.com/atollregistry/atoll/node/internal/edgewire"
-	"github.com/atollregistry/atoll/node/internal/swarm"
+	"github.com/atollregistry/atoll/gateway/oci/headers"
+	"github.com/atollregistry/atoll/gateway/oci/manifests"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
+	"github.com/atollregistry/atoll/node/edge/edgewire"
+	"github.com/atollregistry/atoll/node/edge/swarm"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"github.com/containerd/platforms"
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/consensus/dial"
+	"github.com/atollregistry/atoll/consensus/util/dial"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 )

@@ -7,9 +7,9 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/gateway/follow"
-	"github.com/atollregistry/atoll/gateway/textfile"
-	"github.com/atollregistry/atoll/node/internal/await"
+	"github.com/atollregistry/atoll/consensus/util/await"
+	"github.com/atollregistry/atoll/consensus/util/follow"
+	"github.com/atollregistry/atoll/consensus/util/textfile"
 )
 
 // roots returns nil for the system's.

@@ -9,10 +9,10 @@ import (
 	"os"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/loop"
+	"github.com/atollregistry/atoll/consensus/util/textfile"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/textfile"
-	"github.com/atollregistry/atoll/node/internal/edgewire"
+	"github.com/atollregistry/atoll/node/edge/edgewire"
 )
 
 const (

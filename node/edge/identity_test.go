@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/node/internal/edgewire"
+	"github.com/atollregistry/atoll/node/edge/edgewire"
 )
 
 // revoke makes the cluster refuse the edge and its token.

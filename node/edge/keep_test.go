@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/headers"
-	"github.com/atollregistry/atoll/node/internal/edgewire"
+	"github.com/atollregistry/atoll/gateway/oci/headers"
+	"github.com/atollregistry/atoll/node/edge/edgewire"
 )
 
 func TestStrangersTakeNothingAway(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
-	"github.com/atollregistry/atoll/gateway/manifests"
-	"github.com/atollregistry/atoll/gateway/reference"
-	"github.com/atollregistry/atoll/node/internal/edgewire"
+	"github.com/atollregistry/atoll/gateway/oci/manifests"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
+	"github.com/atollregistry/atoll/node/edge/edgewire"
 	"github.com/atollregistry/atoll/proto"
 )
 

@@ -13,10 +13,10 @@ import (
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/atollregistry/atoll/gateway/headers"
-	"github.com/atollregistry/atoll/gateway/manifests"
-	"github.com/atollregistry/atoll/gateway/reference"
-	"github.com/atollregistry/atoll/node/internal/edgewire"
+	"github.com/atollregistry/atoll/gateway/oci/headers"
+	"github.com/atollregistry/atoll/gateway/oci/manifests"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
+	"github.com/atollregistry/atoll/node/edge/edgewire"
 )
 
 // alias is the name under which the edge keeps what the cluster has taken from another repository than the one in the path, as

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/headers"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/headers"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 // writeTimeout is how long a client may take to receive one write.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/headers"
-	"github.com/atollregistry/atoll/node/internal/swarm"
+	"github.com/atollregistry/atoll/gateway/oci/headers"
+	"github.com/atollregistry/atoll/node/edge/swarm"
 )
 
 func TestTheClusterDecidesEachPull(t *testing.T) {

@@ -15,9 +15,9 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/consensus/durable"
-	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/node/internal/await"
+	"github.com/atollregistry/atoll/consensus/util/await"
+	"github.com/atollregistry/atoll/consensus/util/durable"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/flow"
+	"github.com/atollregistry/atoll/consensus/util/flow"
 )
 
 // How long each attempt waits for the cluster to begin its answer. Together that is less than the 30 s after which containerd gives up.

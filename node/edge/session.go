@@ -11,10 +11,10 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
-	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/node/internal/edgewire"
-	"github.com/atollregistry/atoll/node/internal/swarm"
-	"github.com/atollregistry/atoll/node/upgrade"
+	"github.com/atollregistry/atoll/consensus/util/loop"
+	"github.com/atollregistry/atoll/node/cluster/upgrade"
+	"github.com/atollregistry/atoll/node/edge/edgewire"
+	"github.com/atollregistry/atoll/node/edge/swarm"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/atollregistry/atoll/node/internal/edgewire"
+	"github.com/atollregistry/atoll/node/edge/edgewire"
 )
 
 const (

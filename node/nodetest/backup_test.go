@@ -18,15 +18,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/operator/socket"
+	"github.com/atollregistry/atoll/node/recovery/verify"
 	"github.com/atollregistry/atoll/node/settings"
-	"github.com/atollregistry/atoll/node/verify"
 )
 
 // pushAllKinds pushes what a backup must bring back: images that share layers, over

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/node/backup"
-	"github.com/atollregistry/atoll/node/s3test"
+	"github.com/atollregistry/atoll/node/nodetest/s3test"
 )
 
 func TestScheduleInABucket(t *testing.T) {

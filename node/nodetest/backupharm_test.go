@@ -14,12 +14,12 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/backup"
-	"github.com/atollregistry/atoll/node/internal/place"
+	"github.com/atollregistry/atoll/node/backup/place"
+	"github.com/atollregistry/atoll/node/nodetest/s3test"
 	"github.com/atollregistry/atoll/node/operator/remote"
-	"github.com/atollregistry/atoll/node/s3test"
 )
 
 var harmSeeds = flag.Uint64("harm-seeds", 2, "how many seeds TestHarmedBackups tries")

@@ -19,12 +19,12 @@ import (
 	"google.golang.org/protobuf/reflect/protopath"
 	"google.golang.org/protobuf/reflect/protorange"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/backup"
-	"github.com/atollregistry/atoll/node/internal/place"
+	"github.com/atollregistry/atoll/node/backup/place"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/settings"
 )

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/node/settings"
 )
 

@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 )
 
 // TestSmallChunksAreMerged pushes a blob in so many small chunks, one after the other on different nodes, that their extents are merged on the

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/cluster/identity"
 	"github.com/atollregistry/atoll/node/settings"
 )
 

@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
-	"github.com/atollregistry/atoll/node/membership"
-	"github.com/atollregistry/atoll/node/peers"
+	"github.com/atollregistry/atoll/node/cluster/membership"
+	"github.com/atollregistry/atoll/node/cluster/peers"
 )
 
 // copyOf returns a member, not started, on a copy of the folder of one that is stopped meanwhile.

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 )
 
 // eventLine is what tests look at of the feed.

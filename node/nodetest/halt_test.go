@@ -13,8 +13,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/gateway/api/entries"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
+	"github.com/atollregistry/atoll/gateway/api/cluster/entries"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/operator/socket"

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/atollregistry/atoll/blobstore"
-	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
 )

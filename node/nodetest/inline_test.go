@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/blobstore"
-	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 )
 
 // A blob of a few KiB is in the state of all nodes and on no disk as a shard: any of them serves it alone, also one

@@ -11,7 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/gateway"
-	"github.com/atollregistry/atoll/gateway/login"
+	"github.com/atollregistry/atoll/gateway/access/login"
 )
 
 // BenchmarkHeadManifest asks for a manifest by tag again and again, at a node that is

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

@@ -13,7 +13,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/consensus"
-	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
 	atoll "github.com/atollregistry/atoll/proto"

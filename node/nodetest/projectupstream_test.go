@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/gateway/registrytest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 )
 
 // hubSite has an upstream from which everybody may pull, and lets ann create projects.

@@ -15,12 +15,12 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
-	"github.com/atollregistry/atoll/node/lineage"
 	"github.com/atollregistry/atoll/node/recovery"
-	"github.com/atollregistry/atoll/node/verify"
+	"github.com/atollregistry/atoll/node/recovery/lineage"
+	"github.com/atollregistry/atoll/node/recovery/verify"
 )
 
 // openRecovery opens the data folder of a stopped member.

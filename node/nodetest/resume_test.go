@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/node/backup"
 	atoll "github.com/atollregistry/atoll/proto"
 )

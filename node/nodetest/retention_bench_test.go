@@ -10,9 +10,9 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/atollregistry/atoll/node/alloctest"
+	"github.com/atollregistry/atoll/node/nodetest/alloctest"
+	"github.com/atollregistry/atoll/node/retention"
 	"github.com/atollregistry/atoll/node/settings"
-	"github.com/atollregistry/atoll/node/space"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -48,7 +48,7 @@ func BenchmarkRetention(b *testing.B) {
 		tags -= 1000
 		c.setPolicy(fmt.Sprintf(`{rules: [], retention: [{repositories: [app], keep: {newest: %d}}]}`, tags))
 		done := make(chan error, 1)
-		go func() { done <- space.New(store, zerolog.Nop()).Round(b.Context()) }()
+		go func() { done <- retention.New(store, zerolog.Nop()).Round(b.Context()) }()
 		return done
 	}
 	b.Run("round", func(b *testing.B) {

@@ -15,7 +15,7 @@ import (
 	"github.com/rs/zerolog"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/atollregistry/atoll/gateway/slapdtest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/slapdtest"
 	"github.com/atollregistry/atoll/node/settings"
 )
 

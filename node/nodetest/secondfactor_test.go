@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/api/keys"
-	"github.com/atollregistry/atoll/gateway/issuertest"
-	"github.com/atollregistry/atoll/gateway/slapdtest"
+	"github.com/atollregistry/atoll/gateway/api/cluster/keys"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/issuertest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/slapdtest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/settings"

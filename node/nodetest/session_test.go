@@ -12,11 +12,11 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/access"
-	"github.com/atollregistry/atoll/gateway/issuertest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/issuertest"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/settings"
 )

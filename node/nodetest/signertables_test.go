@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/atollregistry/atoll/gateway/signtest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/signtest"
 	"github.com/atollregistry/atoll/metadata"
 	atoll "github.com/atollregistry/atoll/proto"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/gateway/registrytest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 	"github.com/atollregistry/atoll/node/backup"
 	atoll "github.com/atollregistry/atoll/proto"
 )

@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/node/operator/remote"

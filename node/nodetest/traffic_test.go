@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/api/timeline"
+	"github.com/atollregistry/atoll/gateway/api/cluster/timeline"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 

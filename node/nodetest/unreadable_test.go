@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/api/backups"
+	"github.com/atollregistry/atoll/gateway/api/cluster/backups"
 	"github.com/atollregistry/atoll/gateway/api/events"
 	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/node/operator/remote"

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/atollregistry/atoll/gateway/registrytest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 )
 
 // byRange has one fault answer the requests for a whole blob, and another those for a range.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/consensus/nettest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"

@@ -14,17 +14,17 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
-	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/identity"
-	"github.com/atollregistry/atoll/node/membertest"
-	nodeaccess "github.com/atollregistry/atoll/node/operator/access"
+	nodeaccess "github.com/atollregistry/atoll/node/access"
+	"github.com/atollregistry/atoll/node/access/trail"
+	"github.com/atollregistry/atoll/node/cluster/identity"
+	"github.com/atollregistry/atoll/node/nodetest/membertest"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/operator/socket"
-	"github.com/atollregistry/atoll/node/operator/trail"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
-	"github.com/atollregistry/atoll/gateway/api/keys"
+	"github.com/atollregistry/atoll/gateway/api/cluster/keys"
 	"github.com/atollregistry/atoll/gateway/api/retention"
 	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/metadata/policy"

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/api/addresses"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
+	"github.com/atollregistry/atoll/gateway/api/cluster/addresses"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

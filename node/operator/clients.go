@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api/cluster"
-	"github.com/atollregistry/atoll/gateway/certificate"
-	"github.com/atollregistry/atoll/node/internal/scrape"
+	"github.com/atollregistry/atoll/gateway/listener/certificate"
+	"github.com/atollregistry/atoll/node/health/scrape"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

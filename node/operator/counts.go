@@ -10,9 +10,9 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/internal/scrape"
+	"github.com/atollregistry/atoll/node/cluster/peers"
+	"github.com/atollregistry/atoll/node/health/scrape"
 	"github.com/atollregistry/atoll/node/operator/internal/tally"
-	"github.com/atollregistry/atoll/node/peers"
 	"github.com/atollregistry/atoll/proto"
 )
 

@@ -11,9 +11,9 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/internal/storetest"
+	"github.com/atollregistry/atoll/node/cluster/peers"
+	"github.com/atollregistry/atoll/node/nodetest/storetest"
 	"github.com/atollregistry/atoll/node/operator/internal/tally"
-	"github.com/atollregistry/atoll/node/peers"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

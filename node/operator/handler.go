@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"net/http/pprof"
 
-	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/access"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
 

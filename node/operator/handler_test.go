@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/gateway/audit"
+	"github.com/atollregistry/atoll/gateway/access/audit"
 	"github.com/atollregistry/atoll/node/nodetest"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )

@@ -10,10 +10,10 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
+	"github.com/atollregistry/atoll/gateway/web/cite"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node/identity"
-	"github.com/atollregistry/atoll/node/internal/cite"
-	"github.com/atollregistry/atoll/node/upgrade"
+	"github.com/atollregistry/atoll/node/cluster/identity"
+	"github.com/atollregistry/atoll/node/cluster/upgrade"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

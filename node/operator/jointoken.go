@@ -10,9 +10,9 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/access/trail"
+	"github.com/atollregistry/atoll/node/cluster/identity"
 	"github.com/atollregistry/atoll/node/operator/socket"
-	"github.com/atollregistry/atoll/node/operator/trail"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

@@ -3,7 +3,7 @@ package operator
 import (
 	"context"
 
-	"github.com/atollregistry/atoll/gateway/api/keys"
+	"github.com/atollregistry/atoll/gateway/api/cluster/keys"
 )
 
 // RotateKeys replaces the keys that sign tokens and redirects. All clients have to log in again.

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/atollregistry/atoll/node/task"
+	"github.com/atollregistry/atoll/node/operator/task"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

@@ -16,17 +16,17 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/api/addresses"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
-	"github.com/atollregistry/atoll/gateway/certificate"
-	"github.com/atollregistry/atoll/gateway/proxies"
+	"github.com/atollregistry/atoll/gateway/api/cluster/addresses"
+	"github.com/atollregistry/atoll/gateway/listener/certificate"
+	"github.com/atollregistry/atoll/gateway/listener/proxies"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/identity"
-	"github.com/atollregistry/atoll/node/operator/access"
-	"github.com/atollregistry/atoll/node/peers"
-	"github.com/atollregistry/atoll/node/space"
-	"github.com/atollregistry/atoll/node/task"
-	"github.com/atollregistry/atoll/node/upgrade"
+	"github.com/atollregistry/atoll/node/access"
+	"github.com/atollregistry/atoll/node/cluster/identity"
+	"github.com/atollregistry/atoll/node/cluster/peers"
+	"github.com/atollregistry/atoll/node/cluster/upgrade"
+	"github.com/atollregistry/atoll/node/operator/task"
+	"github.com/atollregistry/atoll/node/retention"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -46,7 +46,7 @@ type Operations struct {
 	// Problems, if set, returns the lines that the node's capabilities add to the status.
 	Problems func(context.Context) (problems, notes []string, err error)
 	// Space applies retention, and knows usage.
-	Space *space.Keeper
+	Space *retention.Keeper
 	// Tasks are this node's.
 	Tasks *task.Tasks
 	// Registry serves the registry's routes, with all rights.

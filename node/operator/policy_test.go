@@ -8,7 +8,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/metadata/policy"
-	nodeaccess "github.com/atollregistry/atoll/node/operator/access"
+	nodeaccess "github.com/atollregistry/atoll/node/access"
 	"github.com/atollregistry/atoll/node/settings"
 )
 

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/atollregistry/atoll/consensus/brief"
+	"github.com/atollregistry/atoll/consensus/util/brief"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
-	"github.com/atollregistry/atoll/gateway/certificate"
+	"github.com/atollregistry/atoll/gateway/listener/certificate"
+	"github.com/atollregistry/atoll/gateway/web/cite"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/internal/cite"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

@@ -8,13 +8,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/membership"
+	"github.com/atollregistry/atoll/node/access/trail"
+	"github.com/atollregistry/atoll/node/cluster/membership"
 	"github.com/atollregistry/atoll/node/operator/socket"
-	"github.com/atollregistry/atoll/node/operator/trail"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

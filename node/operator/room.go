@@ -7,7 +7,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/gateway/api/trends"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node/internal/scrape"
+	"github.com/atollregistry/atoll/node/health/scrape"
 )
 
 // Healing says whether the cluster has the room to heal after losing its largest node. It returns nil while a data node does not answer,

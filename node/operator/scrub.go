@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/await"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node/internal/await"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

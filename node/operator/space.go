@@ -11,13 +11,13 @@ import (
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/operator/socket"
-	"github.com/atollregistry/atoll/node/space"
-	"github.com/atollregistry/atoll/node/task"
+	"github.com/atollregistry/atoll/node/operator/task"
+	"github.com/atollregistry/atoll/node/retention"
 )
 
 func (o *Operations) set(ctx context.Context, name, value string) (cluster.Setting, error) {
 	setting, err := o.Space.Set(ctx, name, value)
-	api.Record(ctx, name, space.Shown(name, value), err)
+	api.Record(ctx, name, retention.Shown(name, value), err)
 	return setting, err
 }
 
@@ -35,7 +35,7 @@ func (o *Operations) StartRetention(ctx context.Context, pattern string, forever
 	}
 	account, about := metadata.AccountOf(ctx), fmt.Sprintf("retention, repositories %q, forever %t", pattern, forever)
 	return o.StartTask(ctx, tasks.TaskRetention, about, func(ctx context.Context, t *task.Task) error {
-		return o.Space.Apply(metadata.WithAccount(ctx, account), among, forever, func(taken space.Taken) {
+		return o.Space.Apply(metadata.WithAccount(ctx, account), among, forever, func(taken retention.Taken) {
 			t.Progress(taken.Blobs, taken.Images, taken.Bytes)
 			t.ProgressTags(taken.Tags)
 		})

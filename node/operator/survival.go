@@ -13,7 +13,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/internal/scrape"
+	"github.com/atollregistry/atoll/node/health/scrape"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

@@ -13,12 +13,12 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/atollregistry/atoll/consensus/util/await"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/tasks"
-	"github.com/atollregistry/atoll/node/internal/await"
 	"github.com/atollregistry/atoll/node/operator/socket"
-	"github.com/atollregistry/atoll/node/task"
-	"github.com/atollregistry/atoll/node/verify"
+	"github.com/atollregistry/atoll/node/operator/task"
+	"github.com/atollregistry/atoll/node/recovery/verify"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

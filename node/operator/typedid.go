@@ -2,7 +2,7 @@ package operator
 
 import (
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/cluster/identity"
 )
 
 // SecretID returns the ID of a robot's secret if text is such a secret, else text.

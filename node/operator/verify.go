@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/atollregistry/atoll/node/verify"
+	"github.com/atollregistry/atoll/node/recovery/verify"
 )
 
 func (o *Operations) serveVerify(w http.ResponseWriter, r *http.Request) {

@@ -15,12 +15,12 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/consensus"
-	"github.com/atollregistry/atoll/consensus/dial"
+	"github.com/atollregistry/atoll/consensus/util/dial"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/cluster/identity"
+	"github.com/atollregistry/atoll/node/cluster/transport"
 	"github.com/atollregistry/atoll/node/datafolder"
-	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/settings"
-	"github.com/atollregistry/atoll/node/transport"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus"
-	"github.com/atollregistry/atoll/node/lineage"
+	"github.com/atollregistry/atoll/node/recovery/lineage"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 

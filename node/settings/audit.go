@@ -8,8 +8,8 @@ import (
 	"net"
 	"strings"
 
-	"github.com/atollregistry/atoll/consensus/outside"
-	"github.com/atollregistry/atoll/gateway/textfile"
+	"github.com/atollregistry/atoll/consensus/util/outside"
+	"github.com/atollregistry/atoll/consensus/util/textfile"
 )
 
 // AuditConfig is about the audit log.

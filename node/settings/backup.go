@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/atollregistry/atoll/node/internal/place"
+	"github.com/atollregistry/atoll/node/backup/place"
 )
 
 // BackupConfig is about backups that the node makes by itself.

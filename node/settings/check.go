@@ -16,13 +16,13 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/consensus/linux"
-	"github.com/atollregistry/atoll/gateway/audit"
-	"github.com/atollregistry/atoll/gateway/certificate"
-	"github.com/atollregistry/atoll/gateway/login"
+	"github.com/atollregistry/atoll/consensus/util/linux"
+	"github.com/atollregistry/atoll/gateway/access/audit"
+	"github.com/atollregistry/atoll/gateway/access/login"
+	"github.com/atollregistry/atoll/gateway/listener/certificate"
 	"github.com/atollregistry/atoll/metadata/seal"
+	"github.com/atollregistry/atoll/node/cluster/identity"
 	"github.com/atollregistry/atoll/node/datafolder"
-	"github.com/atollregistry/atoll/node/identity"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
 

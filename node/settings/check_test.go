@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/node/cluster/identity"
 	"github.com/atollregistry/atoll/node/datafolder"
-	"github.com/atollregistry/atoll/node/identity"
 )
 
 // checkedConfig is one in which nothing is wrong.

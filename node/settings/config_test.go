@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/node/peers"
+	"github.com/atollregistry/atoll/node/cluster/peers"
 )
 
 func validConfig() Config {

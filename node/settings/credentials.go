@@ -3,9 +3,9 @@ package settings
 import (
 	"fmt"
 
-	"github.com/atollregistry/atoll/gateway/textfile"
+	"github.com/atollregistry/atoll/consensus/util/textfile"
+	"github.com/atollregistry/atoll/node/cluster/identity"
 	"github.com/atollregistry/atoll/node/datafolder"
-	"github.com/atollregistry/atoll/node/identity"
 )
 
 // LoadIdentity returns the node's side of the TLS between nodes, from existing certificates.

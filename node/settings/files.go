@@ -6,12 +6,12 @@ import (
 	"os"
 	"slices"
 
-	"github.com/atollregistry/atoll/consensus/outside"
-	"github.com/atollregistry/atoll/gateway/audit"
-	"github.com/atollregistry/atoll/gateway/certificate"
-	"github.com/atollregistry/atoll/gateway/textfile"
-	"github.com/atollregistry/atoll/node/internal/await"
-	"github.com/atollregistry/atoll/node/internal/place"
+	"github.com/atollregistry/atoll/consensus/util/await"
+	"github.com/atollregistry/atoll/consensus/util/outside"
+	"github.com/atollregistry/atoll/consensus/util/textfile"
+	"github.com/atollregistry/atoll/gateway/access/audit"
+	"github.com/atollregistry/atoll/gateway/listener/certificate"
+	"github.com/atollregistry/atoll/node/backup/place"
 )
 
 // File is a file or folder that a setting names.

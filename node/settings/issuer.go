@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/atollregistry/atoll/consensus/outside"
-	"github.com/atollregistry/atoll/gateway/login"
-	"github.com/atollregistry/atoll/gateway/textfile"
+	"github.com/atollregistry/atoll/consensus/util/outside"
+	"github.com/atollregistry/atoll/consensus/util/textfile"
+	"github.com/atollregistry/atoll/gateway/access/login"
 )
 
 // Open returns the issuer, which is not asked yet. It can be used despite an error: it reads its file again when it needs it.

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/atollregistry/atoll/gateway/textfile"
-	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/consensus/util/textfile"
+	"github.com/atollregistry/atoll/node/cluster/identity"
 )
 
 // RegistryTLSConfig is about the certificate that clients see: from files, from an ACME

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node/internal/place"
+	"github.com/atollregistry/atoll/node/backup/place"
 )
 
 // What docs/security.md asks for.

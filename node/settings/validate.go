@@ -14,10 +14,10 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/gateway"
-	"github.com/atollregistry/atoll/gateway/headers"
+	"github.com/atollregistry/atoll/gateway/oci/headers"
 	"github.com/atollregistry/atoll/gateway/redirect"
-	"github.com/atollregistry/atoll/node/identity"
-	"github.com/atollregistry/atoll/node/peers"
+	"github.com/atollregistry/atoll/node/cluster/identity"
+	"github.com/atollregistry/atoll/node/cluster/peers"
 )
 
 // Validate fills in what follows from other settings and from the data folder, and returns

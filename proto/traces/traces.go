@@ -1,5 +1,5 @@
 // Package traces carries a request's trace through the layers and to other nodes, as a W3C traceparent, which nodes that
-// don't trace ignore. Only package node/tracing begins traces. Outside of one, nothing here allocates.
+// don't trace ignore. Only package node/health/tracing begins traces. Outside of one, nothing here allocates.
 package traces
 
 import (

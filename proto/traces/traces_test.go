@@ -4,7 +4,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/atollregistry/atoll/node/alloctest"
+	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 )
 
 func TestAllocations(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/api/keys"
+	"github.com/atollregistry/atoll/gateway/api/cluster/keys"
 )
 
 // NewKeysCommand returns the command 'atoll cluster keys'.

@@ -4,8 +4,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/consensus/util/textfile"
 	"github.com/atollregistry/atoll/gateway/api/access"
-	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/metadata/yamltext"
 )
 

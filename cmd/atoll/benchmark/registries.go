@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/cmd/bench"
-	"github.com/atollregistry/atoll/gateway/textfile"
+	"github.com/atollregistry/atoll/consensus/util/textfile"
 	"github.com/atollregistry/atoll/metadata/yamltext"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/internal/tty"
-	"github.com/atollregistry/atoll/consensus/brief"
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/brief"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 )
 
 // A command that deletes several things for good gives a person time to stop it. It reads no input, so that a script which happens

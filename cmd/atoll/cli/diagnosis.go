@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/atollregistry/atoll/gateway/diagnosis"
+	"github.com/atollregistry/atoll/gateway/transfer/diagnosis"
 )
 
 // PrintDiagnosis prints the steps of a check of another registry, and returns an error if one of them has failed.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/consensus/outside"
+	"github.com/atollregistry/atoll/consensus/util/outside"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/settings"
 )

@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/atollregistry/atoll/consensus/brief"
-	"github.com/atollregistry/atoll/consensus/flow"
-	"github.com/atollregistry/atoll/gateway/audit"
+	"github.com/atollregistry/atoll/consensus/util/brief"
+	"github.com/atollregistry/atoll/consensus/util/flow"
+	"github.com/atollregistry/atoll/gateway/access/audit"
 	"github.com/atollregistry/atoll/gateway/web/wording"
 )
 

@@ -6,7 +6,7 @@ import (
 	"os"
 
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/gateway/textfile"
+	"github.com/atollregistry/atoll/consensus/util/textfile"
 )
 
 // ReadText reads a file that people edit, or standard input for "-". It refuses more than limit bytes. what names it in errors.

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/gateway/help"
+	"github.com/atollregistry/atoll/gateway/web/help"
 )
 
 // People run what is suggested without reading its help. So no guess leads to a command or flag that deletes, revokes or overrides.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/kubeapi"
-	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/cluster/identity"
 )
 
 const (

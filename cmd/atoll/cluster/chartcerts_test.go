@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/internal/kubeapi"
-	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/cluster/identity"
 )
 
 // scriptedAnswer is what the API server says to the next request, which has to be this one. Without a body, it repeats that of the request.

@@ -11,7 +11,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/gateway/api"
-	backupsapi "github.com/atollregistry/atoll/gateway/api/backups"
+	backupsapi "github.com/atollregistry/atoll/gateway/api/cluster/backups"
 	backups "github.com/atollregistry/atoll/node/backup"
 )
 

@@ -19,7 +19,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/retention"
 	"github.com/atollregistry/atoll/gateway/api/tasks"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 // NewRetentionCommand returns the command 'atoll retention'.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/api/timeline"
+	"github.com/atollregistry/atoll/gateway/api/cluster/timeline"
 )
 
 // showTimeline is 'atoll status --history'.

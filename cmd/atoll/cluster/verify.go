@@ -13,7 +13,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/gateway/api/tasks"
-	"github.com/atollregistry/atoll/node/verify"
+	"github.com/atollregistry/atoll/node/recovery/verify"
 )
 
 // NewVerifyCommand returns the command 'atoll cluster verify'.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api/tasks"
-	"github.com/atollregistry/atoll/node/verify"
+	"github.com/atollregistry/atoll/node/recovery/verify"
 )
 
 func startVerify(ctx context.Context, data string, bytesPerSecond uint64) (*tasks.Task, error) {

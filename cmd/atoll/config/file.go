@@ -8,7 +8,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/gateway/textfile"
+	"github.com/atollregistry/atoll/consensus/util/textfile"
 	"github.com/atollregistry/atoll/metadata/yamltext"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/node/debug"
+	"github.com/atollregistry/atoll/node/health/debug"
 	"github.com/atollregistry/atoll/node/settings"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 // latest is the tag of a reference without any, as for other clients.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/internal/reporter"
 	"github.com/atollregistry/atoll/gateway/api/running"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 // askIfRunning names the places that run what is about to be deleted, and fails unless somebody confirms it.

@@ -13,7 +13,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/argument"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
 	"github.com/atollregistry/atoll/gateway/api/contents"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 // NewRepositoryCommand returns the command 'atoll repository'.

@@ -18,7 +18,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/rules"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 // NewUsageCommand returns the command 'atoll repository usage'.

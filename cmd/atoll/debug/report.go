@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
-	"github.com/atollregistry/atoll/node/debug"
+	"github.com/atollregistry/atoll/node/health/debug"
 )
 
 const (

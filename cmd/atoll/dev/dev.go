@@ -21,7 +21,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/dev/balancer"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/serve"
-	"github.com/atollregistry/atoll/consensus/linux"
+	"github.com/atollregistry/atoll/consensus/util/linux"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/cmd/atoll/dev/balancer"
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 )
 
 // form prints progress until the nodes are ready, and then instructions. It fails if all nodes have ended.

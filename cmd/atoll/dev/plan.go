@@ -13,7 +13,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/config"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/cluster/identity"
 )
 
 const (

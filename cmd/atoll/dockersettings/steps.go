@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/atollregistry/atoll/gateway/headers"
+	"github.com/atollregistry/atoll/gateway/oci/headers"
 )
 
 // login turns logins off only where everybody could push before.

@@ -14,7 +14,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/argument"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
 	"github.com/atollregistry/atoll/gateway/api/events"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 	"github.com/atollregistry/atoll/node/operator"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/argument"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
 	"github.com/atollregistry/atoll/gateway/api/events"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 // NewLogCommand returns the command 'atoll log'.

@@ -7,9 +7,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/consensus/util/textfile"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/webhooks"
-	"github.com/atollregistry/atoll/gateway/textfile"
 )
 
 // settingFlags are the flags of 'atoll webhook add' and 'change'.

@@ -5,7 +5,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/atollregistry/atoll/gateway/textfile"
+	"github.com/atollregistry/atoll/consensus/util/textfile"
 )
 
 // Plain returns a value without the white space around it, and refuses one in quotes. If a file or folder has that very

@@ -10,7 +10,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/tty"
-	"github.com/atollregistry/atoll/consensus/flow"
+	"github.com/atollregistry/atoll/consensus/util/flow"
 	"github.com/atollregistry/atoll/gateway/transfer"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/waittest"
+	"github.com/atollregistry/atoll/consensus/util/waittest"
 )
 
 // Alive reports whether a process runs; one that is dead and not waited for does

@@ -12,8 +12,8 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/config"
-	"github.com/atollregistry/atoll/consensus/outside"
-	"github.com/atollregistry/atoll/gateway/textfile"
+	"github.com/atollregistry/atoll/consensus/util/outside"
+	"github.com/atollregistry/atoll/consensus/util/textfile"
 	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/node/datafolder"
 	"github.com/atollregistry/atoll/node/settings"

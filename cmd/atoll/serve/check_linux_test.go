@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/atollregistry/atoll/cmd/atoll/config"
-	"github.com/atollregistry/atoll/consensus/outside"
+	"github.com/atollregistry/atoll/consensus/util/outside"
 )
 
 // A lease holds up whoever opens the file, as a silent file server does.

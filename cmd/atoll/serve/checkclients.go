@@ -13,7 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/gateway/certificate"
+	"github.com/atollregistry/atoll/gateway/listener/certificate"
 	"github.com/atollregistry/atoll/node/settings"
 )
 

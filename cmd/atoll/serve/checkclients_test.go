@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/cluster/identity"
 	"github.com/atollregistry/atoll/node/settings"
 )
 

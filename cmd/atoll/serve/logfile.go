@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/outside"
+	"github.com/atollregistry/atoll/consensus/util/outside"
 )
 
 // rotationDelay is for how long lines may still go to a log file that was moved away.

@@ -17,7 +17,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/config"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/serve/systemd"
-	"github.com/atollregistry/atoll/consensus/outside"
+	"github.com/atollregistry/atoll/consensus/util/outside"
 	"github.com/atollregistry/atoll/node"
 )
 

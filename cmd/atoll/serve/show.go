@@ -14,7 +14,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/config"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/node/debug"
+	"github.com/atollregistry/atoll/node/health/debug"
 	"github.com/atollregistry/atoll/node/settings"
 )
 

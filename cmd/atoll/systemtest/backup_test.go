@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/node/s3test"
+	"github.com/atollregistry/atoll/node/nodetest/s3test"
 )
 
 var backupGB = flag.Int("backup-gb", 0, "TestBackupKilled takes so many GB, and compares its speed with that of a plain folder")

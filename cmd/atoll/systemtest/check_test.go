@@ -13,8 +13,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/node/cluster/identity"
 )
 
 // A client finds what the nodes behind nginx can't see: a missing CA, a limit on bodies, and a forward proxy that refuses.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/dev"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/node/cluster/identity"
 )
 
 // A cluster from its first start to its second, with real clients on the way.

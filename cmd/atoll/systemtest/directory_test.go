@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/gateway/slapdtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/slapdtest"
 )
 
 // loginAtoll logs in with a password, and then, as somebody on a machine without a browser does, with a code from the pages.

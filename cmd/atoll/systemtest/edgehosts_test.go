@@ -22,7 +22,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/dev"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
 // containerdSettings keep a daemon inside one folder.

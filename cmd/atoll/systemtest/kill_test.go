@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
 // killAt is how many bytes have passed when a node is killed, in transfers of

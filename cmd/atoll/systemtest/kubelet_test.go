@@ -15,7 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/internal/kubelet/kubelettest"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/gateway/issuertest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/issuertest"
 )
 
 // podTokens issues the tokens of one pod.

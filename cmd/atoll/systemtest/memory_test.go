@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
 // capMemory restarts each node in a cgroup of its own, and checks that the node has found its limit.

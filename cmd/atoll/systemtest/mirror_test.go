@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
 var mirrorReleases = flag.Int("mirror-releases", 0, "have TestMirrorBetweenSites time so many releases of 50 MB")

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/consensus/linux"
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/linux"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
 func TestRootLeavesFilesThatTheNodeCanUse(t *testing.T) {

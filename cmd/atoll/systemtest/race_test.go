@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
 // startDevWithRaceDetector starts a cluster whose program has the race detector. The test fails if a node finds a data race, also

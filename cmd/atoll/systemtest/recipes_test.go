@@ -13,8 +13,8 @@ import (
 	"go.yaml.in/yaml/v3"
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/gateway/issuertest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/issuertest"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
 // regsync asks for each token with all scopes that it has needed so far, and nginx bounds the length of a request's lines.

@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/consensus/waittest"
-	"github.com/atollregistry/atoll/gateway/issuertest"
-	"github.com/atollregistry/atoll/node/s3test"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/waittest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/issuertest"
+	"github.com/atollregistry/atoll/node/nodetest/s3test"
 )
 
 var fipsProgram = flag.String("fips-program", "", "the FIPS build for TestSecurityReview (default: the ordinary one, in FIPS mode)")

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/waittest"
+	"github.com/atollregistry/atoll/consensus/util/waittest"
 )
 
 // pushService builds and pushes an image with Alpine's list of packages, and returns its name with its digest.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/gateway/registrytest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 )
 
 // level2Policy adds what release 0.1.0 does not know to releasedPolicy.

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/atollregistry/atoll/gateway/registrytest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 )
 
 // fillLevel6 stores what release 0.6.0 can store, and 0.5.0 can't: a report of a running image, an image that waits for its minimum

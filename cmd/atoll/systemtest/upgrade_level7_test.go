@@ -1,6 +1,6 @@
 package systemtest
 
-import "github.com/atollregistry/atoll/gateway/registrytest"
+import "github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 
 // fillLevel7 stores what release 0.7.0 can store, and 0.6.0 can't: an upstream that is not watched, and a webhook for a chat.
 func (c *releasedCluster) fillLevel7() {

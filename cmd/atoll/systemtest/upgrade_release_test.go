@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
 // release is a commit that users run. Its program is built from the history, once for all tests of the run.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/registrytest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 )
 
 var (

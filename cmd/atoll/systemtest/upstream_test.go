@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/gateway/registrytest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 )
 
 // sealedPrograms tells a test that it runs sealed off, and where its programs are.

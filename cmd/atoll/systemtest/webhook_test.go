@@ -17,7 +17,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/consensus/needtest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
 // addWebhook adds a webhook whose requests go to a handler.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/minage"
+	"github.com/atollregistry/atoll/consensus/util/textfile"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/upstreams"
-	"github.com/atollregistry/atoll/gateway/textfile"
 )
 
 // settingFlags are the flags of 'atoll upstream add' and 'change'.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/internal/life"
 	"github.com/atollregistry/atoll/consensus/internal/logstore"
-	"github.com/atollregistry/atoll/consensus/waittest"
+	"github.com/atollregistry/atoll/consensus/util/waittest"
 	"github.com/atollregistry/atoll/proto"
 )
 

@@ -14,9 +14,9 @@ import (
 	"github.com/rs/zerolog"
 	pb "google.golang.org/protobuf/proto"
 
-	"github.com/atollregistry/atoll/consensus/durable"
 	"github.com/atollregistry/atoll/consensus/internal/logstore"
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/durable"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 	"github.com/atollregistry/atoll/proto"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/atollregistry/atoll/consensus/flow"
 	"github.com/atollregistry/atoll/consensus/internal/life"
+	"github.com/atollregistry/atoll/consensus/util/flow"
 )
 
 // deleteChunk is how many entries are deleted in one transaction. Tens of thousands would block appends for a third of a

@@ -15,8 +15,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/atollregistry/atoll/consensus/internal/life"
-	"github.com/atollregistry/atoll/consensus/nettest"
-	"github.com/atollregistry/atoll/consensus/waittest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
+	"github.com/atollregistry/atoll/consensus/util/waittest"
 )
 
 const testTimeout = time.Minute

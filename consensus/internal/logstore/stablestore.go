@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 )
 
 // Raft's keys for its term and the two parts of a vote (raft.go, keyCurrentTerm, keyLastVoteTerm and keyLastVoteCand).

@@ -15,8 +15,8 @@ import (
 	"go.etcd.io/bbolt"
 	berrors "go.etcd.io/bbolt/errors"
 
-	"github.com/atollregistry/atoll/consensus/durable"
 	"github.com/atollregistry/atoll/consensus/internal/life"
+	"github.com/atollregistry/atoll/consensus/util/durable"
 )
 
 // logFile holds the log, the term and the vote. logTemp is its name while it is created.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 )
 
 const (

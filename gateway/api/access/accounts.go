@@ -1,4 +1,4 @@
-// Package access declares the routes about accounts, logins and the policy. Their handlers are in node/operator/access.
+// Package access declares the routes about accounts, logins and the policy. Their handlers are in node/access.
 package access
 
 import (

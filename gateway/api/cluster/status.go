@@ -7,7 +7,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/api/addresses"
+	"github.com/atollregistry/atoll/gateway/api/cluster/addresses"
 	"github.com/atollregistry/atoll/gateway/api/trends"
 )
 

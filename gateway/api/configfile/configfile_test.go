@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/metadata/policy"
-	"github.com/atollregistry/atoll/node/alloctest"
+	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 )
 
 func TestRulesKeepTheirText(t *testing.T) {

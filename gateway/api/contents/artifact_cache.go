@@ -6,7 +6,7 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
-	"github.com/atollregistry/atoll/gateway/internal/bounded"
+	"github.com/atollregistry/atoll/consensus/util/bounded"
 )
 
 const (

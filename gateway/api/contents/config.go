@@ -8,7 +8,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/atollregistry/atoll/consensus/brief"
+	"github.com/atollregistry/atoll/consensus/util/brief"
 )
 
 const (

@@ -7,10 +7,10 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/access/audit"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/audit"
-	"github.com/atollregistry/atoll/gateway/headers"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/headers"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )

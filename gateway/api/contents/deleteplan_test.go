@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/login"
 )
 
 func TestPlanOfADeletionKnowsItsCaller(t *testing.T) {

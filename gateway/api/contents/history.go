@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/atollregistry/atoll/gateway/access/audit"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/audit"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
 )

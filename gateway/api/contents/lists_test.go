@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/login"
 )
 
 func (r *registry) describe(who login.Identity, repository, body string) *httptest.ResponseRecorder {

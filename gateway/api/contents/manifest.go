@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"slices"
 
-	"github.com/atollregistry/atoll/gateway/manifests"
+	"github.com/atollregistry/atoll/gateway/oci/manifests"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/artifact"
 	"github.com/atollregistry/atoll/proto"

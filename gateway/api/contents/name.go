@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 // ResolveNameInput is the input of ResolveName.

@@ -3,7 +3,7 @@ package contents
 import (
 	"testing"
 
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 func TestSearched(t *testing.T) {

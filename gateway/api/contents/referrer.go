@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/artifact"
 	"github.com/atollregistry/atoll/metadata/attachment"

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api/events"
 	"github.com/atollregistry/atoll/gateway/api/trends"
-	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"

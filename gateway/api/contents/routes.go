@@ -1,8 +1,8 @@
 package contents
 
 import (
+	"github.com/atollregistry/atoll/gateway/access/audit"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/audit"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
 

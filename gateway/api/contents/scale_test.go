@@ -8,8 +8,8 @@ import (
 
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/atollregistry/atoll/gateway/login"
-	"github.com/atollregistry/atoll/node/alloctest"
+	"github.com/atollregistry/atoll/gateway/access/login"
+	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 	"github.com/atollregistry/atoll/proto"
 )
 

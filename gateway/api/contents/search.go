@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 	"github.com/atollregistry/atoll/metadata"
 )
 

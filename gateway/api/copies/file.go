@@ -14,10 +14,10 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/inprocess"
-	"github.com/atollregistry/atoll/gateway/internal/bodies"
-	"github.com/atollregistry/atoll/gateway/manifests"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/api/inprocess"
+	"github.com/atollregistry/atoll/gateway/limit/bodies"
+	"github.com/atollregistry/atoll/gateway/oci/manifests"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 	"github.com/atollregistry/atoll/metadata/artifact"
 )
 

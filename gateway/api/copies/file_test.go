@@ -5,7 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 func TestADamagedDownloadIsNeverWhole(t *testing.T) {

@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/share"
+	"github.com/atollregistry/atoll/consensus/util/share"
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 )

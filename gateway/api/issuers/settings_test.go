@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/gateway/issuertest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/issuertest"
 	"github.com/atollregistry/atoll/proto"
 )
 

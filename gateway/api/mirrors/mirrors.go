@@ -6,8 +6,8 @@ import (
 	"net/http"
 
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/diagnosis"
 	"github.com/atollregistry/atoll/gateway/mirror"
+	"github.com/atollregistry/atoll/gateway/transfer/diagnosis"
 	"github.com/atollregistry/atoll/proto"
 )
 

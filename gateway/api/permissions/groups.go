@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/login"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
 

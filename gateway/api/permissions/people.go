@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/login"
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"

@@ -3,8 +3,8 @@ package permissions
 import (
 	"context"
 
+	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/login"
 )
 
 // OwnPermissions is who the caller is, and what that gives them.

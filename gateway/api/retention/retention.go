@@ -1,5 +1,5 @@
 // Package retention declares the routes that show what the rules of retention would delete, and that apply them now.
-// Their handlers are in node/space and node/operator.
+// Their handlers are in node/retention and node/operator.
 package retention
 
 import (

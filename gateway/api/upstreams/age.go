@@ -11,7 +11,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/gateway/api/internal/merge"
-	"github.com/atollregistry/atoll/gateway/internal/sighting"
+	"github.com/atollregistry/atoll/gateway/upstream/sighting"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )

@@ -1,4 +1,4 @@
-// Package vulnerabilities has what the API says about advisories and findings. The routes are in node/internal/findings.
+// Package vulnerabilities has what the API says about advisories and findings. The routes are in node/security/findings.
 package vulnerabilities
 
 import (

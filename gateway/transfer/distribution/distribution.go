@@ -25,7 +25,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 	"github.com/atollregistry/atoll/gateway/transfer"
 )
 

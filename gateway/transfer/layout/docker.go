@@ -6,7 +6,7 @@ import (
 
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/atollregistry/atoll/gateway/manifests"
+	"github.com/atollregistry/atoll/gateway/oci/manifests"
 	"github.com/atollregistry/atoll/metadata/artifact"
 	"github.com/atollregistry/atoll/metadata/attachment"
 	"github.com/atollregistry/atoll/proto"

@@ -13,8 +13,8 @@ import (
 
 	"oras.land/oras-go/v2/registry/remote/auth"
 
-	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/gateway/transfer"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 )
 
 // Some registries, and proxies before them, answer 413 to a large request. oras-go sends each blob in one, so chunks are sent here.

@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/headers"
-	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/gateway/oci/headers"
 	"github.com/atollregistry/atoll/gateway/transfer"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 )
 
 // untoldLife is how long a registry that does not tell is not asked again. It may be an atoll that is being upgraded.

@@ -16,9 +16,9 @@ import (
 	"github.com/opencontainers/go-digest"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/atollregistry/atoll/gateway/headers"
-	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/gateway/oci/headers"
 	"github.com/atollregistry/atoll/gateway/transfer"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 	"github.com/atollregistry/atoll/proto"
 )
 

@@ -7,7 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/atollregistry/atoll/gateway/message"
+	"github.com/atollregistry/atoll/gateway/web/message"
 )
 
 // The API speaks to programs and to people at a shell, so its messages begin in lower case. On pages they are sentences.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/node/ramdisk"
+	"github.com/atollregistry/atoll/node/nodetest/ramdisk"
 )
 
 func TestMain(m *testing.M) {

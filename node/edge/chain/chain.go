@@ -2,7 +2,7 @@
 //
 // The edges of a site that fetch the same blob form a chain: each has one parent and at most one child, so every stream
 // has a whole link to itself. The package has no clock and does no I/O. The tracker and cmd/simulate both run it, and
-// node/internal/swarm/DESIGN.md explains its rules.
+// node/edge/swarm/DESIGN.md explains its rules.
 package chain
 
 import (

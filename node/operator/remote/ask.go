@@ -13,11 +13,11 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/atollregistry/atoll/consensus/dial"
+	"github.com/atollregistry/atoll/consensus/util/dial"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/client"
-	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/cluster/identity"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
 

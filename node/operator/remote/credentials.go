@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"errors"
 
-	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/cluster/identity"
 )
 
 // Credentials returns the header Authorization for a registry, and the authorities in PEM that its login trusts or that are installed

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/durable"
+	"github.com/atollregistry/atoll/consensus/util/durable"
 )
 
 // ErrNoLogin says that nobody has logged in there from here.

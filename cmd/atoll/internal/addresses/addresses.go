@@ -13,7 +13,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/addresses/helper"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/api/addresses"
+	"github.com/atollregistry/atoll/gateway/api/cluster/addresses"
 	"github.com/atollregistry/atoll/node/settings"
 )
 

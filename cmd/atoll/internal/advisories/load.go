@@ -15,12 +15,12 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/direct"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
-	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/gateway/advisory"
+	"github.com/atollregistry/atoll/consensus/util/loop"
+	"github.com/atollregistry/atoll/gateway/advisories"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 // watchPauses are those between two questions about the task.
@@ -54,7 +54,7 @@ half of its records. The others are loaded, and the command then fails and names
 			return cli.Print(cmd, status, func(w io.Writer) error { return printLoaded(w, status) })
 		},
 	}
-	cmd.Flags().StringSliceVar(&asked.Ecosystems, "ecosystems", nil, "take only these `NAMES`, of "+strings.Join(advisory.Ecosystems(), ", "))
+	cmd.Flags().StringSliceVar(&asked.Ecosystems, "ecosystems", nil, "take only these `NAMES`, of "+strings.Join(advisories.Ecosystems(), ", "))
 	cmd.Flags().BoolVar(&asked.Force, "force", false, "fetch all archives, and also take ecosystems that are older, much smaller or gone")
 	return cli.WithJSON(cmd)
 }
@@ -73,7 +73,7 @@ func load(cmd *cobra.Command, asked vulnerabilities.Load) (*vulnerabilities.Stat
 		if err != nil {
 			return nil, err
 		}
-		asked.Source, asked.Ecosystems = advisory.Repository+"@"+digest, nil
+		asked.Source, asked.Ecosystems = advisories.Repository+"@"+digest, nil
 	case filepath.IsAbs(asked.Source) || strings.HasPrefix(asked.Source, "."):
 		return nil, fmt.Errorf("%w: give a folder with OSV's archives, a URL or an image", err)
 	case !strings.Contains(asked.Source, "://"):
@@ -98,11 +98,11 @@ func load(cmd *cobra.Command, asked vulnerabilities.Load) (*vulnerabilities.Stat
 func compile(ctx context.Context, data, folder string, names []string) (digest string, faults, err error) {
 	ecosystems := make([]string, len(names))
 	for i, name := range names {
-		if ecosystems[i], err = advisory.ParseEcosystem(name); err != nil {
+		if ecosystems[i], err = advisories.ParseEcosystem(name); err != nil {
 			return "", nil, err
 		}
 	}
-	compiler, err := advisory.NewCompiler("", ecosystems, time.Now())
+	compiler, err := advisories.NewCompiler("", ecosystems, time.Now())
 	if err != nil {
 		return "", nil, err
 	}

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/atollregistry/atoll/gateway/diagnosis"
+	"github.com/atollregistry/atoll/gateway/transfer/diagnosis"
 )
 
 // resolve returns the addresses to try. The zero address stands for the way through a proxy.

@@ -14,9 +14,9 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/client"
-	"github.com/atollregistry/atoll/gateway/diagnosis"
-	"github.com/atollregistry/atoll/gateway/outbound"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
+	"github.com/atollregistry/atoll/gateway/transfer/diagnosis"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 )
 
 const (

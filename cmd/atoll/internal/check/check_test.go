@@ -20,7 +20,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/registrytest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 )
 
 var loopback = netip.MustParseAddr("127.0.0.1")

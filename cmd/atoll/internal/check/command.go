@@ -1,4 +1,4 @@
-// Package check has the command that tries a registry from a client's machine. It runs a trial of gateway/diagnosis at each address
+// Package check has the command that tries a registry from a client's machine. It runs a trial of gateway/transfer/diagnosis at each address
 // of the registry's name, and adds the steps and remedies that only a client has.
 package check
 
@@ -15,7 +15,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/atollregistry/atoll/gateway/diagnosis"
+	"github.com/atollregistry/atoll/gateway/transfer/diagnosis"
 )
 
 // engine is what a container engine's files say about one registry.

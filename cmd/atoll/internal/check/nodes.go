@@ -11,8 +11,8 @@ import (
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
-	"github.com/atollregistry/atoll/gateway/diagnosis"
-	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/gateway/transfer/diagnosis"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 )
 
 // tryNodes connects to every node that pulls may be redirected to. A pull meets only the home of its blob.

@@ -12,8 +12,8 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
-	"github.com/atollregistry/atoll/gateway/diagnosis"
-	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/gateway/transfer/diagnosis"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
-	"github.com/atollregistry/atoll/gateway/diagnosis"
+	"github.com/atollregistry/atoll/gateway/transfer/diagnosis"
 )
 
 // The results of a step.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
-	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 )
 
 // upload has the requests with which docker pushes a blob. Those of package live would hide a proxy's limit, by sending chunks.

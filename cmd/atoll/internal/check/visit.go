@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/atollregistry/atoll/gateway/diagnosis"
-	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/gateway/transfer/diagnosis"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 )
 
 // visit is the part of a check at one address. It sends one request at a time.

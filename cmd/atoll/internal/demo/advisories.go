@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/gateway/advisory"
+	"github.com/atollregistry/atoll/consensus/util/loop"
+	"github.com/atollregistry/atoll/gateway/advisories"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/tasks"
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
@@ -77,7 +77,7 @@ func (f *filler) pushFeed(ctx context.Context) (_ string, err error) {
 	if err != nil {
 		return "", err
 	}
-	compiler, err := advisory.NewCompiler("", nil, f.now)
+	compiler, err := advisories.NewCompiler("", nil, f.now)
 	if err != nil {
 		return "", err
 	}
@@ -97,7 +97,7 @@ func (f *filler) loadAdvisories(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	load := vulnerabilities.Load{Source: advisory.Repository + "@" + feed}
+	load := vulnerabilities.Load{Source: advisories.Repository + "@" + feed}
 	request := vulnerabilities.LoadAdvisories.Request(api.WithBody(load))
 	for loop.Sleep(ctx, loadPause) == nil {
 		var task tasks.Task

@@ -16,7 +16,7 @@ import (
 
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/api/trends"
-	"github.com/atollregistry/atoll/node/operator/access"
+	"github.com/atollregistry/atoll/node/access"
 	"github.com/atollregistry/atoll/proto"
 )
 

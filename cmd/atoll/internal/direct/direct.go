@@ -11,11 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/consensus/util/textfile"
 	apiclient "github.com/atollregistry/atoll/gateway/api/client"
-	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/gateway/redirect"
-	"github.com/atollregistry/atoll/gateway/textfile"
 	"github.com/atollregistry/atoll/gateway/transfer/live"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )

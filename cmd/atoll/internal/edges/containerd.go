@@ -15,9 +15,9 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/hostsfile"
-	"github.com/atollregistry/atoll/consensus/durable"
-	"github.com/atollregistry/atoll/gateway/outbound"
-	"github.com/atollregistry/atoll/gateway/textfile"
+	"github.com/atollregistry/atoll/consensus/util/durable"
+	"github.com/atollregistry/atoll/consensus/util/textfile"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 )
 
 // feedWatchdog tells systemd that the process runs, if it wants to know, until ctx ends. Some clients wait for a frozen edge without

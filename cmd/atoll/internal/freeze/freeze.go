@@ -9,7 +9,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/argument"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/api/freeze"
+	"github.com/atollregistry/atoll/gateway/api/cluster/freeze"
 )
 
 // NewFreezeCommand returns the command 'atoll cluster freeze'.

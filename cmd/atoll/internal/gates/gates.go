@@ -16,7 +16,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/rules"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/gates"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 // NewCommand returns the command 'atoll gate'.

@@ -15,7 +15,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/internal/tty"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/gates"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 // rulingFlags are what a ban and an exception have in common.

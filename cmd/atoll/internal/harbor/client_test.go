@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/outbound"
-	"github.com/atollregistry/atoll/gateway/registrytest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 )
 
 // FuzzAnswersOfHarbor gives all paged lists one answer, and all other requests another. Any error is right, but no panic.

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
-	"github.com/atollregistry/atoll/consensus/brief"
+	"github.com/atollregistry/atoll/consensus/util/brief"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/transfer"
 )

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/atollregistry/atoll/gateway/outbound"
 	"github.com/atollregistry/atoll/gateway/transfer"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 )
 
 // atOnce bounds the requests for the referrers in one repository that are under way.

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api/configfile"
-	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
 )

@@ -6,8 +6,8 @@ import (
 	"os"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/textfile"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
-	"github.com/atollregistry/atoll/gateway/textfile"
 )
 
 // minSecretByHand is the length below which a cluster refuses a secret as too weak for a fast hash.

@@ -15,7 +15,7 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
-	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 )
 
 // Harbor hashes a password anew for each request that has it. So the client logs in once, as the web UI does, and gets the tokens

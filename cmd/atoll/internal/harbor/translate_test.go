@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/internal/harbor/harbortest"
-	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write testdata/site.yaml anew")

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/atollregistry/atoll/consensus/durable"
+	"github.com/atollregistry/atoll/consensus/util/durable"
 )
 
 const (

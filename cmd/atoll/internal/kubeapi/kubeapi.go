@@ -12,8 +12,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/atollregistry/atoll/consensus/dial"
-	"github.com/atollregistry/atoll/gateway/textfile"
+	"github.com/atollregistry/atoll/consensus/util/dial"
+	"github.com/atollregistry/atoll/consensus/util/textfile"
 )
 
 // ServiceAccountFolder is where a pod has its service account's token, and the CA of the API server.

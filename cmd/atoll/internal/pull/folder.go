@@ -11,9 +11,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/atollregistry/atoll/consensus/durable"
-	"github.com/atollregistry/atoll/consensus/linux"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/consensus/util/durable"
+	"github.com/atollregistry/atoll/consensus/util/linux"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"path"
 	"sync/atomic"
 
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 // copyBytes is the buffer of each copy.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/api/entries"
+	"github.com/atollregistry/atoll/gateway/api/cluster/entries"
 )
 
 // NewCommand returns the command 'atoll cluster refuse'.

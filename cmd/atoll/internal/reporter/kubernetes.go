@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/internal/kubeapi"
-	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/gateway/outbound"
+	"github.com/atollregistry/atoll/consensus/util/loop"
+	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 )
 
 // listedResources are those that the chart's reporter may list.

@@ -18,9 +18,9 @@ import (
 	"golang.org/x/text/transform"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
-	"github.com/atollregistry/atoll/consensus/brief"
+	"github.com/atollregistry/atoll/consensus/util/brief"
 	"github.com/atollregistry/atoll/gateway/api/running"
-	"github.com/atollregistry/atoll/gateway/reference"
+	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
 
 const (

@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
-	"github.com/atollregistry/atoll/consensus/durable"
-	"github.com/atollregistry/atoll/gateway/textfile"
+	"github.com/atollregistry/atoll/consensus/util/durable"
+	"github.com/atollregistry/atoll/consensus/util/textfile"
 	"github.com/atollregistry/atoll/metadata/seal"
-	"github.com/atollregistry/atoll/node/identity"
+	"github.com/atollregistry/atoll/node/cluster/identity"
 )
 
 const heading = "# The keys that seal the secrets of an atoll cluster, the newest last. No node starts without them.\n"

@@ -16,7 +16,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api"
-	"github.com/atollregistry/atoll/gateway/api/addresses"
+	"github.com/atollregistry/atoll/gateway/api/cluster/addresses"
 )
 
 const (

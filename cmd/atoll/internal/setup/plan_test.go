@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/node/debug"
+	"github.com/atollregistry/atoll/node/health/debug"
 )
 
 func TestANewNodeInheritsOnlyWhatIsShared(t *testing.T) {

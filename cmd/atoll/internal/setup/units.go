@@ -15,8 +15,8 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/config"
 	"github.com/atollregistry/atoll/cmd/atoll/serve"
-	"github.com/atollregistry/atoll/consensus/durable"
-	"github.com/atollregistry/atoll/consensus/loop"
+	"github.com/atollregistry/atoll/consensus/util/durable"
+	"github.com/atollregistry/atoll/consensus/util/loop"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/gates"
+	"github.com/atollregistry/atoll/consensus/util/textfile"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/signers"
-	"github.com/atollregistry/atoll/gateway/textfile"
 )
 
 // maxFileBytes is more than a signer can have, so that the cluster refuses a file that was read in part.

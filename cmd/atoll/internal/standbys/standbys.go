@@ -9,9 +9,9 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/consensus/util/textfile"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/standbys"
-	"github.com/atollregistry/atoll/gateway/textfile"
 )
 
 // maxFileBytes is more than the API takes of a token or of certificates, so none is cut unnoticed.

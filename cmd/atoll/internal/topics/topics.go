@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/atollregistry/atoll/gateway/help"
+	"github.com/atollregistry/atoll/gateway/web/help"
 )
 
 const (

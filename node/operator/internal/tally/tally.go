@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/atollregistry/atoll/node/internal/await"
+	"github.com/atollregistry/atoll/consensus/util/await"
 )
 
 // Tally shares a count that takes longer the more there is to count, such as that of blobs while a node is away. One is under way at a

@@ -9,7 +9,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/consensus/linux"
+	"github.com/atollregistry/atoll/consensus/util/linux"
 )
 
 // Run says why it does not work here.

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/needtest"
-	"github.com/atollregistry/atoll/consensus/waittest"
+	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/waittest"
 )
 
 var program = flag.String("atoll", "", "the absolute `path` of the program to test")

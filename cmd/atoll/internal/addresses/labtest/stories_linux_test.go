@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/consensus/loop"
-	"github.com/atollregistry/atoll/consensus/waittest"
+	"github.com/atollregistry/atoll/consensus/util/loop"
+	"github.com/atollregistry/atoll/consensus/util/waittest"
 )
 
 func TestLeaderFails(t *testing.T)   { inLab(t, func(l *lab) { l.failEachWay(true) }) }

@@ -20,7 +20,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/atollregistry/atoll/gateway/registrytest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 )
 
 // Password is that of every login: admin, the user lea, who administers the project payments, and the robot robot$backup.

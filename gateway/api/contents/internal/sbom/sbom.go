@@ -15,7 +15,7 @@ import (
 
 	"github.com/package-url/packageurl-go"
 
-	"github.com/atollregistry/atoll/consensus/brief"
+	"github.com/atollregistry/atoll/consensus/util/brief"
 )
 
 // Package is one that an SBOM names.
