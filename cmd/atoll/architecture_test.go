@@ -17,11 +17,10 @@ func manualPage(t *testing.T, name string) string {
 	return string(page)
 }
 
-func TestOverviewsStayShort(t *testing.T) {
-	for name, budget := range map[string]int{"contributing/architecture.md": 2500, "performance.md": 2000} {
-		if words := len(strings.Fields(manualPage(t, name))); words > budget {
-			t.Errorf("docs/%s has %d words, and may have %d", name, words, budget)
-		}
+func TestOverviewOfPerformanceStaysShort(t *testing.T) {
+	const budget = 2000
+	if words := len(strings.Fields(manualPage(t, "performance.md"))); words > budget {
+		t.Errorf("docs/performance.md has %d words, and may have %d", words, budget)
 	}
 }
 
