@@ -93,7 +93,7 @@ func (c *releasedCluster) found(program string, nodes int) {
 // makeToken makes the join token for the nodes that come later.
 func (c *releasedCluster) makeToken() {
 	c.t.Helper()
-	if err := os.WriteFile(c.tokenFile, []byte(c.operate("token", "create", "--uses=9")), 0o600); err != nil {
+	if err := os.WriteFile(c.tokenFile, []byte(c.operate("node", "token", "create", "--uses=9")), 0o600); err != nil {
 		c.t.Fatal(err)
 	}
 }

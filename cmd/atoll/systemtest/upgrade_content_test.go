@@ -1,6 +1,7 @@
 package systemtest
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -40,6 +41,16 @@ rules:
 // releasedRepository has everything of releasedContent.
 const releasedRepository = "team/app"
 
+// layerOf returns random bytes. Those of a release that is being stored repeat, so that its archive is small. Their
+// period is a prime, so neighbouring cells still differ.
+func layerOf(size int) []byte {
+	const period = 251
+	if !*storeRelease {
+		return randomBytes(size)
+	}
+	return bytes.Repeat(randomBytes(period), size/period+1)[:size]
+}
+
 // imageOf makes an image of random layers, with a note in its manifest.
 func imageOf(note string, sizes ...int) libraryImage {
 	image := libraryImage{config: fmt.Appendf(nil, `{"architecture":"amd64","os":"linux","author":%q}`, digestOf(randomBytes(8)))}
@@ -48,7 +59,7 @@ func imageOf(note string, sizes ...int) libraryImage {
 		Config: describe(ocispec.MediaTypeImageConfig, image.config), Annotations: map[string]string{"org.example.note": note},
 	}
 	for _, size := range sizes {
-		layer := randomBytes(size)
+		layer := layerOf(size)
 		image.layers = append(image.layers, layer)
 		manifest.Layers = append(manifest.Layers, describe(ocispec.MediaTypeImageLayer, layer))
 	}
@@ -78,10 +89,8 @@ type releasedContent struct {
 	password, secret string
 	policy           string
 	settings         cluster.RepairSettings
-	// level2 is nil for release 0.1.0.
-	level2 *level2Content
-	// level3 is nil for releases before 0.3.0.
-	level3 *level3Content
+	level2           *level2Content
+	level3           *level3Content
 	// backup is a folder with all of it that was there before the upload.
 	backup string
 }
@@ -94,24 +103,12 @@ func foundRelease(t *testing.T, r *release) (*releasedCluster, *releasedContent)
 	c.found(r.program(t), 3)
 	c.age()
 	content := c.fill()
-	if r.level >= 3 { // This comes first, since fillLevel2 records what the commands show.
-		content.level3 = c.fillLevel3()
-	}
-	if r.level >= 4 {
-		c.fillLevel4()
-	}
-	if r.level >= 5 {
-		c.fillLevel5(content)
-	}
-	if r.level >= 6 {
-		c.fillLevel6(content)
-	}
-	if r.level >= 7 {
-		c.fillLevel7()
-	}
-	if r.level >= 2 {
-		content.level2 = c.fillLevel2(content)
-	}
+	content.level3 = c.fillLevel3() // This comes first, since fillLevel2 records what the commands show.
+	c.fillLevel4()
+	c.fillLevel5(content)
+	c.fillLevel6(content)
+	c.fillLevel7()
+	content.level2 = c.fillLevel2(content)
 	c.operate("backup", "--blobs", "--to="+content.backup)
 	client := newRegistryClient(c.nodes[1].registry, "ci", content.secret)
 	defer client.close()
@@ -126,11 +123,11 @@ func foundRelease(t *testing.T, r *release) (*releasedCluster, *releasedContent)
 func (c *releasedCluster) age() {
 	c.t.Helper()
 	gone := c.add(c.nodes[0].program)
-	c.operate("remove", gone.name)
+	c.operate("node", "remove", gone.name)
 	c.nodes, c.removed = c.nodes[:len(c.nodes)-1], append(c.removed, gone)
 	c.waitWell()
-	c.operate("keys", "rotate")
-	c.operate("ca", "rotate", "--wait")
+	c.operate("cluster", "keys", "rotate")
+	c.operate("cluster", "ca", "rotate", "--wait")
 	c.makeToken()
 }
 
@@ -156,15 +153,15 @@ func (c *releasedCluster) fill() *releasedContent {
 		images: map[string]libraryImage{
 			"v1": imageOf("", inlineBytes, mirroredBytes, stripedBytes), "large": imageOf(strings.Repeat("x", noteBytes), inlineBytes), "latest": imageOf("", mirroredBytes),
 		},
-		blob:     randomBytes(stripedBytes),
+		blob:     layerOf(stripedBytes),
 		password: c.operate("user", "add", "alice", "--group=developers"),
 		secret:   c.operate("robot", "create", "ci", "--group=developers"),
 		backup:   filepath.Join(c.t.TempDir(), "backup"),
 		policy:   releasedPolicy,
 	}
 	c.operate("policy", "set", fileWith(c.t, content.policy))
-	c.operate("repair", "--rate=48MiB", "--concurrency=3")
-	c.operate("rebalance", "--pause")
+	c.operate("cluster", "repair", "--rate=48MiB", "--concurrency=3")
+	c.operate("cluster", "rebalance", "--pause")
 	content.settings = c.repairSettings()
 
 	client := newRegistryClient(c.nodes[1].registry, "ci", content.secret)

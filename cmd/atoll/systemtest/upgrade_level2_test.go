@@ -56,7 +56,7 @@ func (c *releasedCluster) fillLevel2(level1 *releasedContent) *level2Content {
 		"collect.events": "8d", "collect.grace": "2d", "collect.interval": "2m", "collect.untagged": "100d", "retention.history": "40d",
 		"retention.notice": "2d", "retention.trail": "100d", "usage.metrics": "team/**", "usage.uncounted": "robot:builder",
 	} {
-		c.operate("settings", "set", name, value)
+		c.operate("cluster", "settings", "set", name, value)
 	}
 	c.operate("retention", "pause")
 	c.operate("upgrade", "hold")
@@ -124,7 +124,7 @@ func (content *level2Content) fillHistory(c *releasedCluster) {
 func (content *level2Content) fillOutside(c *releasedCluster) {
 	c.t.Helper()
 	content.source = registrytest.New(c.t, registrytest.Options{TLS: true, User: "ann", Password: sourcePassword})
-	content.cached = content.source.Image("base", "one", randomBytes(mirroredBytes))
+	content.cached = content.source.Image("base", "one", layerOf(mirroredBytes))
 	login := []string{"--user=ann", "--password-file=" + fileWith(c.t, sourcePassword), "--ca=" + fileWith(c.t, content.source.CA)}
 	c.operate(append([]string{"upstream", "add", "hub.example", content.source.URL, "--ttl=1d"}, login...)...)
 	c.operate(append([]string{"mirror", "add", "west", "--from=" + content.source.URL, "--repositories=base", "--prefix=west", "--every=1d"}, login...)...)
@@ -172,14 +172,7 @@ func (content *level2Content) use(c *releasedCluster) {
 	}
 	must(c.t, client.pushImage(shop, "new", image))
 	content.hooks.await(c.t, "deploy", digestOf(image.manifest))
-
-	must(c.t, client.pullImage(shop, "latest", content.latest))
-	c.operate("tag", "restore", shop+":latest")
-	must(c.t, client.pullImage(shop, "latest", content.replaced))
-	c.operate("tag", "restore", shop+":old")
-	must(c.t, client.pullImage(shop, "old", content.deleted))
-	c.operate("repository", "restore", "team/retired")
-	must(c.t, client.pullImage("team/retired", "one", content.retired))
+	content.useHistory(c)
 
 	// Otherwise so early a withdrawal is a problem. The mirror knows the image's age only if it was copied at level 6 or later.
 	c.operate("upstream", "change", "hub.example", "--min-age-exempt=base")
@@ -194,4 +187,17 @@ func (content *level2Content) use(c *releasedCluster) {
 		content.pullFromSource(c, repository, "two", fresh)
 	}
 	c.waitShown("hub.example/base@"+content.cached.Digest.String(), "upstream withdrawn")
+}
+
+// useHistory restores all that fillHistory has replaced or deleted.
+func (content *level2Content) useHistory(c *releasedCluster) {
+	c.t.Helper()
+	client := c.client("ci", content.ci)
+	must(c.t, client.pullImage(shop, "latest", content.latest))
+	c.operate("tag", "restore", shop+":latest")
+	must(c.t, client.pullImage(shop, "latest", content.replaced))
+	c.operate("tag", "restore", shop+":old")
+	must(c.t, client.pullImage(shop, "old", content.deleted))
+	c.operate("repository", "restore", "team/retired")
+	must(c.t, client.pullImage("team/retired", "one", content.retired))
 }

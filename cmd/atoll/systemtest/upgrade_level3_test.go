@@ -67,7 +67,7 @@ func (c *releasedCluster) checkEdges(content *releasedContent, addresses ...stri
 	image := imageOf("", inlineBytes, stripedBytes)
 	client := c.client("ci", content.secret)
 	must(c.t, client.pushImage(releasedRepository, "edges", image))
-	c.operate("warm", releasedRepository+":edges", "--group=gpu", "--wait")
+	c.operate("edge", "warm", releasedRepository+":edges", "--group=gpu", "--wait")
 	for _, address := range addresses {
 		c.waitEdgeReady(address)
 		client.host = address // The token is the cluster's.

@@ -12,14 +12,14 @@ func (c *releasedCluster) fillLevel4() {
 	c.operate("gate", "except", "payments/**", "--package=openssh", "--ttl=30d", "--reason=no image runs sshd")
 	c.operate("edge", "group", "rotate", "gpu")
 	c.operate("standby", "token", "--name=second")
-	c.operate("settings", "set", "auth.stale-as-anonymous", "true")
+	c.operate("cluster", "settings", "set", "auth.stale-as-anonymous", "true")
 }
 
 // checkLevel4 looks for those records of fillLevel4 that a backup has too. checkEdges uses the group's keys.
 func (c *releasedCluster) checkLevel4() {
 	c.t.Helper()
 	c.wantShown("openssh", "gate list")
-	c.wantShown("auth.stale-as-anonymous true", "settings list")
+	c.wantShown("auth.stale-as-anonymous true", "cluster settings list")
 }
 
 // wantShown wants a command to print these words, with any spaces between them.

@@ -11,7 +11,7 @@ import (
 func (c *releasedCluster) fillLevel5(content *releasedContent) {
 	c.t.Helper()
 	c.operate("issuer", "add", "prod", "--kubernetes", "--keys=../testdata/issuer.jwks", "--audience=registry.example.net")
-	c.operate("settings", "set", "projects.max-tags", "200000,payments=5000")
+	c.operate("cluster", "settings", "set", "projects.max-tags", "200000,payments=5000")
 	content.policy += `  - {repositories: ["**"], subjects: ["group:auditors"], rights: [pull], spare-private: true}` + "\n"
 	c.operate("policy", "set", fileWith(c.t, content.policy))
 
@@ -27,5 +27,5 @@ func (c *releasedCluster) fillLevel5(content *releasedContent) {
 func (c *releasedCluster) checkLevel5() {
 	c.t.Helper()
 	c.wantShown("registry.example.net", "issuer show prod")
-	c.wantShown("payments=5000", "settings list")
+	c.wantShown("payments=5000", "cluster settings list")
 }

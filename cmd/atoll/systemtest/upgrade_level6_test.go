@@ -55,9 +55,9 @@ func TestUpgradeOpensSealedSecrets(t *testing.T) {
 	c.operate("upgrade", "finish")
 	c.waitLevel(newestLevel)
 	restored := foundCluster(t, present, 1)
-	restored.operate("restore", "--from", backup)
+	restored.operate("cluster", "restore", "--from", backup)
 	for _, cluster := range []*releasedCluster{c, restored} {
 		cluster.wantShown(`"settled": true`, "cluster seal status --json")
-		cluster.operate("copy", "hub.example/base:one", "team/base:one") // The source wants the password.
+		cluster.operate("image", "copy", "hub.example/base:one", "team/base:one") // The source wants the password.
 	}
 }

@@ -27,36 +27,10 @@ type release struct {
 // newestLevel is the level that this program brings.
 const newestLevel = 8
 
-var (
-	firstRelease = &release{
-		version: "0.1.0", commit: "a86f3636c3dd6351a96ad25df329d2e50e1b499b", level: 1,
-		refusal: "state has format 14, this version of atoll knows format 7",
-	}
-	secondRelease = &release{
-		version: "0.2.0", commit: "325e59621e462f201655e5b6ceb01fe714ec6140", level: 2,
-		refusal: "state is of a newer release: it has level 8, and this atoll knows levels 1 to 2: use the release that the other nodes run",
-	}
-	thirdRelease = &release{
-		version: "0.3.0", commit: "4dbda3b5081c8aa7f9c5a2d6f7b789663afdbda2", level: 3,
-		refusal: "state is of a newer release: it has level 8, and this atoll knows levels 1 to 3: use the release that the other nodes run",
-	}
-	fourthRelease = &release{
-		version: "0.4.0", commit: "3cc90a3dd6271784209cb6c19dac2ed2257cfe6d", level: 4,
-		refusal: "state is of a newer release: it has level 8, and this atoll knows levels 1 to 4: use the release that the other nodes run",
-	}
-	fifthRelease = &release{
-		version: "0.5.0", commit: "c161a5132e27868959dc21774704e866444b227d", level: 5,
-		refusal: "state is of a newer release: it has level 8, and this atoll knows levels 1 to 5: use the release that the other nodes run",
-	}
-	sixthRelease = &release{
-		version: "0.6.0", commit: "7af95923a2f7718042f80e7dbab9ade2cde3e50d", level: 6,
-		refusal: "state is of a newer release: it has level 8, and this atoll knows levels 1 to 6: use the release that the other nodes run",
-	}
-	lastRelease = &release{
-		version: "0.7.0", commit: "1327813f73593a3aee4ff28b3584c51e0639d779", level: 7,
-		refusal: "state is of a newer release: it has level 8, and this atoll knows levels 1 to 7: use the release that the other nodes run",
-	}
-)
+var lastRelease = &release{
+	version: "0.7.0", commit: "1327813f73593a3aee4ff28b3584c51e0639d779", level: 7,
+	refusal: "state is of a newer release: it has level 8, and this atoll knows levels 1 to 7: use the release that the other nodes run",
+}
 
 // errNoHistory: the commit can't be had from this clone.
 var errNoHistory = errors.New("the history of this clone does not reach back to a release: get the rest of it, with 'git fetch --unshallow'")

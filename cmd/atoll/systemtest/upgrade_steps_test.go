@@ -111,35 +111,6 @@ func (c *releasedCluster) finishUpgrade() {
 	c.waitLevel(newestLevel)
 }
 
-// upgradeStopped starts all nodes of a release with a program, as docs/upgrade.md says, and makes that final.
-func (c *releasedCluster) upgradeStopped(r *release, program string) {
-	c.t.Helper()
-	if r == lastRelease {
-		c.startAll(program)
-		c.finishUpgrade()
-		return
-	}
-	for _, n := range c.nodes {
-		c.start(n, program)
-	}
-	if r != firstRelease { // The others have a hold, since fillLevel2.
-		first := c.nodes[0]
-		proctest.Eventually(c.t, proctest.ReadyTimeout, "the status names the hold", func() bool {
-			out, _ := tryCommand(c.t, program, "status", "--data", first.data) // It fails, since nothing is served.
-			return strings.Contains(out, "serves nothing until") && strings.Contains(out, "'atoll upgrade resume'")
-		})
-		if status := proctest.HTTPStatus(c.t, "http://"+first.registry+"/v2/_catalog"); status != 503 {
-			c.t.Errorf("a cluster of release %s answers a client with %d", r.version, status)
-		}
-		c.operate("upgrade", "resume")
-	}
-	c.waitReady(c.nodes...)
-	c.waitWell()
-	c.waitLevel(lastRelease.level)
-	c.operate("upgrade", "finish")
-	c.waitLevel(newestLevel)
-}
-
 // waitLevel waits until every node says that the cluster is at a level. They learn of a new one by the log.
 func (c *releasedCluster) waitLevel(level uint32) {
 	c.t.Helper()

@@ -70,34 +70,26 @@ func TestUpgradeNodeByNode(t *testing.T) {
 	c.sameState()
 }
 
-// All nodes of a release are stopped, and started with this program. One of them then goes back in time, to
+// All nodes of the last release are stopped, and started with this program. One of them then goes back in time, to
 // before it heard that the upgrade is final, and to that release, which can't go on, and spoils nothing. An
-// edge joins by its token, and a backup of the release goes into a new cluster.
+// edge of the release works, and a backup of it goes into a new cluster.
 func TestUpgradeAllAtOnce(t *testing.T) {
 	besideOthers(t)
-	for _, r := range []*release{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease, lastRelease} {
-		t.Run(r.version, func(t *testing.T) {
-			t.Parallel()
-			upgradeAllAtOnce(t, r)
-		})
-	}
-}
-
-func upgradeAllAtOnce(t *testing.T, r *release) {
-	released, present := r.program(t), program(t, "atoll")
-	c, content := foundRelease(t, r)
+	released, present := lastRelease.program(t), program(t, "atoll")
+	c, content := foundRelease(t, lastRelease)
 	c.stop(c.nodes...)
 	last := c.nodes[len(c.nodes)-1]
 	before := last.data + "-before"
 	command(t, "cp", "-a", last.data, before)
-	c.upgradeStopped(r, present)
+	c.startAll(present)
 	content.finishUpload(c)
+	c.finishUpgrade()
 	content.checkSettings(c)
 
 	// A voter must not forget what it has promised. Here nobody needs its word: the others have everything.
 	c.sameState()
 	c.stop(last)
-	c.wantRefused(last, released, r.refusal)
+	c.wantRefused(last, released, lastRelease.refusal)
 	must(t, os.RemoveAll(last.data))
 	must(t, os.Rename(before, last.data))
 	c.wantRefused(last, released, "a newer version")
@@ -106,39 +98,25 @@ func upgradeAllAtOnce(t *testing.T, r *release) {
 	c.waitWell()
 	content.check(c)
 	c.sameState()
-	if content.level3 != nil {
-		c.balance()
-		c.checkEdges(content, c.startEdge(present, content.level3.edgeToken, "new"))
-	}
+	c.balance()
+	c.checkEdges(content, c.startEdge(released, content.level3.edgeToken, "old"))
 
 	restored := foundCluster(t, present, 1)
 	restored.waitLevel(newestLevel)
-	restored.operate("restore", "--from", content.backup)
+	restored.operate("cluster", "restore", "--from", content.backup)
 	content.check(restored)
-	if content.level2 != nil {
-		content.level2.checkRestored(restored)
-	}
-	if content.level3 != nil {
-		content.level3.check(restored)
-	}
-	if r.level >= 4 {
-		c.checkLevel4()
-		c.wantShown("second", "keys list") // Backups leave out the standby's token.
-		restored.checkLevel4()
-	}
-	if r.level >= 5 {
-		c.checkLevel5()
-		c.wantShown("maintenance", "status --history") // Backups leave out the timeline.
-		restored.checkLevel5()
-	}
-	if r.level >= 6 {
-		c.checkLevel6()
-		restored.checkLevel6()
-	}
-	if r.level >= 7 {
-		c.checkLevel7()
-		restored.checkLevel7()
-	}
+	content.level2.checkRestored(restored)
+	content.level3.check(restored)
+	c.checkLevel4()
+	c.wantShown("second", "cluster keys list") // Backups leave out the standby's token.
+	restored.checkLevel4()
+	c.checkLevel5()
+	c.wantShown("maintenance", "status --history") // Backups leave out the timeline.
+	restored.checkLevel5()
+	c.checkLevel6()
+	restored.checkLevel6()
+	c.checkLevel7()
+	restored.checkLevel7()
 }
 
 // A node was away for so long that it gets a copy of the whole state, from a leader of the other

@@ -10,24 +10,24 @@ import (
 // upgradedViews are the commands that show level2Content, each with the fields that may change: those that depend on the node
 // that leads, on the time or on the load, and sentences for people.
 var upgradedViews = map[string][]string{
-	"user list":                       {"last_used"},
-	"robot list":                      {"last_used"},
-	"token list":                      nil,
-	"policy show":                     nil,
-	"settings list":                   {"about"},
-	"upstream list":                   {"state", "ttl"}, // The default gets shorter: see checkUnsafeChoices.
-	"mirror show west":                {"node", "next"},
-	"webhook show deploy":             {"waiting", "waiting_at_most"},
-	"search shop":                     nil,
-	"usage " + shop:                   nil,
-	"usage team/small":                nil,
-	"repository show " + shop:         nil,
-	"tag list " + shop:                nil,
-	"tag history " + shop + ":latest": nil,
-	"image list --deleted " + shop:    nil,
-	"image list --untagged " + shop:   nil,
-	"log --repository " + shop:        nil,
-	"events --repository " + shop:     nil,
+	"user list":                              {"last_used"},
+	"robot list":                             {"last_used"},
+	"node token list":                        nil,
+	"policy show":                            nil,
+	"cluster settings list":                  {"about"},
+	"upstream list":                          {"state", "ttl"}, // The default gets shorter: see checkUnsafeChoices.
+	"mirror show west":                       {"node", "next"},
+	"webhook show deploy":                    {"waiting", "waiting_at_most"},
+	"search shop":                            nil,
+	"repository usage " + shop:               nil,
+	"repository usage team/small":            nil,
+	"repository show " + shop:                nil,
+	"tag list " + shop:                       nil,
+	"tag history " + shop + ":latest":        nil,
+	"image list --deleted " + shop:           nil,
+	"image list --untagged " + shop:          nil,
+	"log --repository " + shop:               nil,
+	"repository events --repository " + shop: nil,
 }
 
 // restoredViews are those of them that show the same after a restore, which makes the accounts anew.
