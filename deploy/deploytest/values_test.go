@@ -25,7 +25,7 @@ func releasedDeploy(t *testing.T, commit string) string {
 }
 
 // The released values give the same objects, certificates, pods and immutable fields, also with the released defaults, as after
-// --reuse-values. Only the readiness probe and the budget's policy change.
+// --reuse-values. Only the readiness probe, the budget's policy and the group in front of a command change.
 func TestHelmUpgradesTheReleasedChart(t *testing.T) {
 	needHelm(t)
 	for _, commit := range releasedCommits {
@@ -59,6 +59,17 @@ func installedByHelm(objects map[string]object) map[string]object {
 	return objects
 }
 
+// dropClusterGroup writes the commands of a pod as the released charts do: 'certs' for 'cluster certs'.
+func dropClusterGroup(pod podSpec) {
+	for _, containers := range [][]container{pod.InitContainers, pod.Containers} {
+		for i, c := range containers {
+			if len(c.Args) > 0 && c.Args[0] == "cluster" {
+				containers[i].Args = c.Args[1:]
+			}
+		}
+	}
+}
+
 func upgradeFaults(installed, upgraded map[string]object) (faults []string) {
 	for key, old := range installed {
 		next, kept := upgraded[key]
@@ -66,6 +77,8 @@ func upgradeFaults(installed, upgraded map[string]object) (faults []string) {
 			probed := &next.Spec.Template.Spec.Containers[0].ReadinessProbe.HTTPGet
 			probed.Path = strings.TrimSuffix(probed.Path, "?budget")
 		}
+		dropClusterGroup(next.Spec.podSpec)
+		dropClusterGroup(next.Spec.Template.Spec)
 		next.Spec.UnhealthyPodEvictionPolicy = old.Spec.UnhealthyPodEvictionPolicy
 		isSame := reflect.DeepEqual(old.Spec, next.Spec) && maps.Equal(old.Data, next.Data)
 		if !kept || !isSame || !maps.Equal(old.Metadata.Annotations, next.Metadata.Annotations) {

@@ -1,4 +1,4 @@
-# Written by '.ci/chart -update' from the chart with the hash a23524584afde71669562d40624777370119925a354d8147af9caf08d5d8f0e3.
+# Written by '.ci/chart -update' from the chart with the hash cd86eb71b8b96716d2e6fb0f85adff67da0547342c4aa91d57b9947c13b6c47d.
 ---
 # Source: atoll/templates/disruptionbudget.yaml
 apiVersion: policy/v1
