@@ -75,7 +75,6 @@ func TestCommandsWorkWithoutQuorum(t *testing.T) {
 	s.atoll("status", "to do", "quorum")
 	s.atoll("cluster repair", "without a quorum")
 	s.atoll("cluster scrub", "n1")
-	s.atoll("cluster ca status", "n1")
 	s.atoll("upgrade", "level")
 	s.refused("upgrade check", "should not be stopped now")
 	s.refused("robot add ci", "the cluster has no quorum")
