@@ -174,7 +174,7 @@ func (v view) spareFeed(repository, digest string) error {
 			return err
 		}
 		if inFeed || digest == feed || digest == "" {
-			return refuse(proto.Refusal_REFUSAL_FEED_IN_USE, "load another one first, or run 'atoll advisories unload'")
+			return refuse(proto.Refusal_REFUSAL_FEED_IN_USE, "load another one first, or run 'atoll security advisories unload'")
 		}
 	}
 	return nil

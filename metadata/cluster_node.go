@@ -104,9 +104,9 @@ func (c *commandTx) replaceNode(id string, successor *proto.Node) error {
 	case !found || old.GetWitness() == successor.GetWitness():
 		return c.removeNode(id)
 	case old.GetWitness():
-		return invalid("node %s was a witness: start it with --witness, or run 'atoll remove %[1]s' first to store shards on it", old.GetName())
+		return invalid("node %s was a witness: start it with --witness, or run 'atoll node remove %[1]s' first to store shards on it", old.GetName())
 	default:
-		return invalid("node %s held shards: start it without --witness, or run 'atoll remove %[1]s' first to make it a witness", old.GetName())
+		return invalid("node %s held shards: start it without --witness, or run 'atoll node remove %[1]s' first to make it a witness", old.GetName())
 	}
 }
 

@@ -166,7 +166,7 @@ func isWord(text string) bool {
 
 func checkSigner(name string) error {
 	if !isWord(name) || strings.ContainsAny(name, "*?") {
-		return fmt.Errorf("%.80q can't be the name of a signer: 'atoll signer list' shows the names", name)
+		return fmt.Errorf("%.80q can't be the name of a signer: 'atoll security signer list' shows the names", name)
 	}
 	return nil
 }
