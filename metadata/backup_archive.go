@@ -48,22 +48,12 @@ type ArchiveConfig struct {
 
 // Receive makes the copy from the output of Machine.SendState.
 func (cfg ArchiveConfig) Receive(sent io.Reader) (*Archive, error) {
-	return cfg.build(func(db *state.DB, options state.CopyOptions) (*state.Copy, error) { return db.Receive(sent, options) })
-}
-
-// Copy makes the copy from another archive.
-func (cfg ArchiveConfig) Copy(ctx context.Context, whole *Archive) (*Archive, error) {
-	return cfg.build(func(db *state.DB, options state.CopyOptions) (*state.Copy, error) {
-		return db.CopyFrom(ctx, whole.machine.db, options)
-	})
-}
-
-func (cfg ArchiveConfig) build(copyBeside func(*state.DB, state.CopyOptions) (*state.Copy, error)) (*Archive, error) {
 	machine, err := OpenMachine(MachineConfig{Dir: cfg.Dir, Logger: zerolog.Nop()})
 	if err != nil {
 		return nil, err
 	}
-	copied, err := copyBeside(machine.db, state.CopyOptions{CheckRoom: cfg.CheckRoom, Censor: censorKeys(cfg.Encrypted)})
+	options := state.CopyOptions{CheckRoom: cfg.CheckRoom, Censor: censorKeys(cfg.Encrypted)}
+	copied, err := machine.db.Receive(sent, options)
 	if err == nil {
 		defer copied.Discard()
 		err = receivedState{copied, machine}.Install()

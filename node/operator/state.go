@@ -2,10 +2,8 @@ package operator
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
@@ -13,10 +11,8 @@ import (
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
-// LogIndexHeader names the header with the log index of the state that is sent.
-const LogIndexHeader = "Atoll-Log-Index"
-
-// StateSlicesType is the media type of a state that is sent without a copy on the node's disk. Clients ask for it by Accept.
+// StateSlicesType is the media type of a state that is sent without a copy on the node's disk. A node of 0.7.0 sends
+// it only to clients that ask for it by Accept.
 const StateSlicesType = "application/vnd.atoll.state-slices"
 
 // serveBackup sends the current state, with everything acknowledged before the request.
@@ -26,24 +22,6 @@ func (o *Operations) serveBackup(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
-	if r.Header.Get("Accept") == StateSlicesType {
-		o.serveStateSlices(w, r)
-		return
-	}
-	state, size, logIndex, err := o.Machine.Snapshot()
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusInternalServerError)
-		return
-	}
-	defer state.Close()
-	o.RecordChange(r.Context(), "backup", "state", fmt.Sprintf("up to log index %d, handed out", logIndex), nil)
-	w.Header().Set("Content-Type", "application/octet-stream")
-	w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
-	w.Header().Set(LogIndexHeader, strconv.FormatUint(logIndex, 10))
-	_, _ = io.Copy(w, state) // Content-Length tells the client if it is cut short.
-}
-
-func (o *Operations) serveStateSlices(w http.ResponseWriter, r *http.Request) {
 	logIndex, _ := o.Machine.Applied()
 	o.RecordChange(r.Context(), "backup", "state", fmt.Sprintf("up to log index %d, handed out", logIndex), nil)
 	w.Header().Set("Content-Type", StateSlicesType)
