@@ -13,7 +13,7 @@ import (
 // replace has a node run by another program, as docs/upgrade.md says.
 func (c *releasedCluster) replace(n *releasedNode, program string, flags ...string) {
 	c.t.Helper()
-	c.waitStoppable(n, program)
+	c.waitStoppable(n)
 	c.stop(n)
 	c.start(n, program, flags...)
 	c.waitReady(n)
@@ -71,11 +71,11 @@ func (c *releasedCluster) killLeader(load *clientLoad) wait {
 	return load.lap()
 }
 
-// waitStoppable waits until a node tells the program that is to replace it that it may be stopped.
-func (c *releasedCluster) waitStoppable(n *releasedNode, program string) {
+// waitStoppable waits until a node tells this program that it may be stopped.
+func (c *releasedCluster) waitStoppable(n *releasedNode) {
 	c.t.Helper()
 	proctest.Eventually(c.t, proctest.ReadyTimeout, "node "+n.name+" says that it may be stopped", func() bool {
-		_, err := tryCommand(c.t, program, "upgrade", "check", "--data", n.data)
+		_, err := tryCommand(c.t, program(c.t, "atoll"), "upgrade", "check", "--data", n.data)
 		return err == nil
 	})
 }
