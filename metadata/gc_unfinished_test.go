@@ -93,7 +93,7 @@ func TestUnfinishedRestoreHoldsCollectionBack(t *testing.T) {
 	}
 
 	k := openKeeper(t, historyLevel)
-	noError(t, k.NoteRestore(t.Context(), "old", 7, false))
-	raiseTo(t, k.Store, restoreHoldLevel)
+	k.set(func(s *proto.Settings) { s.Restore = &proto.Restore{ClusterId: "old", LogIndex: 7} })
+	raiseTo(t, k.Store, ServedLevel)
 	expect(t, "a restore that an earlier release has left incomplete holds the cluster up", k.UnfinishedRestore() != nil, false)
 }

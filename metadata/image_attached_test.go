@@ -94,7 +94,7 @@ func TestImmutableTagProtectsSignatures(t *testing.T) {
 		noError(t, k.DeleteManifest(ctx, "app", list("ann").GetDigest(), nil)) // the list that was extended
 	}
 
-	k := openKeeper(t, ServedLevel)
+	k := openKeeper(t, historyLevel)
 	k.signed("app", "v1")
 	k.setPolicy(`immutable: [{repositories: [app], tags: [v1]}]`)
 	noError(t, errors.Join(k.DeleteTag(t.Context(), "app", attachment.Tags(digestOf("index"))[1], nil), k.DeleteManifest(t.Context(), "app", digestOf("sbom"), nil)))

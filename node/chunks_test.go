@@ -23,6 +23,7 @@ import (
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/nodetest/alloctest"
+	"github.com/atollregistry/atoll/node/nodetest/membertest"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -37,11 +38,7 @@ func TestManyChunks(t *testing.T) {
 	if err := store.PutNode(t.Context(), &atoll.Node{Id: "n1", Name: "one"}, ""); err != nil {
 		t.Fatal(err)
 	}
-	for level := metadata.OldestLevel + 1; level <= metadata.NewestLevel; level++ {
-		if err := store.RaiseLevel(t.Context(), level, store.LocalNodes()); err != nil {
-			t.Fatal(err)
-		}
-	}
+	membertest.Raise(t, store, metadata.NewestLevel)
 	handler := gateway.New(gateway.Config{Logger: zerolog.Nop()}, store, &heldBlobs{extents: map[string][]byte{}})
 	ask := func(method, target string, body []byte, want int) *httptest.ResponseRecorder {
 		t.Helper()

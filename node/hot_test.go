@@ -18,6 +18,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/nodetest/alloctest"
+	"github.com/atollregistry/atoll/node/nodetest/membertest"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -66,6 +67,7 @@ func soloStore(t testing.TB) *metadata.Store {
 	}
 	t.Cleanup(func() { _ = machine.Close() })
 	store := metadata.NewStore(machine, &soloLog{machine: machine}, metadata.StoreConfig{})
+	membertest.Raise(t, store, metadata.ServedLevel)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- store.Run(ctx) }() // awaited below

@@ -77,9 +77,12 @@ func (l *leadership) recordLostWrites(ctx context.Context) error {
 	return nil
 }
 
-// explainLostWrites adds what to do to consensus.ErrWritesLost.
+// HasLostWrites reports whether a node has ended because it has acknowledged writes that its cluster has lost.
+func HasLostWrites(err error) bool { return errors.Is(err, consensus.ErrWritesLost) }
+
+// explainLostWrites adds what to do to such an error.
 func explainLostWrites(err error) error {
-	if !errors.Is(err, consensus.ErrWritesLost) {
+	if !HasLostWrites(err) {
 		return err
 	}
 	return fmt.Errorf("%w: other nodes were reset to older data while this one was away. Nothing here was overwritten. "+

@@ -16,7 +16,6 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cluster"
 	"github.com/atollregistry/atoll/cmd/atoll/serve/systemd"
-	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/util/outside"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/cluster/identity"
@@ -56,7 +55,7 @@ const (
 
 func exitCode(err error) int {
 	if errors.Is(err, identity.ErrRemoved) || errors.Is(err, lineage.ErrSuperseded) ||
-		errors.Is(err, membership.ErrCopy) || errors.Is(err, consensus.ErrWritesLost) || errors.Is(err, edge.ErrRefused) {
+		errors.Is(err, membership.ErrCopy) || node.HasLostWrites(err) || errors.Is(err, edge.ErrRefused) {
 		return exitRemoved
 	}
 	if errors.Is(err, cluster.ErrUnreadable) || errors.Is(err, cluster.ErrUnanswered) {
