@@ -15,8 +15,6 @@ import (
 // hard to guess. Nobody can prove that of a text, but length and variety rule out what people make up.
 
 const (
-	// suppliedSecretsLevel is the level from which all nodes let a robot log in with such a secret.
-	suppliedSecretsLevel = 3
 	// MinSuppliedSecretBytes is its minimum length. In hexadecimal, that is 128 bits.
 	MinSuppliedSecretBytes = 32
 	// maxSuppliedSecretBytes is its maximum length.

@@ -46,7 +46,8 @@ func keepsClusterTogether(command *proto.Command) bool {
 	switch command.GetBody().(type) {
 	case *proto.Command_InitCluster, *proto.Command_RaiseLevel:
 	case *proto.Command_PutNode, *proto.Command_SetNodeState, *proto.Command_SetLostWrites:
-	case *proto.Command_PutAuthority, *proto.Command_PutJoinToken, *proto.Command_RedeemJoinToken:
+	case *proto.Command_PutAuthority:
+	case *proto.Command_PutJoinToken, *proto.Command_RedeemJoinToken, *proto.Command_DeleteJoinToken:
 	case *proto.Command_PutSettings: // They have the hold of the upgrade.
 	default:
 		return false

@@ -307,7 +307,7 @@ func (p *parts) openServices(n *Node) (err error) {
 	p.peers.OnAnswer = p.halts.HearHeartbeat
 	p.openHealth(n.dial)
 	p.openAddresses()
-	p.upgrades = &upgrade.Tracker{Store: p.store, Peers: p.peers}
+	p.upgrades = &upgrade.Tracker{Store: p.store, Peers: p.peers, Replica: p.replica}
 	p.openBackups()
 	p.openOptionals()
 	p.openSealer()

@@ -136,7 +136,7 @@ func (r *readiness) forReads() error {
 	case r.outdated != nil && r.outdated():
 		return metadata.ErrOutdated
 	case r.uncertified != nil && r.uncertified():
-		return errors.New("the cluster has no CA for registry.tls.issue yet: finish its upgrade, or use another certificate")
+		return errors.New("the cluster has no CA for registry.tls.issue yet: wait for its leader to make one")
 	default:
 		return nil
 	}

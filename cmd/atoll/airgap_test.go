@@ -2,17 +2,14 @@ package main
 
 import (
 	"bytes"
-	"net/http"
 	"os"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/gateway/api/copies"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/gateway/transfer"
-	"github.com/atollregistry/atoll/node/settings"
 )
 
 // export returns the name of a new file.
@@ -65,24 +62,6 @@ func TestImportedBanOfAnIndexHasItsPlatforms(t *testing.T) {
 	warned.http(200, "GET", "/v2/tool/manifests/"+platform, "")
 	warned.atoll("image import " + file)
 	warned.http(403, "GET", "/v2/tool/manifests/"+platform, "")
-
-	earlier := outer.emptySite(func(cfg *settings.Config) { cfg.Auth.EverybodyOperates = true })
-	earlier.pushOn("tool", "amd64", "malware")
-	server := earlier.behind(func(w http.ResponseWriter, q *http.Request) bool {
-		isNewRoute := strings.HasSuffix(q.URL.Path, copies.DateImport.Path)
-		if isNewRoute {
-			w.Header().Set("Content-Type", "application/json")
-			_, _ = w.Write(outer.encode(copies.ImportVerdict{NotUpgraded: true}))
-		}
-		return isNewRoute
-	})
-	for range 2 {
-		earlier.alone("image import "+file+" --server "+server, "<nil>")
-	}
-	earlier.http(403, "GET", "/v2/tool/manifests/"+platform, "")
-	if bans := earlier.printed[gates.GateList]("gate list").Bans; len(bans) != 2 {
-		t.Errorf("the bans are %+v, want one for the index and one for its platform", bans)
-	}
 }
 
 func TestOlderFileUndoesNothing(t *testing.T) {

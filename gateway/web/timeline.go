@@ -93,7 +93,7 @@ func (p *Pages) trafficOf(r *http.Request) (shown []nodeTraffic) {
 	return shown
 }
 
-// dayOf returns the charts of the whole cluster; none until its upgrade is final.
+// dayOf returns the charts of the whole cluster; none if they can't be read.
 func (p *Pages) dayOf(r *http.Request) []trafficChart {
 	var day []timelineapi.TrafficMinute
 	if err := p.call(r, timelineapi.GetClusterTraffic, api.None{}, &day); err != nil {

@@ -12,9 +12,6 @@ import (
 
 // A group of the directory has two names: a short one, which others may share, and its distinguished name (DN).
 
-// GroupDNLevel is the level from which logins bring DNs. Nodes of earlier releases would match any pattern against them.
-const GroupDNLevel = 4
-
 // escapedInDN are the characters that mean something in a DN or in a pattern.
 const escapedInDN = `,=+;"\<>#*?`
 

@@ -16,8 +16,8 @@ import (
 )
 
 // A restore brings back what was deleted before it began. So it is resumed only where one was interrupted.
-// From level 2 on the cluster's settings say so; before, its content has to tell. Tags that clients have pushed stay in any
-// case.
+// The cluster's settings say so, unless 0.1.0 began the restore: its content has to tell then. Tags that clients have
+// pushed stay in any case.
 
 // ErrNotCutOff says that no restore of this backup was interrupted in the cluster.
 var ErrNotCutOff = errors.New("no restore of this backup was interrupted here")

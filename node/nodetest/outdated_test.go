@@ -48,7 +48,7 @@ func (l secondRelease) Propose(ctx context.Context, encoded []byte) ([]byte, uin
 // startOutdated returns three members of a cluster at level 2, whose upgrade an operator holds.
 func startOutdated(t *testing.T) *Cluster {
 	c := &Cluster{t: t}
-	c.Members = c.configure(3, 3, nil)
+	c.Members = c.configure(1, 3, nil)
 	t.Cleanup(c.stopAll)
 	first := c.Members[0]
 	var mayRise atomic.Bool
@@ -86,6 +86,7 @@ func testOutdatedClusterServesOnceItIsRaised(t *testing.T) {
 		m.awaitStatus("serves nothing until", "'atoll upgrade resume' releases it")
 		m.wantStatus(http.StatusServiceUnavailable, http.MethodGet, "/v2/app/tags/list", nil, nil)
 		m.wantStatus(http.StatusServiceUnavailable, http.MethodPost, "/v2/app/blobs/uploads/", nil, nil)
+		m.wantStatus(http.StatusServiceUnavailable, http.MethodPost, "/standby/v1/ask", nil, nil)
 		if err := m.getOK("http://" + m.Config.Operations.Listen + "/readyz"); err == nil {
 			t.Errorf("node %s is ready", m.Config.Name)
 		}

@@ -244,7 +244,6 @@ func TestMistakesWithAccounts(t *testing.T) {
 		{create(access.NewAccount{Name: "alice", Kind: access.KindRobot}), "choose another name"},
 		{create(access.NewAccount{Name: "sso:bob", Kind: access.KindUser}), "has no colon"},
 		{create(access.NewAccount{Name: "ALICE", Kind: access.KindUser}), "choose another name"},
-		{create(access.NewAccount{Name: "bob@example.com", Kind: access.KindUser}), "'atoll upgrade' shows what it is waiting for"},
 		{create(access.NewAccount{Name: "bob", Kind: "person"}), "user or robot"},
 		{create(access.NewAccount{Name: "bob", Kind: access.KindUser, Password: short}), "choose a longer one"},
 		{create(access.NewAccount{Name: "bob", Kind: access.KindUser, Groups: []string{"a*b"}}), `"a*b"`},

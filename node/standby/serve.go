@@ -57,6 +57,9 @@ func (s *Site) withToken(serve func(w http.ResponseWriter, r *http.Request, toke
 		w.Header().Set("Cache-Control", "no-store")
 		token := strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
 		err := s.Store.CatchUp(r.Context())
+		if err == nil {
+			err = s.Store.CheckServed(r.Context())
+		}
 		switch {
 		case err != nil:
 		case !s.accepts(token):

@@ -66,7 +66,7 @@ func printAccounts(w io.Writer, kind string, accounts []access.Account) error {
 		}
 		return ""
 	}
-	// Below level 3 nothing is known of creators and uses, and the table has no columns for them.
+	// Accounts from before level 3 may have no creators and uses, and the table then has no columns for them.
 	recorded := slices.ContainsFunc(accounts, func(a access.Account) bool { return a.CreatedBy != "" || a.LastUsed != nil })
 	last := func(description string, cells ...string) string {
 		if recorded {

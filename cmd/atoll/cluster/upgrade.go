@@ -15,7 +15,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/util/loop"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
-	"github.com/atollregistry/atoll/node/operator/remote"
+	"github.com/atollregistry/atoll/node/cluster/upgrade"
 )
 
 // NewUpgradeCommand returns the command 'atoll upgrade'.
@@ -160,17 +160,40 @@ func awaitStop(cmd *cobra.Command, data string, args []string, wait time.Duratio
 
 // checkStop asks about the node that the arguments name, or else the one with the data folder.
 func checkStop(ctx context.Context, data string, args []string) (*cluster.StopCheck, error) {
+	var in cluster.CheckStopInput
 	if len(args) > 0 {
-		return cli.Do(ctx, data, cluster.CheckStop, cluster.CheckStopInput{Node: args[0]})
-	}
-	places, err := cli.Places(data)
-	switch {
-	case err != nil:
+		in.Node = args[0]
+	} else if err := checkIsOneNode(data); err != nil {
 		return nil, err
-	case cli.IsRemote(data):
-		return nil, errors.New("name the node: atoll upgrade check NODE")
-	case len(places) > 1:
-		return nil, fmt.Errorf("%s has several nodes: name the one to stop, or set --data to its data folder", data)
 	}
-	return remote.Call(ctx, places[0], cluster.CheckStop, cluster.CheckStopInput{})
+	check, err := cli.Do(ctx, data, cluster.CheckStop, in)
+	if err != nil {
+		return nil, err
+	}
+	// A node of an older release does not know that this program would not serve in its place.
+	progress, err := cli.Do(ctx, data, cluster.GetUpgrade, api.None{})
+	if err != nil {
+		return nil, err
+	}
+	if served := upgrade.ServedLevels()[0]; progress.Level < served && len(progress.Nodes) > 0 {
+		check.Ready = false
+		check.Reasons = append(check.Reasons, fmt.Sprintf("the cluster has level %d, and this release serves only from "+
+			"level %d on: finish the upgrade to the release before it first, or stop all nodes to upgrade them "+
+			"(docs/upgrade.md#from-an-older-release)", progress.Level, served))
+	}
+	return check, nil
+}
+
+// checkIsOneNode refuses a place that is not the data folder of a single node.
+func checkIsOneNode(data string) error {
+	switch places, err := cli.Places(data); {
+	case err != nil:
+		return err
+	case cli.IsRemote(data):
+		return errors.New("name the node: atoll upgrade check NODE")
+	case len(places) > 1:
+		return fmt.Errorf("%s has several nodes: name the one to stop, or set --data to its data folder", data)
+	default:
+		return nil
+	}
 }

@@ -24,7 +24,7 @@ var errOlder = errors.New("the file is older than an imported one, so the ban ma
 // importBans adds the bans that concern the chosen repositories.
 func (d *datedFile) importBans(cmd *cobra.Command, selections []transfer.Selection) error {
 	var unapplied []*proto.Ruling
-	for _, ban := range d.bans() {
+	for _, ban := range d.Notice().Bans {
 		if !ban.Until.IsZero() && ban.Until.Before(time.Now()) {
 			continue
 		}
@@ -51,21 +51,6 @@ func (d *datedFile) importBans(cmd *cobra.Command, selections []transfer.Selecti
 	return nil
 }
 
-// bans returns those of the file. A cluster whose upgrade is not final can't be told an index's parts, so each gets a ban of its own.
-func (d *datedFile) bans() (all []layout.CarriedBan) {
-	if !d.notUpgraded {
-		return d.Notice().Bans
-	}
-	for _, ban := range d.Notice().Bans {
-		digests := append([]string{ban.Digest}, ban.Parts...)
-		ban.Parts = nil
-		for _, ban.Digest = range digests {
-			all = append(all, ban)
-		}
-	}
-	return all
-}
-
 // addBan makes a ban as wide as at its site, if the importer may and keeps the names. Otherwise it is for the imported repositories.
 func (d *datedFile) addBan(cmd *cobra.Command, ban layout.CarriedBan, repositories []string, older bool) (err error) {
 	if len(repositories) > 0 && ban.Everywhere && d.prefix == "" && d.as == "" {
@@ -84,7 +69,7 @@ func (d *datedFile) addBanIn(cmd *cobra.Command, ban layout.CarriedBan, scope st
 	covers := func(r gates.Ruling) bool {
 		among, _ := policy.ParseRepositories(r.Repositories) // The cluster has checked it.
 		lasts := r.Until == nil || !ban.Until.IsZero() && !r.Until.Before(ban.Until)
-		reaches := r.Parts >= len(ban.Parts) && (r.WithDerived || len(ban.Layers) == 0 || d.notUpgraded)
+		reaches := r.Parts >= len(ban.Parts) && (r.WithDerived || len(ban.Layers) == 0)
 		return r.Digest == ban.Digest && among.HasAll(scope) && lasts && reaches
 	}
 	if err != nil || slices.ContainsFunc(present.Bans, covers) {
@@ -94,9 +79,6 @@ func (d *datedFile) addBanIn(cmd *cobra.Command, ban layout.CarriedBan, scope st
 		return errOlder
 	}
 	ruling := gates.NewRuling{Image: ban.Digest, Repositories: scope, Reason: ban.Reason, Reach: &ban.BanReach, DryRun: d.options.DryRun}
-	if d.notUpgraded {
-		ruling.Reach = nil
-	}
 	if !ban.Until.IsZero() {
 		ruling.TTLSeconds = max(0, int64(time.Until(ban.Until).Seconds())) + 1
 	}

@@ -29,8 +29,6 @@ type datedFile struct {
 	unapplied *gate.Rulings
 	// older has the repositories of the file that have had a newer one.
 	older map[string]bool
-	// notUpgraded says that the cluster knows neither the times of files nor derived images.
-	notUpgraded bool
 }
 
 type fileName struct{ repository, reference string }
@@ -59,9 +57,6 @@ func (f *importFlags) importDated(cmd *cobra.Command, file *layout.Reader, targe
 	if err := d.date(cmd.Context(), selections); err != nil {
 		return fmt.Errorf("nothing was imported: %w", err)
 	}
-	if d.notUpgraded {
-		cli.PrintWarnings(cmd.ErrOrStderr(), []string{"until its upgrade is final, this cluster can't tell an older file, and bans no derived images"})
-	}
 	if err := d.importBans(cmd, selections); err != nil {
 		return fmt.Errorf("no image was imported, since the file's bans come first: %w", err)
 	}
@@ -82,9 +77,6 @@ func (d *datedFile) date(ctx context.Context, selections []transfer.Selection) e
 			part := copies.ImportedFile{Time: d.Notice().Time, Images: images, DryRun: d.options.DryRun}
 			verdict, err := cli.Do(ctx, d.data, copies.DateImport, copies.DateImportInput{Repository: selection.To, Body: part})
 			switch {
-			case err == nil && verdict.NotUpgraded:
-				d.notUpgraded = true
-				return nil
 			case isRefused(err): // The other repositories go on.
 				for _, image := range images {
 					d.refuse(selection.From, err, image.Reference)

@@ -117,6 +117,7 @@ func (c *releasedCluster) wantOutdated() {
 		out, _ := tryCommand(c.t, first.program, "status", "--data", first.data) // It fails, since nothing is served.
 		return strings.Contains(out, "serves nothing until") && strings.Contains(out, "'atoll upgrade resume'")
 	})
+	c.wantFailure(first, "this release serves only from level", "upgrade check")
 	proctest.Eventually(c.t, proctest.ReadyTimeout, "clients are told of the upgrade", func() bool {
 		_, text, _ := c.client("", "").do(http.StatusServiceUnavailable, http.MethodGet, "/v2/_catalog", nil, nil)
 		return bytes.Contains(text, []byte("serves nothing until"))

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/cluster/peers"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -37,6 +38,8 @@ type Member struct {
 	// Present says that it answers; running is how long its process has run.
 	Present bool
 	running time.Duration
+	// voter says that it counts for a quorum.
+	voter bool
 	// standbyLevel is the lowest of the standbys that ask it; 0 for none.
 	standbyLevel uint32
 }
@@ -64,7 +67,7 @@ func (p *Plan) IsOutdated() bool { return p.Level < metadata.ServedLevel }
 //
 // A member that is away may come back with the old release, which can't go on at a level that it does not know. It
 // then stops, spoils nothing, and asks for the new release. A cluster that serves can afford to wait for that member.
-// An outdated one can't, since its clients would wait too, so most members are enough there. They keep the quorum
+// An outdated one can't, since its clients would wait too, so most voters are enough there. They keep the quorum
 // whatever the others run.
 func (p *Plan) Obstacles() (obstacles []string) {
 	next := p.Next()
@@ -72,7 +75,7 @@ func (p *Plan) Obstacles() (obstacles []string) {
 		return nil
 	}
 	needed := max(next, metadata.ServedLevel)
-	waitsForAll := !p.IsOutdated() || !p.areMostPresent()
+	waitsForAll := !p.IsOutdated() || !p.areMostVotersPresent()
 	for _, member := range p.Members {
 		switch {
 		case !member.Present && waitsForAll:
@@ -96,14 +99,17 @@ func (p *Plan) Obstacles() (obstacles []string) {
 	return obstacles
 }
 
-func (p *Plan) areMostPresent() bool {
-	present := 0
+func (p *Plan) areMostVotersPresent() bool {
+	voters, present := 0, 0
 	for _, member := range p.Members {
-		if member.Present {
+		if member.voter {
+			voters++
+		}
+		if member.voter && member.Present {
 			present++
 		}
 	}
-	return 2*present > len(p.Members)
+	return 2*present > voters
 }
 
 // Waits says all that the next level waits for, and what to do about it.
@@ -164,6 +170,8 @@ func (p *Plan) Releases() string {
 type Tracker struct {
 	Store *metadata.Store
 	Peers *peers.Watcher
+	// Replica tells who votes.
+	Replica *consensus.Replica
 	// Joining is held while a node joins through this one, and while the level rises.
 	Joining sync.Mutex
 	// Standbys is for this node's heartbeat.
@@ -173,8 +181,14 @@ type Tracker struct {
 // Plan gathers what the members have reported. Those that have answered after since count as present.
 func (u *Tracker) Plan(since time.Time) *Plan {
 	p := &Plan{Level: u.Store.Level(), Held: u.Store.LocalSettings().GetUpgradeHeld()}
-	for _, member := range u.Peers.Members() {
-		p.Members = append(p.Members, u.describe(member, since))
+	voters := map[string]bool{}
+	for _, inGroup := range u.Replica.Status().Members {
+		voters[inGroup.ID] = inGroup.Voter
+	}
+	for _, node := range u.Peers.Members() {
+		member := u.describe(node, since)
+		member.voter = voters[node.Id]
+		p.Members = append(p.Members, member)
 	}
 	slices.SortFunc(p.Members, func(a, b Member) int { return strings.Compare(a.Name, b.Name) })
 	return p

@@ -60,12 +60,17 @@ func (u *Tracker) RaiseInTime(ctx context.Context) error {
 	return nil
 }
 
-// Finish begins level after level, up to the newest that all nodes know.
+// Finish begins level after level, up to the newest that all nodes know. An outdated cluster stops at
+// metadata.ServedLevel, where its operator can still go back to the last release.
 func (u *Tracker) Finish(ctx context.Context) error {
 	if err := u.Store.CatchUp(ctx); err != nil {
 		return err
 	}
-	for before := uint32(0); before != u.Store.Level(); {
+	highest := metadata.NewestLevel
+	if u.Store.IsOutdated() {
+		highest = metadata.ServedLevel
+	}
+	for before := uint32(0); before != u.Store.Level() && u.Store.Level() < highest; {
 		before = u.Store.Level()
 		if err := u.raise(ctx, before+1); err != nil {
 			return err

@@ -84,7 +84,7 @@ func (r *Refiller) judge(ctx context.Context, digest string, depth depth, isLast
 	readable = r.probe(ctx, digest, depth) == nil
 	hasChanged := readable == loss.GetUnreadable()
 	if hasChanged && (readable || isLasting) {
-		_ = r.Store.NoteUnreadable(ctx, digest, !readable) // It fails below its level. The next read tries again.
+		_ = r.Store.NoteUnreadable(ctx, digest, !readable) // The next read tries again.
 	}
 	return readable
 }

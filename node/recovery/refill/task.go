@@ -124,7 +124,7 @@ func (r *Refiller) explain(digest string, result outcome) string {
 	case slices.ContainsFunc(result.tried, wasNotStored):
 		return "it can't be stored again yet: start or add nodes, or make room, and the refill begins by itself"
 	case len(result.tried) == 0:
-		return "too few of its shards can be read, and no source was tried: run this again once their nodes are down or the upgrade is final"
+		return "too few of its shards can be read, and no source was tried: run this again once their nodes are down"
 	case breaks:
 		return "too few of its shards are left, and no source has it: push the images again, or show the node an old disk with --from"
 	}

@@ -66,10 +66,9 @@ func (r *Rescue) Run(ctx context.Context, discard bool) (err error) {
 	return nil
 }
 
-// mark tells the cluster whether to keep all shards for this node's lost writes. A cluster that was rolled back to before level 3
-// has no such mark.
+// mark tells the cluster whether to keep all shards for this node's lost writes.
 func (r *Rescue) mark(ctx context.Context, lost bool) error {
-	if err := r.Store.SetLostWrites(ctx, r.Folder.Identity.ID, lost); err != nil && !errors.Is(err, metadata.ErrLevel) {
+	if err := r.Store.SetLostWrites(ctx, r.Folder.Identity.ID, lost); err != nil {
 		return fmt.Errorf("tell the cluster whether this node has lost writes: %w", err)
 	}
 	return nil
