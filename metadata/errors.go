@@ -96,8 +96,8 @@ var (
 	// ErrBehind comes with ErrUnavailable if there is a quorum, but this node has not caught up with it in time.
 	ErrBehind = consensus.ErrBehind
 	// ErrOutdated: the cluster is below ServedLevel.
-	ErrOutdated = errors.New("the cluster has the data of an older release, and serves nothing until they are upgraded: " +
-		"'atoll upgrade' on a node's machine shows what that waits for")
+	ErrOutdated = errors.New("this node serves nothing until the cluster's data of an older release are upgraded: " +
+		"'atoll upgrade' on its machine shows what that waits for")
 	// ErrUnverified: a deletion was not proposed, since this node's state has not passed its first check.
 	ErrUnverified = errors.New("this node is still checking its state, and deletes nothing by it: use another node, or try again later")
 	// ErrOutcomeUnknown: the write may have been carried out, or may yet be.

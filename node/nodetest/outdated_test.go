@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -83,7 +84,10 @@ func testOutdatedClusterServesOnceItIsRaised(t *testing.T) {
 	c := startOutdated(t)
 	first, second, dead := c.Members[0], c.Members[1], c.Members[2]
 	for _, m := range c.Members {
-		m.awaitStatus("serves nothing until", "'atoll upgrade resume' releases it")
+		status := m.awaitStatus("serves nothing until", "'atoll upgrade resume' releases it")
+		if !strings.HasPrefix(status.Summary, "pulls and pushes fail") {
+			t.Errorf("the summary of node %s is %q", m.Config.Name, status.Summary)
+		}
 		m.wantStatus(http.StatusServiceUnavailable, http.MethodGet, "/v2/app/tags/list", nil, nil)
 		m.wantStatus(http.StatusServiceUnavailable, http.MethodPost, "/v2/app/blobs/uploads/", nil, nil)
 		m.wantStatus(http.StatusServiceUnavailable, http.MethodPost, "/standby/v1/ask", nil, nil)

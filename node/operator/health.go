@@ -174,10 +174,8 @@ func (s *assessment) noteUpgrade(plan *upgrade.Plan) {
 	if releases := plan.Releases(); releases != "" {
 		s.Notes = append(s.Notes, "the nodes run different releases: "+releases)
 	}
-	if plan.IsOutdated() && len(plan.Members) > 0 {
-		s.worsen(cluster.HealthReadOnly, "docs/upgrade.md#from-an-older-release",
-			"this node has the data of an older release, and serves nothing until they are upgraded: %s",
-			strings.Join(plan.Waits(), "; "))
+	if plan.IsOutdated() {
+		s.upgradeWaits = strings.Join(plan.Waits(), "; ")
 	} else if next := plan.Next(); next != 0 {
 		s.Notes = append(s.Notes, fmt.Sprintf("the cluster is being upgraded from level %d to %d: 'atoll upgrade' shows what it waits for", plan.Level, next))
 	}

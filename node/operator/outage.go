@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/api/cluster"
+	"github.com/atollregistry/atoll/metadata"
 )
 
 // This file says what works during an outage, and remedy.go what to do about it.
@@ -107,6 +108,9 @@ func (s *assessment) judgeQuorum(in situation, v votes) {
 	}
 	const cannot = "this node can't serve %s: %v"
 	switch {
+	case errors.Is(why, metadata.ErrOutdated):
+		s.worsen(health, "docs/upgrade.md#from-an-older-release",
+			"this node serves nothing until the cluster's data of an older release are upgraded: %s", s.upgradeWaits)
 	case !errors.Is(why, ErrNoMajority):
 		s.worsen(health, seeQuorum, cannot, what, why)
 	case s.Works.Quorum || v.isElecting(in):
@@ -231,6 +235,8 @@ func (s *assessment) conclude(in situation) {
 func (s *assessment) summary(in situation, electing bool) string {
 	var first string
 	switch w := s.Works; {
+	case errors.Is(in.writes, metadata.ErrOutdated):
+		return "pulls and pushes fail at this node until the upgrade goes on"
 	case in.refusesPulls():
 		return "without its audit log, this node refuses pulls and pushes"
 	case electing:

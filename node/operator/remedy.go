@@ -9,6 +9,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/upkeep"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
+	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
 )
 
@@ -16,6 +17,8 @@ import (
 // since all other remedies need one. What is only away comes before what is gone.
 func (s *assessment) remedy(in situation) string {
 	switch v := votesOf(s.Nodes); {
+	case errors.Is(in.writes, metadata.ErrOutdated):
+		return s.upgradeWaits
 	case v.isElecting(in), in.writes != nil && !errors.Is(in.writes, ErrNoMajority):
 		return s.rescueRemedy()
 	case !s.Works.Quorum:

@@ -7,6 +7,8 @@ type assessment struct {
 	cluster.Status
 	// Nodes stand in for those of Status until answer copies them there.
 	Nodes []assessedNode
+	// upgradeWaits says what keeps an outdated state from being served.
+	upgradeWaits string
 	// clockFaults are sentences about nodes whose clocks are wrong.
 	clockFaults []string
 }

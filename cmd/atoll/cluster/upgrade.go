@@ -28,7 +28,7 @@ and start it with the new release.
 
 New features start with the next level. It begins when every node supports it and has
 run for 24 hours. Until then you can go back to the previous release; afterwards that
-release refuses the data.`,
+release refuses the data. To skip a release, stop all nodes; there is no way back then.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return cli.Show(cmd, cluster.GetUpgrade, api.None{}, writeUpgrade)

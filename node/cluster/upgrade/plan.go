@@ -19,6 +19,9 @@ import (
 // to the previous release without a hold.
 const QuietDay = 24 * time.Hour
 
+// restartTime is how long an outdated cluster waits for a member of an old release that has stopped answering.
+const restartTime = time.Minute
+
 // KnownLevels returns the levels that this program knows.
 func KnownLevels() (levels []uint32) {
 	for level := metadata.OldestLevel; level <= metadata.NewestLevel; level++ {
@@ -38,6 +41,8 @@ type Member struct {
 	// Present says that it answers; running is how long its process has run.
 	Present bool
 	running time.Duration
+	// mayRestart says that it has answered so lately that it may only be restarting.
+	mayRestart bool
 	// voter says that it counts for a quorum.
 	voter bool
 	// standbyLevel is the lowest of the standbys that ask it; 0 for none.
@@ -68,7 +73,7 @@ func (p *Plan) IsOutdated() bool { return p.Level < metadata.ServedLevel }
 // A member that is away may come back with the old release, which can't go on at a level that it does not know. It
 // then stops, spoils nothing, and asks for the new release. A cluster that serves can afford to wait for that member.
 // An outdated one can't, since its clients would wait too, so most voters are enough there. They keep the quorum
-// whatever the others run.
+// whatever the others run. Only an old member that has just stopped is waited for: its operator may be going back.
 func (p *Plan) Obstacles() (obstacles []string) {
 	next := p.Next()
 	if next == 0 {
@@ -80,10 +85,11 @@ func (p *Plan) Obstacles() (obstacles []string) {
 		switch {
 		case !member.Present && waitsForAll:
 			obstacles = append(obstacles, fmt.Sprintf(
-				"node %s does not answer: start it, or remove it with 'atoll node remove %[1]s'", member.Name))
-		case member.Present && !slices.Contains(member.Levels, needed):
+				"node %s does not answer: start it with the new release, or remove it with 'atoll node remove %[1]s'",
+				member.Name))
+		case (member.Present || member.mayRestart) && !slices.Contains(member.Levels, needed):
 			obstacles = append(obstacles, fmt.Sprintf(
-				"node %s does not know level %d: start it with the new release", member.Name, needed))
+				"node %s does not know level %d: %s", member.Name, needed, p.adviseOnOldNode()))
 		}
 	}
 	wouldLoseStandby := func(member Member) bool {
@@ -97,6 +103,13 @@ func (p *Plan) Obstacles() (obstacles []string) {
 		obstacles = append(obstacles, "an operator holds the upgrade: 'atoll upgrade resume' releases it")
 	}
 	return obstacles
+}
+
+func (p *Plan) adviseOnOldNode() string {
+	if p.IsOutdated() {
+		return "start all nodes with the new release, which can't be taken back, or all with the old one"
+	}
+	return "start it with the new release"
 }
 
 func (p *Plan) areMostVotersPresent() bool {
@@ -119,8 +132,8 @@ func (p *Plan) Waits() []string {
 	case len(obstacles) > 0 || p.Next() == 0:
 		return obstacles
 	case p.IsOutdated():
-		return []string{fmt.Sprintf("level %d begins as soon as the leader runs this release: "+
-			"'atoll upgrade finish' begins it now", metadata.ServedLevel)}
+		return []string{fmt.Sprintf("level %d begins as soon as the leader runs this release, "+
+			"and can't be taken back", metadata.ServedLevel)}
 	case p.Rest() > 0:
 		return []string{fmt.Sprintf("level %d begins in %s, when all nodes have run for %s: "+
 			"'atoll upgrade finish' begins it now", p.Next(), p.Rest().Round(time.Minute), QuietDay)}
@@ -209,5 +222,6 @@ func (u *Tracker) describe(member *atoll.Node, since time.Time) Member {
 	return Member{
 		Name: member.Name, Release: cmp.Or(stats.Release, UnknownRelease), Levels: stats.Levels, standbyLevel: stats.StandbyLevel,
 		Present: !stats.Closing && !time.Now().Add(-age).Before(since), running: time.Duration(stats.RunningMs) * time.Millisecond,
+		mayRestart: age < restartTime,
 	}
 }

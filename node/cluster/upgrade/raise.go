@@ -25,16 +25,19 @@ const (
 
 // AwaitServed waits until this node's state is no longer outdated. It returns false if ctx ends first.
 func (u *Tracker) AwaitServed(ctx context.Context, log zerolog.Logger) bool {
-	logged := time.Now()
+	var logged time.Time
 	for u.Store.IsOutdated() {
-		if loop.Sleep(ctx, servedPoll) != nil {
-			return false
-		}
 		if time.Since(logged) >= outdatedLogInterval {
 			logged = time.Now()
 			log.Warn().Strs("waiting", u.CurrentPlan().Waits()).
-				Msg("this node has the data of an older release, and serves nothing until they are upgraded")
+				Msg("this node serves nothing until the cluster's data of an older release are upgraded")
 		}
+		if loop.Sleep(ctx, servedPoll) != nil {
+			return false
+		}
+	}
+	if !logged.IsZero() {
+		log.Info().Uint32("cluster_level", u.Store.Level()).Msg("the cluster's data are upgraded, and this node serves")
 	}
 	return true
 }

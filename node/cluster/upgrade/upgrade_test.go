@@ -56,6 +56,7 @@ func TestOutdatedClusterWaitsOnlyForWhatItMust(t *testing.T) {
 	first := Member{Name: "n2", Present: true, voter: true} // The first release reports no levels.
 	sixth := Member{Name: "n3", Levels: []uint32{1, 2, 3, 4, 5, 6}, Present: true, voter: true}
 	away := Member{Name: "n4", voter: true}
+	stopped := Member{Name: "n6", Levels: sixth.Levels, voter: true, mayRestart: true}
 	spare := Member{Name: "n5"}
 	for name, test := range map[string]struct {
 		plan  Plan
@@ -65,8 +66,11 @@ func TestOutdatedClusterWaitsOnlyForWhatItMust(t *testing.T) {
 		"all have just started":    {Plan{Level: 1, Members: []Member{started, started}}, true, "as soon as the leader"},
 		"one of three is dead":     {Plan{Level: 6, Members: []Member{started, started, away}}, true, "as soon as"},
 		"only non-voters are away": {Plan{Level: 6, Members: []Member{started, spare, spare}}, true, "as soon as"},
-		"half are away":            {Plan{Level: 6, Members: []Member{started, away}}, false, "n4 does not answer"},
-		"the first one runs":       {Plan{Level: 1, Members: []Member{started, started, first}}, false, "n2 does not know"},
+		"an old one has just stopped": {
+			Plan{Level: 6, Members: []Member{started, started, stopped}}, false, "n6 does not know level 7",
+		},
+		"half are away":      {Plan{Level: 6, Members: []Member{started, away}}, false, "n4 does not answer"},
+		"the first one runs": {Plan{Level: 1, Members: []Member{started, started, first}}, false, "n2 does not know"},
 		"it knows only the next": {
 			Plan{Level: 5, Members: []Member{started, started, sixth}}, false, "n3 does not know level 7",
 		},
