@@ -33,14 +33,14 @@ func TestSurvival(t *testing.T) {
 		{"alone", "_*", margin(0), 0, nil, cluster.Survival{}, "nothing more"},
 		{"two have copies, but no vote to spare", "a* b", margin(1), 1, nil, cluster.Survival{}, "nothing more"},
 		{"three without zones", "_* _ _", margin(1), 1, nil, cluster.Survival{Nodes: 1}, "any one node"},
-		{"three zones", "a* b c", margin(1), 1, nil, cluster.Survival{1, true}, "any one zone"},
+		{"three zones", "a* b c", margin(1), 1, nil, cluster.Survival{Nodes: 1, Zone: true}, "any one zone"},
 		{"one of them is away", "a* b c-", margin(1), 1, nil, cluster.Survival{}, "nothing more"},
 		{"one of them is rolled back", "a* b cr", margin(1), 1, nil, cluster.Survival{}, "nothing more"},
 		{"one of them has no zone", "a* b _", margin(1), 1, nil, cluster.Survival{Nodes: 1}, "any one node"},
 		{"no parity", "a* b c", margin(0, "a", "b", "c"), 0, nil, cluster.Survival{}, "nothing more"},
 		{"blobs are lost already", "a* b c", margin(-1), 1, nil, cluster.Survival{}, "nothing more"},
 		{
-			"seven in three zones", "a* b c a b cn an", margin(2), 2, nil, cluster.Survival{2, true},
+			"seven in three zones", "a* b c a b cn an", margin(2), 2, nil, cluster.Survival{Nodes: 2, Zone: true},
 			"any one zone, or any 2 nodes",
 		},
 		{
@@ -55,7 +55,10 @@ func TestSurvival(t *testing.T) {
 			"the next push would", "a* an b c", margin(1), 1, []string{"a"}, cluster.Survival{Nodes: 1},
 			"any one node, but not zone a",
 		},
-		{"two rooms and a witness", "a* a b b _w", margin(1), 1, nil, cluster.Survival{1, true}, "any one zone"},
+		{
+			"two rooms and a witness", "a* a b b _w", margin(1), 1, nil, cluster.Survival{Nodes: 1, Zone: true},
+			"any one zone",
+		},
 		{"a room stays unready", "a* a bu bu _w", margin(2), 2, nil, cluster.Survival{}, "nothing more"},
 		{
 			"the witness does not reach a room", "a* a b< b< _w>", margin(2), 2, nil, cluster.Survival{Nodes: 1},
@@ -134,15 +137,18 @@ func TestNotesOnZones(t *testing.T) {
 		said []string
 	}{
 		{"no zones", "_* _ _", auto, layout.Protection{Parity: 1}, margin(1), cluster.Survival{Nodes: 1}, nil},
-		{"protected", "a* b c", auto, protected, margin(1), cluster.Survival{1, true}, nil},
+		{"protected", "a* b c", auto, protected, margin(1), cluster.Survival{Nodes: 1, Zone: true}, nil},
 		{
-			"too costly", "a* a b b _w", auto, costly, margin(1, "a"), cluster.Survival{1, true},
+			"too costly", "a* a b b _w", auto, costly, margin(1, "a"), cluster.Survival{Nodes: 1, Zone: true},
 			[]string{"take 2 times their size instead of 1.33"},
 		},
 		{"declined", "a* a b b _w", node, costly, margin(1, "a"), cluster.Survival{Nodes: 1}, nil},
-		{"two rooms", "a* a b bn", zone, protected, margin(1), cluster.Survival{1, true}, []string{"run a witness"}},
 		{
-			"asked for in vain", "a* a a", zone, costly, margin(1), cluster.Survival{1, true},
+			"two rooms", "a* a b bn", zone, protected, margin(1), cluster.Survival{Nodes: 1, Zone: true},
+			[]string{"run a witness"},
+		},
+		{
+			"asked for in vain", "a* a a", zone, costly, margin(1), cluster.Survival{Nodes: 1, Zone: true},
 			[]string{"redundancy is zone, but"},
 		},
 		{
@@ -150,15 +156,15 @@ func TestNotesOnZones(t *testing.T) {
 			[]string{"no zone is set on n3"},
 		},
 		{
-			"a slip of the shift key", "a* A b", auto, protected, margin(1), cluster.Survival{1, true},
+			"a slip of the shift key", "a* A b", auto, protected, margin(1), cluster.Survival{Nodes: 1, Zone: true},
 			[]string{"zones A and a differ only in case"},
 		},
 		{
-			"old extents", "a* an b c", auto, protected, margin(1, "a"), cluster.Survival{1, true},
+			"old extents", "a* an b c", auto, protected, margin(1, "a"), cluster.Survival{Nodes: 1, Zone: true},
 			[]string{"brought into line in the background"},
 		},
 		{
-			"old votes", "a* a b cn", auto, protected, margin(1), cluster.Survival{1, true},
+			"old votes", "a* a b cn", auto, protected, margin(1), cluster.Survival{Nodes: 1, Zone: true},
 			[]string{"zone a has 2 of the 3 votes"},
 		},
 	} {

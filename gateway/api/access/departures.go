@@ -59,6 +59,7 @@ type Leftovers struct {
 	Roles      []LeftRole    `json:"roles,omitempty" doc:"Their roles in projects, by project."`
 }
 
+// EnabledRobots returns the names of the robots that can still log in.
 func (l *Leftovers) EnabledRobots() (names []string) {
 	if l == nil {
 		return nil
