@@ -77,7 +77,7 @@ func askSocket(t *testing.T, dataDir, request string) string {
 		t.Fatal(err)
 	}
 	kind, _, _ := strings.Cut(response.Header.Get("Content-Type"), ";")
-	if kind == "application/octet-stream" {
+	if kind == "application/vnd.atoll.state-slices" {
 		content = nil
 	}
 	return strings.TrimSpace(fmt.Sprint(response.StatusCode, " ", kind, " ", strings.ReplaceAll(string(content), "\n", " ")))
