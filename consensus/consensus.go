@@ -18,7 +18,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -44,24 +43,21 @@ const (
 	stallTimeouts = 2
 )
 
-// StateMachine is what consensus replicates. Calls never overlap, with two exceptions: Snapshot, Sync and reads of the
-// snapshot's stream may overlap with Apply, and Check and Applied with everything.
+// StateMachine is what consensus replicates. Calls of Apply never overlap. Sync may overlap with Apply, and
+// Check and Applied with everything.
 type StateMachine interface {
 	// Check returns an error if Apply would not accept the command. The leader calls it before it appends a command, since
 	// one that Apply fails on ends every node. It must not depend on the state.
 	Check(command []byte) error
 	// Apply applies committed entries in log order, and returns one result per entry. It skips an entry whose Index is not
 	// above Applied(), with a nil result. An entry with empty Data only advances the applied log index. A crash may undo whole calls
-	// of Apply since the last Sync or Restore: the entries are in the log and are applied again. An error is final: the node stops.
+	// of Apply since the last Sync or install: the entries are in the log and are applied again. An error is final: the node stops.
 	// An Apply that gives up waiting because the replica is about to be closed returns ErrClosed.
 	Apply(entries []Entry) (results [][]byte, err error)
 	// Applied returns the log index and term of the last applied entry, zero for none.
 	Applied() (index, term uint64)
 	// Sync makes all entries durable that were applied before the call. An error is final.
 	Sync() error
-	// Restore replaces the state by a whole copy of one, atomically and durably. After an error the old state is
-	// intact. An incoming state that is older than the current one is read to its end and ignored.
-	Restore(state io.Reader) error
 }
 
 // Entry is a committed entry of the log.

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -26,18 +24,17 @@ import (
 //
 // Installing a snapshot takes these steps. A crash after any of them is safe:
 //
-//  1. The stream is written to the file "incoming" and synced. Open deletes the file, and the leader sends the snapshot again.
-//     If the state was sent ahead (transfer.go), the stream only says so.
-//  2. StateMachine.Restore replaces the state, which is then ahead of log and record. All that it has is committed, so nothing
+//  1. The state arrives ahead of the snapshot (transfer.go). A crash discards it, and the leader sends it again.
+//  2. ReceivedState.Install replaces the state, which is then ahead of log and record. All that it has is committed, so nothing
 //     is lost or wrong. The leader sends the snapshot again, or the entries, which are skipped.
 //  3. The record is replaced. The log may still have entries before the record that were never committed; Open drops them
 //     (logstore.Open).
 //  4. The log is deleted, from its end to its beginning.
 
-// incomingFile holds a state that is being received.
+// incomingFile is what a crash of a release up to 0.7.0 leaves of a snapshot that was being received.
 const incomingFile = "incoming"
 
-// incomingID is the id of the snapshot in that file.
+// incomingID is the id of a snapshot from the leader.
 const incomingID = "incoming"
 
 // errNotNeeded refuses a snapshot that is behind this node.
@@ -60,7 +57,7 @@ type snapshotStore struct {
 
 	mu       sync.Mutex // guards what follows, and calls of logs.SaveRecord
 	incoming *raft.SnapshotMeta
-	known    bool // this node has the incoming snapshot already, so its file was not kept
+	known    bool // this node has the incoming snapshot already
 	ahead    ReceivedState
 	outgoing map[*outgoing]struct{}
 	swapping bool // the state is being replaced
@@ -129,14 +126,7 @@ func (s *snapshotStore) received() (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if s.incoming == nil {
 		return nil, nil, errors.New("open snapshot: none was received")
 	}
-	if s.known {
-		return s.incoming, io.NopCloser(strings.NewReader("")), nil
-	}
-	file, err := os.Open(filepath.Join(s.dir, incomingFile))
-	if err != nil {
-		return nil, nil, fmt.Errorf("open incoming snapshot: %w", err)
-	}
-	return s.incoming, file, nil
+	return s.incoming, io.NopCloser(strings.NewReader("")), nil
 }
 
 // keep records a snapshot that Raft took on this node. The state is synced first, since Raft truncates the log afterwards.
@@ -153,7 +143,7 @@ func (s *snapshotStore) keep(meta *raft.SnapshotMeta) error {
 }
 
 // install replaces the state by the incoming one and then records it. It returns nil and no error if there was nothing to do.
-func (s *snapshotStore) install(state io.Reader) (*logstore.Record, error) {
+func (s *snapshotStore) install() (*logstore.Record, error) {
 	s.closeOutgoing()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -177,18 +167,17 @@ func (s *snapshotStore) install(state io.Reader) (*logstore.Record, error) {
 		}
 		return nil, nil
 	}
-	defer os.Remove(filepath.Join(s.dir, incomingFile)) // Open deletes it if this fails
 	if err := logstore.BeginInstall(s.dir); err != nil {
 		return nil, err
 	}
 	s.installing.Store(true)
-	if err := s.restore(state); err != nil {
+	if err := s.installAhead(); err != nil {
 		return nil, fmt.Errorf("install snapshot: %w", err)
 	}
 	if index, _ := s.sm.Applied(); index < meta.Index {
 		return nil, fmt.Errorf("install snapshot: %w: its state is at log index %d, not at %d", ErrStateBehind, index, meta.Index)
 	}
-	if err := s.sm.Sync(); err != nil { // Restore keeps the old state if that is newer
+	if err := s.sm.Sync(); err != nil { // Install keeps the old state if that is newer
 		s.life.Fail(err)
 	}
 	r := &logstore.Record{Index: meta.Index, Term: meta.Term, Servers: meta.Configuration, ServersIndex: meta.ConfigurationIndex, Installed: true}

@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"bytes"
 	"errors"
 	"io"
 	"os"
@@ -60,12 +59,10 @@ func testSnapshotCostsNothing(t *testing.T) {
 		c.propose(node, "add x")
 	}
 	node.cut(t, 20)
-	for _, name := range []string{incomingFile, recordTemp} {
-		waittest.For(t, testTimeout, name+" is gone, unless the next snapshot makes it", func() bool {
-			_, err := os.Stat(filepath.Join(node.cfg.Dir, name))
-			return errors.Is(err, os.ErrNotExist)
-		})
-	}
+	waittest.For(t, testTimeout, recordTemp+" is gone, unless the next snapshot makes it", func() bool {
+		_, err := os.Stat(filepath.Join(node.cfg.Dir, recordTemp))
+		return errors.Is(err, os.ErrNotExist)
+	})
 	info, err := os.Stat(filepath.Join(node.cfg.Dir, recordFile))
 	if err != nil || info.Size() > 1000 {
 		t.Fatalf("record: %v, %v", info, err)
@@ -201,7 +198,6 @@ func testFailedRestoreIsTriedAgain(t *testing.T) {
 	c := form(t, 3, eager)
 	lagging := without(c.ids(), c.leader().id)[0]
 	c.leaveBehind(lagging)
-	old := c.nodes[lagging]
 	failures := 0
 	dir := filepath.Join(c.dir, lagging, "state")
 	c.wrapMachine = func(j *diary) {
@@ -219,10 +215,6 @@ func testFailedRestoreIsTriedAgain(t *testing.T) {
 	if failures != 3 || node.failure() != nil {
 		t.Fatalf("%d tries, failure %v", failures, node.failure())
 	}
-	waittest.For(t, testTimeout, "the incoming file is gone", func() bool {
-		_, err := os.Stat(filepath.Join(old.cfg.Dir, incomingFile))
-		return errors.Is(err, os.ErrNotExist)
-	})
 }
 
 // The tail of a cut-off leader goes beyond the snapshot that it then gets. The
@@ -291,16 +283,12 @@ func TestReplacedLogIsDropped(t *testing.T) {
 		if _, err := sm.Apply([]Entry{{test.index, 4, []byte("add x")}}); err != nil {
 			t.Fatal(err)
 		}
-		state, _, _, err := sm.Snapshot()
-		if err != nil {
-			t.Fatal(err)
-		}
 		store := testSnapshots(s, dir, sm)
 		sink, _ := store.Create(1, test.index, 4, raft.Configuration{}, 1, nil)
-		if _, err := io.Copy(sink, state); err != nil {
+		if _, err := io.WriteString(sink, sentAhead); err != nil {
 			t.Fatal(err)
 		}
-		if err := errors.Join(sink.Close(), state.Close()); err != nil {
+		if err := sink.Close(); err != nil {
 			t.Fatal(err)
 		}
 		_, incoming, err := store.Open(incomingID)
@@ -382,11 +370,10 @@ func TestNeedlessSnapshot(t *testing.T) {
 			if err := sink.Close(); err != nil {
 				t.Fatal(err)
 			}
-			_, state, err := store.Open(incomingID)
-			if err != nil {
+			if _, _, err := store.Open(incomingID); err != nil {
 				t.Fatal(err)
 			}
-			if r, err := store.install(state); r != nil || err != nil {
+			if r, err := store.install(); r != nil || err != nil {
 				t.Fatal(r, err)
 			}
 		})
@@ -476,7 +463,7 @@ func TestOutgoingSnapshotEndsBeforeTheStateIsSwapped(t *testing.T) {
 	if err != nil || meta.Index != 5 || s.Held.Load() != 1 {
 		t.Fatalf("%+v, held %d, err %v", meta, s.Held.Load(), err)
 	}
-	if _, err := store.install(bytes.NewReader(nil)); err == nil {
+	if _, err := store.install(); err == nil {
 		t.Fatal("installed nothing")
 	}
 	if s.Held.Load() != 0 {

@@ -99,8 +99,8 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 }
 
 // Restore installs the snapshot received from the leader.
-func (f *fsm) Restore(state io.ReadCloser) error {
-	r, err := f.snapshots.install(state)
+func (f *fsm) Restore(io.ReadCloser) error {
+	r, err := f.snapshots.install()
 	if err != nil || r == nil {
 		return err
 	}

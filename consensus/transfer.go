@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -29,7 +28,7 @@ import (
 //     (StateStreamer.SendState).
 //  3. receiveState has the follower build and verify its copy, keeps that in snapshotStore.ahead, and answers with
 //     transferMark. It takes one state at a time.
-//  4. sendSnapshot calls InstallSnapshot with sentAhead as the content, for which restore installs the copy. With a
+//  4. sendSnapshot calls InstallSnapshot with sentAhead as the content, and the follower installs the copy. With a
 //     copy or without, snapshotStore.install refuses the snapshot unless the state has then reached its log index.
 //  5. The leader closes the connection. The follower discards the copy unless it has installed it.
 //
@@ -59,7 +58,8 @@ type StateStreamer interface {
 
 // ReceivedState is a state that has arrived whole.
 type ReceivedState interface {
-	// Install is like StateMachine.Restore.
+	// Install replaces the state machine's state, atomically and durably, and never overlaps with Apply. After an
+	// error the old state is intact. A state that is older than the current one is ignored.
 	Install() error
 	// Discard frees the state, unless it is installed.
 	Discard()
@@ -154,12 +154,8 @@ func (s *snapshotStore) setAhead(state ReceivedState) {
 	s.ahead = state
 }
 
-// restore replaces the state by a snapshot's content, or by the one that was sent ahead. s.mu is held.
-func (s *snapshotStore) restore(snapshot io.Reader) error {
-	content := bufio.NewReader(snapshot)
-	if begin, _ := content.Peek(len(sentAhead)); string(begin) != sentAhead { // Restore meets the error again.
-		return s.sm.Restore(content)
-	}
+// installAhead replaces the state by the one that was sent ahead. s.mu is held.
+func (s *snapshotStore) installAhead() error {
 	ahead := s.ahead
 	if ahead == nil {
 		return nil // The caller checks that this node's own state is far enough.

@@ -14,7 +14,7 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// A snapshot is a state as backups store it, and as releases up to 0.3.0 send it: a header, a database file, and the SHA-256 of both.
+// A snapshot is a state as backups store it: a header, a database file, and the SHA-256 of both.
 //
 //	offset  bytes
 //	     0      8  magic
