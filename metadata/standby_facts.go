@@ -126,11 +126,7 @@ func (s *Store) forwardsUse() bool {
 
 // RecordUse counts what clients have done at a standby. Errors: ErrStandby, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) RecordUse(ctx context.Context, use *proto.SiteUse) error {
-	pulls := use.GetPullsWithAccounts()
-	if len(pulls) == 0 {
-		pulls = use.GetPulls()
-	}
-	if _, err := s.proposePulls(ctx, pulls); err != nil || use.GetAccounts() == nil {
+	if _, err := s.proposePulls(ctx, use.GetPullsWithAccounts()); err != nil || use.GetAccounts() == nil {
 		return err
 	}
 	return s.submit(ctx, use.GetAccounts())

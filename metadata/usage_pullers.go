@@ -21,13 +21,6 @@ func notePuller(a *proto.Activity, account string, unixMS int64) {
 	a.Pullers = a.Pullers[max(0, len(a.Pullers)-maxPullers):]
 }
 
-func withoutAccounts(pulls []*proto.PullCount) (bare []*proto.PullCount) {
-	for _, pull := range pulls {
-		bare = append(bare, &proto.PullCount{Repository: pull.GetRepository(), Tag: pull.GetTag(), Digest: pull.GetDigest(), Count: pull.GetCount()})
-	}
-	return bare
-}
-
 // LocalPullers returns the last accounts that have asked for any of some manifests, and whether earlier ones may be missing.
 func (s *Store) LocalPullers(repository string, digests []string) (_ []*proto.Puller, more bool, err error) {
 	var all proto.Activity

@@ -144,7 +144,7 @@ func (s *Store) FlushPulls(ctx context.Context) (err error) {
 func (s *Store) recordPulls(ctx context.Context, pulls []*proto.PullCount) (left []*proto.PullCount, err error) {
 	if !s.forwardsUse() {
 		left, err = s.proposePulls(ctx, pulls)
-	} else if err = s.forwardUse(ctx, &proto.SiteUse{Pulls: withoutAccounts(pulls), PullsWithAccounts: pulls}); err != nil {
+	} else if err = s.forwardUse(ctx, &proto.SiteUse{PullsWithAccounts: pulls}); err != nil {
 		left = pulls
 	}
 	if errors.Is(err, ErrOutcomeUnknown) {

@@ -28,7 +28,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Addresses is missing from 0.3.0 and before.
+// Addresses asks a node about floating addresses.
 type AddressesClient interface {
 	// Probe has the node's helper ask its network who uses an address.
 	Probe(ctx context.Context, in *AddressProbe, opts ...grpc.CallOption) (*AddressProbeResult, error)
@@ -56,7 +56,7 @@ func (c *addressesClient) Probe(ctx context.Context, in *AddressProbe, opts ...g
 // All implementations must embed UnimplementedAddressesServer
 // for forward compatibility.
 //
-// Addresses is missing from 0.3.0 and before.
+// Addresses asks a node about floating addresses.
 type AddressesServer interface {
 	// Probe has the node's helper ask its network who uses an address.
 	Probe(context.Context, *AddressProbe) (*AddressProbeResult, error)

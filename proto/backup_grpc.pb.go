@@ -28,7 +28,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Backups is missing from 0.5.0 and before.
+// Backups asks a node about its backups.
 type BackupsClient interface {
 	// Ask returns how the answering node's backups are.
 	Ask(ctx context.Context, in *AskBackupRequest, opts ...grpc.CallOption) (*AskBackupResponse, error)
@@ -56,7 +56,7 @@ func (c *backupsClient) Ask(ctx context.Context, in *AskBackupRequest, opts ...g
 // All implementations must embed UnimplementedBackupsServer
 // for forward compatibility.
 //
-// Backups is missing from 0.5.0 and before.
+// Backups asks a node about its backups.
 type BackupsServer interface {
 	// Ask returns how the answering node's backups are.
 	Ask(context.Context, *AskBackupRequest) (*AskBackupResponse, error)

@@ -517,8 +517,7 @@ type RepairTask struct {
 	ShardNumber uint32 `protobuf:"varint,2,opt,name=shard_number,json=shardNumber,proto3" json:"shard_number,omitempty"`
 	// Store the whole extent again, in the layout that suits the cluster now.
 	Reencode bool `protobuf:"varint,3,opt,name=reencode,proto3" json:"reencode,omitempty"`
-	// With reencode, the nodes on which the leader has reserved space, and the layout that it has planned for them. Missing from
-	// 0.4.0 and before.
+	// With reencode, the nodes on which the leader has reserved space, and the layout that it has planned for them.
 	Holders       []string `protobuf:"bytes,4,rep,name=holders,proto3" json:"holders,omitempty"`
 	Layout        *Layout  `protobuf:"bytes,5,opt,name=layout,proto3" json:"layout,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -929,7 +928,7 @@ type ShardAnswer struct {
 	CellChecksums []uint32 `protobuf:"fixed32,3,rep,packed,name=cell_checksums,json=cellChecksums,proto3" json:"cell_checksums,omitempty"`
 	// For a write that is durable: size of the shard file.
 	FileBytes uint64 `protobuf:"varint,4,opt,name=file_bytes,json=fileBytes,proto3" json:"file_bytes,omitempty"`
-	// For a write that is accepted: the bytes that the disk keeps free for the shard; 0 if any shard fits, and from 0.4.0 and before.
+	// For a write that is accepted: the bytes that the disk keeps free for the shard; 0 if any shard fits.
 	PromisedBytes uint64 `protobuf:"varint,5,opt,name=promised_bytes,json=promisedBytes,proto3" json:"promised_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

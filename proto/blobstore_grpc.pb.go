@@ -179,7 +179,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// ShardFiles tells what is on the answering node's disks, whatever the records say. It is missing from 0.5.0 and before.
+// ShardFiles tells what is on the answering node's disks, whatever the records say.
 type ShardFilesClient interface {
 	// Confirm says which of some shards are there and sound.
 	Confirm(ctx context.Context, in *ConfirmShardsRequest, opts ...grpc.CallOption) (*ConfirmShardsResponse, error)
@@ -219,7 +219,7 @@ func (c *shardFilesClient) Find(ctx context.Context, in *FindShardsRequest, opts
 // All implementations must embed UnimplementedShardFilesServer
 // for forward compatibility.
 //
-// ShardFiles tells what is on the answering node's disks, whatever the records say. It is missing from 0.5.0 and before.
+// ShardFiles tells what is on the answering node's disks, whatever the records say.
 type ShardFilesServer interface {
 	// Confirm says which of some shards are there and sound.
 	Confirm(context.Context, *ConfirmShardsRequest) (*ConfirmShardsResponse, error)

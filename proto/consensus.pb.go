@@ -228,13 +228,7 @@ func (x *ReadIndexResponse) GetTerm() uint64 {
 type ConfirmTermRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The term in which the asking node believes it is the leader.
-	Term uint64 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
-	// Only release 0.2.0 sets these two, and later ones ignore them.
-	//
-	// Deprecated: Marked as deprecated in consensus.proto.
-	CommittedIndex uint64 `protobuf:"varint,2,opt,name=committed_index,json=committedIndex,proto3" json:"committed_index,omitempty"`
-	// Deprecated: Marked as deprecated in consensus.proto.
-	LeaderId      string `protobuf:"bytes,3,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
+	Term          uint64 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -274,22 +268,6 @@ func (x *ConfirmTermRequest) GetTerm() uint64 {
 		return x.Term
 	}
 	return 0
-}
-
-// Deprecated: Marked as deprecated in consensus.proto.
-func (x *ConfirmTermRequest) GetCommittedIndex() uint64 {
-	if x != nil {
-		return x.CommittedIndex
-	}
-	return 0
-}
-
-// Deprecated: Marked as deprecated in consensus.proto.
-func (x *ConfirmTermRequest) GetLeaderId() string {
-	if x != nil {
-		return x.LeaderId
-	}
-	return ""
 }
 
 type ConfirmTermResponse struct {
@@ -390,11 +368,7 @@ type RaftStatsResponse struct {
 	AppliedIndex uint64                 `protobuf:"varint,5,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
 	// Time since this node last heard from the leader; 0 on the leader, -1 if never.
 	LastContactMs int64 `protobuf:"varint,6,opt,name=last_contact_ms,json=lastContactMs,proto3" json:"last_contact_ms,omitempty"`
-	// Only release 0.2.0 sets this, and later ones ignore it.
-	//
-	// Deprecated: Marked as deprecated in consensus.proto.
-	LeaderGoneIn uint64 `protobuf:"varint,7,opt,name=leader_gone_in,json=leaderGoneIn,proto3" json:"leader_gone_in,omitempty"`
-	// This node takes a state ahead of its snapshot (consensus/transfer.go). Releases up to 0.3.0 do not.
+	// This node takes a state ahead of its snapshot (consensus/transfer.go). Only a leader of 0.7.0 asks.
 	ReceivesState bool `protobuf:"varint,8,opt,name=receives_state,json=receivesState,proto3" json:"receives_state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -468,14 +442,6 @@ func (x *RaftStatsResponse) GetAppliedIndex() uint64 {
 func (x *RaftStatsResponse) GetLastContactMs() int64 {
 	if x != nil {
 		return x.LastContactMs
-	}
-	return 0
-}
-
-// Deprecated: Marked as deprecated in consensus.proto.
-func (x *RaftStatsResponse) GetLeaderGoneIn() uint64 {
-	if x != nil {
-		return x.LeaderGoneIn
 	}
 	return 0
 }
@@ -721,7 +687,7 @@ type CompareHistoryRequest struct {
 	Process   uint64      `protobuf:"fixed64,5,opt,name=process,proto3" json:"process,omitempty"`
 	Clearance *Clearance  `protobuf:"bytes,6,opt,name=clearance,proto3" json:"clearance,omitempty"`
 	Verdict   *LogVerdict `protobuf:"bytes,7,opt,name=verdict,proto3" json:"verdict,omitempty"`
-	// The last entry that the caller knows to be committed. This and the rest is missing from 0.4.0 and before.
+	// The last entry that the caller knows to be committed.
 	CallerCommitted *LogPosition `protobuf:"bytes,70,opt,name=caller_committed,json=callerCommitted,proto3" json:"caller_committed,omitempty"`
 	// The terms of the caller's committed log, from the one that the other node has last named as committed.
 	CallerTerms []*TermStart `protobuf:"bytes,71,rep,name=caller_terms,json=callerTerms,proto3" json:"caller_terms,omitempty"`
@@ -973,7 +939,7 @@ type CompareHistoryResponse struct {
 	Watermarks []*Watermark `protobuf:"bytes,5,rep,name=watermarks,proto3" json:"watermarks,omitempty"`
 	// True if it has writes that the cluster has lost, and is about to stop.
 	LostWrites bool `protobuf:"varint,6,opt,name=lost_writes,json=lostWrites,proto3" json:"lost_writes,omitempty"`
-	// The terms of its committed log, from that of caller_committed. Missing from 0.4.0 and before.
+	// The terms of its committed log, from that of caller_committed.
 	Terms         []*TermStart `protobuf:"bytes,70,rep,name=terms,proto3" json:"terms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1190,24 +1156,21 @@ const file_consensus_proto_rawDesc = "" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\"=\n" +
 	"\x11ReadIndexResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
-	"\x04term\x18\x02 \x01(\x04R\x04term\"v\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\"4\n" +
 	"\x12ConfirmTermRequest\x12\x12\n" +
-	"\x04term\x18\x01 \x01(\x04R\x04term\x12+\n" +
-	"\x0fcommitted_index\x18\x02 \x01(\x04B\x02\x18\x01R\x0ecommittedIndex\x12\x1f\n" +
-	"\tleader_id\x18\x03 \x01(\tB\x02\x18\x01R\bleaderId\"B\n" +
+	"\x04term\x18\x01 \x01(\x04R\x04termJ\x04\b\x02\x10\x03J\x04\b\x03\x10\x04\"B\n" +
 	"\x13ConfirmTermResponse\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x17\n" +
 	"\anode_id\x18\x02 \x01(\tR\x06nodeId\"\x12\n" +
-	"\x10RaftStatsRequest\"\xa8\x02\n" +
+	"\x10RaftStatsRequest\"\x84\x02\n" +
 	"\x11RaftStatsResponse\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12$\n" +
 	"\x0elast_log_index\x18\x03 \x01(\x04R\flastLogIndex\x12\"\n" +
 	"\rlast_log_term\x18\x04 \x01(\x04R\vlastLogTerm\x12#\n" +
 	"\rapplied_index\x18\x05 \x01(\x04R\fappliedIndex\x12&\n" +
-	"\x0flast_contact_ms\x18\x06 \x01(\x03R\rlastContactMs\x12(\n" +
-	"\x0eleader_gone_in\x18\a \x01(\x04B\x02\x18\x01R\fleaderGoneIn\x12%\n" +
-	"\x0ereceives_state\x18\b \x01(\bR\rreceivesState\"d\n" +
+	"\x0flast_contact_ms\x18\x06 \x01(\x03R\rlastContactMs\x12%\n" +
+	"\x0ereceives_state\x18\b \x01(\bR\rreceivesStateJ\x04\b\a\x10\b\"d\n" +
 	"\vLogPosition\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12+\n" +

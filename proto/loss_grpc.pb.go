@@ -28,7 +28,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Refills is missing from 0.5.0 and before.
+// Refills asks a node to fetch a lost blob from its sources.
 type RefillsClient interface {
 	// Refill has the answering node store a lost blob again, from one of its own sources.
 	Refill(ctx context.Context, in *RefillRequest, opts ...grpc.CallOption) (*RefillResponse, error)
@@ -56,7 +56,7 @@ func (c *refillsClient) Refill(ctx context.Context, in *RefillRequest, opts ...g
 // All implementations must embed UnimplementedRefillsServer
 // for forward compatibility.
 //
-// Refills is missing from 0.5.0 and before.
+// Refills asks a node to fetch a lost blob from its sources.
 type RefillsServer interface {
 	// Refill has the answering node store a lost blob again, from one of its own sources.
 	Refill(context.Context, *RefillRequest) (*RefillResponse, error)

@@ -204,19 +204,17 @@ type IdentifyResponse struct {
 	ClusterId string `protobuf:"bytes,3,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	// The cluster's recoveries with its former ids, oldest first.
 	Recoveries []*Recovery `protobuf:"bytes,4,rep,name=recoveries,proto3" json:"recoveries,omitempty"`
-	// How often this process has met the request's nonce, this time included; 0 from releases before 0.3.0.
+	// How often this process has met the request's nonce, this time included.
 	NonceCount uint32 `protobuf:"varint,5,opt,name=nonce_count,json=nonceCount,proto3" json:"nonce_count,omitempty"`
 	// How long the process has been running, and whether it leads or hears from a leader.
-	RunningMs int64 `protobuf:"varint,6,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
-	Led       bool  `protobuf:"varint,7,opt,name=led,proto3" json:"led,omitempty"`
-	// Missing from 0.3.0 and before.
-	Apply *ApplyReport `protobuf:"bytes,12,opt,name=apply,proto3" json:"apply,omitempty"`
-	// True if a quorum has confirmed a leader since the request came, and the cluster guards against rollbacks. Missing from 0.5.0 and
-	// before.
+	RunningMs int64        `protobuf:"varint,6,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
+	Led       bool         `protobuf:"varint,7,opt,name=led,proto3" json:"led,omitempty"`
+	Apply     *ApplyReport `protobuf:"bytes,12,opt,name=apply,proto3" json:"apply,omitempty"`
+	// True if a quorum has confirmed a leader since the request came, and the cluster guards against rollbacks.
 	Confirmed bool `protobuf:"varint,13,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
 	// True if that quorum's history lacks IdentifyRequest.committed.
 	LostWrites bool `protobuf:"varint,14,opt,name=lost_writes,json=lostWrites,proto3" json:"lost_writes,omitempty"`
-	// If IdentifyRequest.node_id was removed: the cluster address of the member that has its name now. Missing from 0.6.0 and before.
+	// If IdentifyRequest.node_id was removed: the cluster address of the member that has its name now.
 	SuccessorAddress string `protobuf:"bytes,15,opt,name=successor_address,json=successorAddress,proto3" json:"successor_address,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -457,7 +455,7 @@ type HeartbeatRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The node that asks.
 	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	// Its view of the network; missing from 0.3.0 and before.
+	// Its view of the network.
 	Links *Links `protobuf:"bytes,2,opt,name=links,proto3" json:"links,omitempty"`
 	// Zeros that fill a packet of the full size. The answer repeats them.
 	Padding       []byte `protobuf:"bytes,3,opt,name=padding,proto3" json:"padding,omitempty"`
@@ -564,38 +562,34 @@ type HeartbeatResponse struct {
 	RolledBack bool `protobuf:"varint,27,opt,name=rolled_back,json=rolledBack,proto3" json:"rolled_back,omitempty"`
 	// The cluster address that the answering node has on record for the node that asks.
 	CallerAddress string `protobuf:"bytes,28,opt,name=caller_address,json=callerAddress,proto3" json:"caller_address,omitempty"`
-	// Which members the node does not reach; missing from 0.2.0 and before.
-	Links *Links `protobuf:"bytes,29,opt,name=links,proto3" json:"links,omitempty"`
-	// Missing from 0.3.0 and before.
+	// Which members the node does not reach.
+	Links   *Links       `protobuf:"bytes,29,opt,name=links,proto3" json:"links,omitempty"`
 	Apply   *ApplyReport `protobuf:"bytes,34,opt,name=apply,proto3" json:"apply,omitempty"`
 	Padding []byte       `protobuf:"bytes,40,opt,name=padding,proto3" json:"padding,omitempty"`
-	// How long the node has lately waited for a processor during a sync of its Raft log. 0.4.0 and before count that in sync_us.
+	// How long the node has lately waited for a processor during a sync of its Raft log.
 	ProcessorWaitUs int64 `protobuf:"varint,70,opt,name=processor_wait_us,json=processorWaitUs,proto3" json:"processor_wait_us,omitempty"`
 	// The node's backups on a schedule; missing if it makes none.
 	Backup *BackupReport `protobuf:"bytes,135,opt,name=backup,proto3" json:"backup,omitempty"`
 	// True while the disk with the node's log and state is full, reserve and all.
-	LogDiskFull bool `protobuf:"varint,136,opt,name=log_disk_full,json=logDiskFull,proto3" json:"log_disk_full,omitempty"`
-	// Missing from 0.3.0 and before.
-	StateFile *StateFileReport `protobuf:"bytes,148,opt,name=state_file,json=stateFile,proto3" json:"state_file,omitempty"`
-	Addresses *AddressReport   `protobuf:"bytes,300,opt,name=addresses,proto3" json:"addresses,omitempty"`
-	// Like problems, for what does not make the cluster degraded. Missing from 0.3.0 and before.
+	LogDiskFull bool             `protobuf:"varint,136,opt,name=log_disk_full,json=logDiskFull,proto3" json:"log_disk_full,omitempty"`
+	StateFile   *StateFileReport `protobuf:"bytes,148,opt,name=state_file,json=stateFile,proto3" json:"state_file,omitempty"`
+	Addresses   *AddressReport   `protobuf:"bytes,300,opt,name=addresses,proto3" json:"addresses,omitempty"`
+	// Like problems, for what does not make the cluster degraded.
 	Notes []string `protobuf:"bytes,310,rep,name=notes,proto3" json:"notes,omitempty"`
-	// Bytes of replaced shards that are about to be deleted. This and the next two are missing from 0.4.0 and before.
+	// Bytes of replaced shards that are about to be deleted.
 	ReturningBytes uint64 `protobuf:"varint,320,opt,name=returning_bytes,json=returningBytes,proto3" json:"returning_bytes,omitempty"`
 	// Bytes that have to be deleted before any is free for shards.
 	OverdrawnBytes uint64 `protobuf:"varint,321,opt,name=overdrawn_bytes,json=overdrawnBytes,proto3" json:"overdrawn_bytes,omitempty"`
 	// True while clients push at the node, or try to.
 	Pushing bool `protobuf:"varint,322,opt,name=pushing,proto3" json:"pushing,omitempty"`
-	// Bytes of the shards that are being written. Missing from 0.5.0 and before.
+	// Bytes of the shards that are being written.
 	WritingBytes uint64 `protobuf:"varint,420,opt,name=writing_bytes,json=writingBytes,proto3" json:"writing_bytes,omitempty"`
 	// The lowest SiteGreeting.level of the standbys that have lately asked this node for records; 0 for none.
-	StandbyLevel uint32 `protobuf:"varint,430,opt,name=standby_level,json=standbyLevel,proto3" json:"standby_level,omitempty"`
-	// Missing from 0.5.0 and before.
-	Seal *SealReport `protobuf:"bytes,440,opt,name=seal,proto3" json:"seal,omitempty"`
-	// The settings for passwords and sessions, as text for people. Missing from 0.5.0 and before.
+	StandbyLevel uint32      `protobuf:"varint,430,opt,name=standby_level,json=standbyLevel,proto3" json:"standby_level,omitempty"`
+	Seal         *SealReport `protobuf:"bytes,440,opt,name=seal,proto3" json:"seal,omitempty"`
+	// The settings for passwords and sessions, as text for people.
 	LoginRules string `protobuf:"bytes,441,opt,name=login_rules,json=loginRules,proto3" json:"login_rules,omitempty"`
-	// True while a disk fails, and the records don't say yet which shards are missing. This and the next four are missing from 0.6.0 and
-	// before.
+	// True while a disk fails, and the records don't say yet which shards are missing.
 	DiskInDoubt bool `protobuf:"varint,450,opt,name=disk_in_doubt,json=diskInDoubt,proto3" json:"disk_in_doubt,omitempty"`
 	// True while all disks are out of service, except the one with the metadata.
 	OnlyFirstDisk bool `protobuf:"varint,451,opt,name=only_first_disk,json=onlyFirstDisk,proto3" json:"only_first_disk,omitempty"`
@@ -980,7 +974,7 @@ type Links struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// For how long each has been asked in vain, by id.
 	SilentMs map[string]int64 `protobuf:"bytes,1,rep,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	// What the node's probes have found, by id. This and the rest is missing from 0.3.0 and before.
+	// What the node's probes have found, by id.
 	Faults map[string]*LinkFault `protobuf:"bytes,2,rep,name=faults,proto3" json:"faults,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The ids of the members to which the node has more to send than the network takes.
 	Congested []string `protobuf:"bytes,3,rep,name=congested,proto3" json:"congested,omitempty"`
@@ -988,9 +982,9 @@ type Links struct {
 	Busy bool `protobuf:"varint,4,opt,name=busy,proto3" json:"busy,omitempty"`
 	// The node's traffic in the direction that has more.
 	BytesPerSecond uint64 `protobuf:"varint,5,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
-	// What its clients send and receive. Missing from 0.4.0 and before.
+	// What its clients send and receive.
 	ClientBytesPerSecond *uint64 `protobuf:"varint,80,opt,name=client_bytes_per_second,json=clientBytesPerSecond,proto3,oneof" json:"client_bytes_per_second,omitempty"`
-	// The node's slowest disk, if it is slower than any sound one. This and the rest is missing from 0.4.0 and before.
+	// The node's slowest disk, if it is slower than any sound one.
 	SlowDisk *SlowDisk `protobuf:"bytes,60,opt,name=slow_disk,json=slowDisk,proto3" json:"slow_disk,omitempty"`
 	// What a probe gets from the node's slowest disk; 0 unless another node reports a slow one.
 	DiskBytesPerSecond uint64       `protobuf:"varint,61,opt,name=disk_bytes_per_second,json=diskBytesPerSecond,proto3" json:"disk_bytes_per_second,omitempty"`
@@ -1723,7 +1717,7 @@ type BackupReport struct {
 	Fault string `protobuf:"bytes,8,opt,name=fault,proto3" json:"fault,omitempty"`
 	// True if the folder is on the file system of one of the node's data folders.
 	BesideData bool `protobuf:"varint,9,opt,name=beside_data,json=besideData,proto3" json:"beside_data,omitempty"`
-	// True if the node has no backup.key-file. Releases up to 0.3.0 do not say.
+	// True if the node has no backup.key-file.
 	Unencrypted   bool `protobuf:"varint,10,opt,name=unencrypted,proto3" json:"unencrypted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2431,7 +2425,7 @@ type RepairProgress struct {
 	Waiting map[string]uint32 `protobuf:"bytes,5,rep,name=waiting,proto3" json:"waiting,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The error of the last failed task.
 	LastError string `protobuf:"bytes,6,opt,name=last_error,json=lastError,proto3" json:"last_error,omitempty"`
-	// The space that the waiting extents lack. This and the next are missing from 0.4.0 and before.
+	// The space that the waiting extents lack.
 	MissingBytes uint64 `protobuf:"varint,7,opt,name=missing_bytes,json=missingBytes,proto3" json:"missing_bytes,omitempty"`
 	// Extents that lack the layout of new ones, as of the last search.
 	Outdated      uint64 `protobuf:"varint,8,opt,name=outdated,proto3" json:"outdated,omitempty"`
@@ -3039,7 +3033,7 @@ type TaskFault struct {
 	Repositories []string `protobuf:"bytes,3,rep,name=repositories,proto3" json:"repositories,omitempty"`
 	// For people.
 	Error string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
-	// The first images that need it, and the sources that were tried for it. Missing from 0.5.0 and before.
+	// The first images that need it, and the sources that were tried for it.
 	Images        []string `protobuf:"bytes,5,rep,name=images,proto3" json:"images,omitempty"`
 	Tried         []string `protobuf:"bytes,6,rep,name=tried,proto3" json:"tried,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -484,7 +484,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Network is about the nodes' links and their load; missing from 0.3.0 and before.
+// Network is about the nodes' links and their load.
 type NetworkClient interface {
 	// Echo does nothing. Its round trip shows the queues on the way.
 	Echo(ctx context.Context, in *EchoMessage, opts ...grpc.CallOption) (*EchoMessage, error)
@@ -536,7 +536,7 @@ func (c *networkClient) MeasureLink(ctx context.Context, in *MeasureLinkRequest,
 // All implementations must embed UnimplementedNetworkServer
 // for forward compatibility.
 //
-// Network is about the nodes' links and their load; missing from 0.3.0 and before.
+// Network is about the nodes' links and their load.
 type NetworkServer interface {
 	// Echo does nothing. Its round trip shows the queues on the way.
 	Echo(context.Context, *EchoMessage) (*EchoMessage, error)

@@ -508,11 +508,11 @@ func (x *RescueOffer) GetKeepsBans() bool {
 
 // SiteUse is what clients have done at a standby.
 type SiteUse struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Pulls    []*PullCount           `protobuf:"bytes,1,rep,name=pulls,proto3" json:"pulls,omitempty"`
-	Accounts *RecordAccountUse      `protobuf:"bytes,2,opt,name=accounts,proto3" json:"accounts,omitempty"`
-	// The same pulls with their accounts, which a primary of 0.5.0 must not find in them.
-	PullsWithAccounts []*PullCount `protobuf:"bytes,3,rep,name=pulls_with_accounts,json=pullsWithAccounts,proto3" json:"pulls_with_accounts,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Only sites of 0.7.0 send these, beside pulls_with_accounts, and nobody reads them.
+	Pulls             []*PullCount      `protobuf:"bytes,1,rep,name=pulls,proto3" json:"pulls,omitempty"`
+	Accounts          *RecordAccountUse `protobuf:"bytes,2,opt,name=accounts,proto3" json:"accounts,omitempty"`
+	PullsWithAccounts []*PullCount      `protobuf:"bytes,3,rep,name=pulls_with_accounts,json=pullsWithAccounts,proto3" json:"pulls_with_accounts,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -576,7 +576,7 @@ type SiteAnswer struct {
 	// The log index at which it has handed its role to the caller; 0 if it has not.
 	YieldedIndex uint64               `protobuf:"varint,3,opt,name=yielded_index,json=yieldedIndex,proto3" json:"yielded_index,omitempty"`
 	RegistryCa   *RegistryCertificate `protobuf:"bytes,4,opt,name=registry_ca,json=registryCa,proto3" json:"registry_ca,omitempty"`
-	// One for each stranded record. Releases before level 5 send none.
+	// One for each stranded record.
 	Fates []*RecordFate `protobuf:"bytes,5,rep,name=fates,proto3" json:"fates,omitempty"`
 	// The blobs that must come before the offered manifest.
 	LackingBlobs []string `protobuf:"bytes,6,rep,name=lacking_blobs,json=lackingBlobs,proto3" json:"lacking_blobs,omitempty"`

@@ -28,7 +28,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// StateFile is missing from 0.3.0 and before.
+// StateFile is about the file of a node's metadata.
 type StateFileClient interface {
 	// Report describes the answering node's file.
 	Report(ctx context.Context, in *StateFileRequest, opts ...grpc.CallOption) (*StateFileReport, error)
@@ -56,7 +56,7 @@ func (c *stateFileClient) Report(ctx context.Context, in *StateFileRequest, opts
 // All implementations must embed UnimplementedStateFileServer
 // for forward compatibility.
 //
-// StateFile is missing from 0.3.0 and before.
+// StateFile is about the file of a node's metadata.
 type StateFileServer interface {
 	// Report describes the answering node's file.
 	Report(context.Context, *StateFileRequest) (*StateFileReport, error)

@@ -29,7 +29,7 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Timeline answers from the memory of a process. It is missing from 0.4.0 and before.
+// Timeline answers from the memory of a process.
 type TimelineClient interface {
 	Recall(ctx context.Context, in *TimelineRequest, opts ...grpc.CallOption) (*Recollection, error)
 	Traffic(ctx context.Context, in *TimelineRequest, opts ...grpc.CallOption) (*TrafficReport, error)
@@ -67,7 +67,7 @@ func (c *timelineClient) Traffic(ctx context.Context, in *TimelineRequest, opts 
 // All implementations must embed UnimplementedTimelineServer
 // for forward compatibility.
 //
-// Timeline answers from the memory of a process. It is missing from 0.4.0 and before.
+// Timeline answers from the memory of a process.
 type TimelineServer interface {
 	Recall(context.Context, *TimelineRequest) (*Recollection, error)
 	Traffic(context.Context, *TimelineRequest) (*TrafficReport, error)

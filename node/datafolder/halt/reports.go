@@ -19,8 +19,7 @@ const leaderTimeout = 3 * time.Second
 
 // HearHeartbeat takes the report in another node's heartbeat.
 func (a *Applier) HearHeartbeat(answer *atoll.HeartbeatResponse) {
-	olderRelease := &atoll.ApplyReport{AppliedIndex: answer.GetAppliedIndex()}
-	a.hear(answer.GetNodeId(), cmp.Or(answer.GetApply(), olderRelease))
+	a.hear(answer.GetNodeId(), answer.GetApply())
 }
 
 // hear adopts another node's refusals, and ends this node if it can't go on beside that one.
