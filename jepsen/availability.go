@@ -81,7 +81,7 @@ func byCall(a, b history.Op) int { return cmp.Compare(a.Call, b.Call) }
 func availability(e evidence) []service {
 	var services []service
 	for i, fault := range e.faults {
-		promised := slices.Contains(absences, fault.Kind) || slices.Contains(impairments, fault.Kind) && !e.ranPrevious(fault.Begin)
+		promised := slices.Contains(absences, fault.Kind) || slices.Contains(impairments, fault.Kind)
 		if !promised || e.compounded(i) {
 			continue
 		}
@@ -90,24 +90,6 @@ func availability(e evidence) []service {
 		}
 	}
 	return services
-}
-
-// ranPrevious reports whether a node ran the previous release at a moment. A node that was removed from
-// the cluster keeps its last phase, so the rise of the level ends them all.
-func (e evidence) ranPrevious(at time.Duration) bool {
-	outdated := make(map[string]bool)
-	for _, phase := range e.phases {
-		switch {
-		case phase.Begin > at:
-		case phase.Of == "cluster":
-			clear(outdated)
-		case phase.Is == e.previous:
-			outdated[phase.Of] = true
-		default:
-			delete(outdated, phase.Of)
-		}
-	}
-	return len(outdated) > 0
 }
 
 // compounded reports whether the fault with an index met another one, so that a quorum or holders may have been missing. That

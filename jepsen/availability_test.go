@@ -105,26 +105,20 @@ func TestUnreadinessIsBounded(t *testing.T) {
 
 func TestWhenAvailabilityIsPromised(t *testing.T) {
 	blocked := faultOf("block-port", "n1", 100, 135)
-	founded := history.Phase{Of: "n3", Is: "old"}
 	for _, test := range []struct {
 		name     string
 		nodes    int
 		faults   []history.Fault
-		phases   []history.Phase
 		promised bool
 	}{
-		{"between two faults", 3, []history.Fault{faultOf("kill", "n3", 90, 97), blocked, faultOf("kill", "n3", 138, 140)}, nil, true},
-		{"with a short fault", 5, []history.Fault{blocked, faultOf("wipe", "n3", 99, 103)}, nil, false},
-		{"with a fault that never ends", 5, []history.Fault{blocked, faultOf("kill", "n3", 50, 0)}, nil, false},
-		{"after one of three lost its data", 3, []history.Fault{blocked, faultOf("wipe", "n3", 90, 97)}, nil, false},
-		{"after one of five did", 5, []history.Fault{blocked, faultOf("wipe", "n3", 90, 97)}, nil, true},
-		{"with an old node", 5, []history.Fault{blocked}, []history.Phase{founded, {Of: "n3", Is: "new", Begin: time.Hour}}, false},
-		{"after its upgrade", 5, []history.Fault{blocked}, []history.Phase{founded, {Of: "n3", Is: "new", Begin: time.Minute}}, true},
-		{"after an upgrade without it", 5, []history.Fault{blocked}, []history.Phase{founded, {Of: "cluster", Is: "level 4", Begin: time.Minute}}, true},
-		{"a death among old nodes", 5, []history.Fault{faultOf("away", "n1", 100, 135)}, []history.Phase{founded}, true},
+		{"between two faults", 3, []history.Fault{faultOf("kill", "n3", 90, 97), blocked, faultOf("kill", "n3", 138, 140)}, true},
+		{"with a short fault", 5, []history.Fault{blocked, faultOf("wipe", "n3", 99, 103)}, false},
+		{"with a fault that never ends", 5, []history.Fault{blocked, faultOf("kill", "n3", 50, 0)}, false},
+		{"after one of three lost its data", 3, []history.Fault{blocked, faultOf("wipe", "n3", 90, 97)}, false},
+		{"after one of five did", 5, []history.Fault{blocked, faultOf("wipe", "n3", 90, 97)}, true},
 	} {
 		ops := sentAt(answered("probes", "put", 503, 1), 120)
-		got := availability(evidence{ops: ops, faults: test.faults, phases: test.phases, previous: "old", nodes: test.nodes})
+		got := availability(evidence{ops: ops, faults: test.faults, nodes: test.nodes})
 		if len(got) > 0 != test.promised {
 			t.Errorf("%s: judged %v", test.name, got)
 		}

@@ -28,7 +28,6 @@ func clientSide() []Nemesis {
 	for i := range all {
 		all[i].Group = Clients
 		all[i].solitary = true
-		all[i].upgraded = true
 	}
 	return all
 }

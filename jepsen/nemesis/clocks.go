@@ -35,7 +35,7 @@ func clocks() []Nemesis {
 		},
 		{
 			Name: "clock-far", Does: "the clocks of some nodes jump ahead by 5 to 50 minutes, and return",
-			Group: Clocks, Needs: []Need{NeedClock}, upgraded: true, Strike: func(ctx context.Context, f *Field) error {
+			Group: Clocks, Needs: []Need{NeedClock}, Strike: func(ctx context.Context, f *Field) error {
 				return f.jump(ctx, "clock-far", far, far)
 			},
 		},

@@ -31,11 +31,11 @@ func copies() []Nemesis {
 	return []Nemesis{
 		{
 			Name: "rollback", Does: "a voter is reset to a snapshot, and starts with those that missed the last writes; the others return later",
-			Group: Data, Destroys: true, solitary: true, upgraded: true, Strike: withSnapshot(rollback),
+			Group: Data, Destroys: true, solitary: true, Strike: withSnapshot(rollback),
 		},
 		{
 			Name: "clone", Does: "a copy of a running node starts on another machine, with an address of its own or that of the node",
-			Group: Members, solitary: true, upgraded: true, Strike: withSnapshot(clone),
+			Group: Members, solitary: true, Strike: withSnapshot(clone),
 		},
 	}
 }

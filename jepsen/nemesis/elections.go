@@ -14,7 +14,7 @@ func elections() []Nemesis {
 	election := func(name string, delay, limit time.Duration, unmixed bool) Nemesis {
 		return Nemesis{
 			Name: name, Does: fmt.Sprintf("each fsync takes %s longer, and the leader is killed; another one must serve within %.0f s", delay, limit.Seconds()),
-			Group: Disks, Needs: []Need{NeedTrace}, Unmixed: unmixed, solitary: true, upgraded: true,
+			Group: Disks, Needs: []Need{NeedTrace}, Unmixed: unmixed, solitary: true,
 			Strike: onLeader(func(ctx context.Context, f *Field, leader *cluster.Node) error {
 				return f.electSlowly(ctx, name, leader, delay, limit)
 			}),

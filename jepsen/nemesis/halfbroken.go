@@ -2,7 +2,6 @@ package nemesis
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/atollregistry/atoll/jepsen/cluster"
@@ -52,7 +51,7 @@ func halfBreak(name, does string, impair impairment) Nemesis {
 		if err := impair(lasting, f, []*cluster.Node{n}, f.others(n)); err != nil {
 			return err
 		}
-		if f.Alone && !f.runsPrevious() {
+		if f.Alone {
 			f.last(ctx, timedLow, timedHigh)
 		} else {
 			f.last(ctx, briefLow, briefHigh)
@@ -60,11 +59,6 @@ func halfBreak(name, does string, impair impairment) Nemesis {
 		return nil
 	}
 	return Nemesis{Name: name, Does: does, Group: Links, Needs: []Need{NeedNetwork}, timed: true, Strike: onLeader(strike)}
-}
-
-// runsPrevious reports whether a member runs the previous release.
-func (f *Field) runsPrevious() bool {
-	return slices.ContainsFunc(f.Cluster.Members(), func(n *cluster.Node) bool { return n.Program() == f.Previous })
 }
 
 func blockDirection(_ context.Context, f *Field, node, others []*cluster.Node) error {

@@ -102,8 +102,6 @@ type Nemesis struct {
 
 	// solitary is true if atoll's promise holds only without another fault at the same time.
 	solitary bool
-	// upgraded is true if some earlier release makes no such promise, so that the fault waits for the end of an upgrade.
-	upgraded bool
 	// timed is true if the fault tests how soon clients are served. It comes alone in its own turn, and may accompany others.
 	timed bool
 }
@@ -174,12 +172,14 @@ func (f *Field) has(need Need) bool {
 }
 
 // Run injects faults for a time, and until the last one is healed. If mixed-versions is among the nemeses, it upgrades the
-// cluster halfway. A witness joins once the cluster has the newest level. Run fails if a nemesis does, or if the cluster does not
-// recover.
+// cluster halfway. Run fails if a nemesis does, or if the cluster does not recover.
 func Run(ctx context.Context, f *Field, nemeses []Nemesis, two bool, length time.Duration) error {
+	if err := f.Cluster.AddWitness(ctx); err != nil {
+		return err
+	}
 	mixed := slices.IndexFunc(nemeses, func(n Nemesis) bool { return slices.Contains(n.Needs, NeedPrevious) })
 	if mixed >= 0 {
-		early := slices.DeleteFunc(slices.Clone(nemeses), func(n Nemesis) bool { return n.upgraded })
+		early := slices.Clone(nemeses)
 		for i := range early {
 			early[i].timed = false // Long faults would crowd out the others.
 		}
@@ -187,10 +187,7 @@ func Run(ctx context.Context, f *Field, nemeses []Nemesis, two bool, length time
 			return err
 		}
 		nemeses = slices.Delete(slices.Clone(nemeses), mixed, mixed+1)
-		length /= 2 // however long the upgrade took: some faults are only for the new level
-	}
-	if err := f.Cluster.AddWitness(ctx); err != nil {
-		return err
+		length /= 2 // however long the upgrade took
 	}
 	ctx, cancel := context.WithTimeout(ctx, length)
 	defer cancel()
@@ -223,12 +220,12 @@ func (f *Field) rounds(ctx context.Context, nemeses []Nemesis, two bool) error {
 	return nil
 }
 
-// shuffled returns nemeses in a random order, in which those that are timed or wait for an upgrade take every second place from
-// the first on. A run has time for only a few faults after its upgrade, and would rarely get to them otherwise.
+// shuffled returns nemeses in a random order, in which those that are timed take every second place from the first
+// on. A run has time for only a few faults after its upgrade, and would rarely get to them otherwise.
 func (f *Field) shuffled(nemeses []Nemesis) []Nemesis {
 	all := slices.Clone(nemeses)
 	f.Rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-	favoured := func(n Nemesis) bool { return n.upgraded || n.timed }
+	favoured := func(n Nemesis) bool { return n.timed }
 	order := slices.DeleteFunc(slices.Clone(all), favoured)
 	for i, n := range slices.DeleteFunc(all, func(n Nemesis) bool { return !favoured(n) }) {
 		order = slices.Insert(order, min(2*i, len(order)), n)

@@ -34,14 +34,13 @@ func TestFind(t *testing.T) {
 	}
 }
 
-// Every nemesis gets its turn, and those that had to wait for the upgrade get it early.
+// Every nemesis gets its turn, and those that are timed get it early.
 func TestShuffled(t *testing.T) {
 	f := &Field{Rand: rand.New(rand.NewPCG(1, 1))}
 	for names, want := range map[string][]bool{
-		"kill,wipe,pause,rollback,clone": {true, false, true, false, false},
-		"rollback,clone,lose-zone,kill":  {true, false, true, true},
-		"kill,wipe,block-port,clone":     {true, false, true, false},
-		"kill,wipe":                      {false, false},
+		"kill,wipe,pause,block-port,block-direction": {true, false, true, false, false},
+		"kill,wipe,block-port":                       {true, false, false},
+		"kill,wipe":                                  {false, false},
 	} {
 		nemeses, err := Find(names)
 		if err != nil {
@@ -50,7 +49,7 @@ func TestShuffled(t *testing.T) {
 		var got []bool
 		seen := make(map[string]bool)
 		for _, n := range f.shuffled(nemeses) {
-			got, seen[n.Name] = append(got, n.upgraded || n.timed), true
+			got, seen[n.Name] = append(got, n.timed), true
 		}
 		if !slices.Equal(got, want) || len(seen) != len(nemeses) {
 			t.Errorf("%s: got %v of %v, want %v", names, got, seen, want)

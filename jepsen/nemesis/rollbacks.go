@@ -14,7 +14,7 @@ import (
 // so clients wait meanwhile, and the nemesis pushes marks, which need no shards.
 func wideRollbacks() []Nemesis {
 	wide := func(name, does string, strike func(context.Context, *Field) error) Nemesis {
-		return Nemesis{Name: name, Does: does, Group: Data, Destroys: true, solitary: true, upgraded: true, Strike: withoutClients(strike)}
+		return Nemesis{Name: name, Does: does, Group: Data, Destroys: true, solitary: true, Strike: withoutClients(strike)}
 	}
 	return []Nemesis{
 		wide("rollback-most", "most voters are reset to snapshots, such as two of three; what the others have must prevail", rollbackMost),

@@ -19,7 +19,7 @@ const (
 func zones() []Nemesis {
 	return []Nemesis{{
 		Name: "lose-zone", Does: "all nodes of one zone lose power for 8 to 30 s; the others must serve everything",
-		Group: Processes, Needs: []Need{NeedZones}, solitary: true, upgraded: true, Strike: loseZone,
+		Group: Processes, Needs: []Need{NeedZones}, solitary: true, Strike: loseZone,
 	}}
 }
 

@@ -17,9 +17,6 @@ func All() []Workload {
 	}
 }
 
-// Known is the same as All.
-func Known() []Workload { return All() }
-
 // Find returns new objects of the workloads with the given names, with commas between them;
 // "all" stands for All.
 func Find(names string) ([]Workload, error) {
