@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"slices"
 
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/proto"
@@ -19,9 +18,6 @@ func init() {
 
 // Import adds a part that an Archive has exported. Errors: ErrLevel, ErrInvalid, ErrUnavailable, ErrOutcomeUnknown.
 func (s *Store) Import(ctx context.Context, part *proto.Import) error {
-	part.Changes = slices.DeleteFunc(part.Changes, func(change *proto.Change) bool { // Lower levels lack what these are about.
-		return fieldLevels[actionName(change.GetAction())] > s.Level()
-	})
 	for {
 		result, err := s.AsRestore().propose(ctx, &proto.Command{Body: &proto.Command_Import{Import: part}})
 		if err != nil || !result.GetUnfinished() {

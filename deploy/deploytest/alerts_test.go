@@ -34,6 +34,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/blobstore/upkeep"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/loop"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/api"
@@ -108,7 +109,7 @@ func backdate(t *testing.T, authorityDir, file string) {
 	t.Helper()
 	ca, err := tls.LoadX509KeyPair(filepath.Join(authorityDir, "ca.crt"), filepath.Join(authorityDir, "ca.key"))
 	check(t, err)
-	block, rest := pem.Decode([]byte(read(t, file)))
+	block, rest := pem.Decode([]byte(filetest.Read(t, file)))
 	leaf, err := x509.ParseCertificate(block.Bytes)
 	check(t, err)
 	leaf.NotBefore = time.Now().Add(-70 * day)
@@ -354,7 +355,7 @@ func TestAlertsOfANode(t *testing.T) {
 		return strings.HasPrefix(metric, "atoll_edge") || strings.HasPrefix(metric, "atoll_standby") ||
 			strings.HasPrefix(metric, "atoll_address_") || strings.HasSuffix(metric, "_served") || metric == "atoll_heal_spare_bytes"
 	}
-	p.expectAnswers("all metrics of rules and dashboard exist", slices.DeleteFunc(metricName.FindAllString(read(t, rulesFile)+read(t, dashboardFile), -1), elsewhere))
+	p.expectAnswers("all metrics of rules and dashboard exist", slices.DeleteFunc(metricName.FindAllString(filetest.Read(t, rulesFile)+filetest.Read(t, dashboardFile), -1), elsewhere))
 	p.expectAnswers("all panels show something", dashboardQueries(t))
 
 	check(t, os.RemoveAll(filepath.Dir(sound.Audit.File)))
@@ -419,7 +420,7 @@ func TestAlertsOfANode(t *testing.T) {
 	p.expect("too many clients come", "AtollClientsRefused")
 	p.clients = nil
 
-	key := read(t, sound.Registry.TLS.Key)
+	key := filetest.Read(t, sound.Registry.TLS.Key)
 	write(t, sound.Registry.TLS.Key, key[:len(key)/2])
 	p.expect("a key was copied in part", "AtollNodeProblem")
 	write(t, sound.Registry.TLS.Key, key)
@@ -590,7 +591,7 @@ func TestAlertOfAnUnfinishedRestore(t *testing.T) {
 	needPromtool(t)
 	old, dir := nodetest.Start(t, 1), t.TempDir()
 	push(t, old, "v1")
-	_, err := backup.Backup(t.Context(), old.Members[0].Config.Home(), dir, true, false)
+	_, err := (backup.Location{Path: dir}).Backup(t.Context(), old.Members[0].Config.Home(), true, false)
 	check(t, err)
 	layer := strings.TrimPrefix(nodetest.Digest(nodetest.Bytes(1, layerBytes)), "sha256:")
 	file := filepath.Join(dir, "blobs", "sha256", layer[:2], layer)
@@ -598,12 +599,12 @@ func TestAlertOfAnUnfinishedRestore(t *testing.T) {
 
 	next := nodetest.Start(t, 1, func(cfg *settings.Config) { cfg.Capacity = capacity })
 	p, home := watch(t, next), next.Members[0].Config.Home()
-	if summary, err := backup.Restore(t.Context(), home, dir, false); err == nil && summary.FaultCount == 0 {
+	if summary, err := (backup.Location{Path: dir}).Restore(t.Context(), home, backup.RestoreOptions{}); err == nil && summary.FaultCount == 0 {
 		t.Fatal("a backup without its layer was restored")
 	}
 	p.expect("a layer is missing", "AtollRestoreUnfinished")
 	check(t, os.Rename(file+".away", file))
-	_, err = backup.Restore(t.Context(), home, dir, true)
+	_, err = (backup.Location{Path: dir}).Restore(t.Context(), home, backup.RestoreOptions{Resume: true})
 	check(t, err)
 	p.expect("the restore was resumed")
 }

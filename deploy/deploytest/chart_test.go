@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/node/operator/remote"
@@ -67,14 +68,14 @@ func TestPods(t *testing.T) {
 	runsNodes(t)
 	k := newKubernetes(t)
 	file := func(path ...string) string {
-		return base64.StdEncoding.EncodeToString([]byte(read(t, filepath.Join(path...))))
+		return base64.StdEncoding.EncodeToString([]byte(filetest.Read(t, filepath.Join(path...))))
 	}
 	nodes, registry := authority(t, "atoll", 90*day), registryCertificate(t, "registry.example.com", 90*day)
 	k.objects["Secret/nodes-authority"] = object{Data: map[string]string{"tls.crt": file(nodes, "ca.crt"), "tls.key": file(nodes, "ca.key")}}
 	k.objects["Secret/registry-tls"] = object{Data: map[string]string{"tls.crt": file(registry.Cert), "tls.key": file(registry.Key), "ca.crt": file(registry.CA)}}
 	_, sealKey := seal.NewKeyLine()
 	k.objects["Secret/atoll-seal"] = object{Data: map[string]string{"seal.key": base64.StdEncoding.EncodeToString([]byte(sealKey))}}
-	k.apply(read(t, recordedFile))
+	k.apply(filetest.Read(t, recordedFile))
 	k.create(0, 1, 2)
 	cluster := k.awaitWhole()
 	c := newClient(k, "registry.example.com")
@@ -87,7 +88,7 @@ func TestPods(t *testing.T) {
 		t.Fatalf("cluster %s has become %s", cluster, got)
 	}
 
-	k.apply(strings.NewReplacer("atoll:dev", "atoll:next", "Revision: 1", "Revision: 2").Replace(read(t, recordedFile)))
+	k.apply(strings.NewReplacer("atoll:dev", "atoll:next", "Revision: 1", "Revision: 2").Replace(filetest.Read(t, recordedFile)))
 	c.during(k.upgrade)
 	k.awaitWhole()
 	check(t, c.pull(c.pushed...))

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/node/nodetest"
 )
 
@@ -32,7 +33,7 @@ type client struct {
 // newClient does what the chart's notes say.
 func newClient(k *kubernetes, host string) *client {
 	trusted := x509.NewCertPool()
-	trusted.AppendCertsFromPEM([]byte(read(k.t, filepath.Join(k.pods[0].volumes["tls"], "ca.crt"))))
+	trusted.AppendCertsFromPEM([]byte(filetest.Read(k.t, filepath.Join(k.pods[0].volumes["tls"], "ca.crt"))))
 	transport := &http.Transport{DialContext: k.dialer(k.get("Service/atoll")), TLSClientConfig: &tls.Config{RootCAs: trusted}, DisableKeepAlives: true}
 	return &client{
 		t: k.t, http: http.Client{Transport: transport, Timeout: patience},

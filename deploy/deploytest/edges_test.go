@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // A pod of the DaemonSet enrols, and serves a client that trusts only what the pod has given containerd.
@@ -34,7 +35,7 @@ func testEdges(t *testing.T, alone bool) {
 	c, first := newClient(k, name), k.pods[0]
 	check(t, c.push())
 	names := filepath.Join(k.image, "etc", "hosts")
-	write(t, names, read(t, names)+first.host.Address().String()+" "+name+"\n")
+	write(t, names, filetest.Read(t, names)+first.host.Address().String()+" "+name+"\n")
 	token := first.atoll("edge", "token", "--group", "hosts")
 	service := k.get("Service/atoll")
 	if alone {
@@ -42,7 +43,7 @@ func testEdges(t *testing.T, alone bool) {
 		if got := slices.Sorted(maps.Keys(k.objects)); !slices.Equal(got, []string{"DaemonSet/atoll-edges", "Job/atoll-guard"}) {
 			t.Fatalf("the release has %s", got)
 		}
-		k.objects["ConfigMap/registry-ca"] = object{Data: map[string]string{"ca.crt": read(t, filepath.Join(first.volumes["tls"], "ca.crt"))}}
+		k.objects["ConfigMap/registry-ca"] = object{Data: map[string]string{"ca.crt": filetest.Read(t, filepath.Join(first.volumes["tls"], "ca.crt"))}}
 		k.hostFiles = map[string]string{"/etc/containerd/config.toml": `version = 3
 plugins."io.containerd.cri.v1.images".registry.config_path = '/etc/containerd/certs.d:/etc/docker/certs.d'`}
 	}
@@ -60,7 +61,7 @@ plugins."io.containerd.cri.v1.images".registry.config_path = '/etc/containerd/ce
 	if service.selects(p) {
 		t.Error("the registry's Service leads to the edge")
 	}
-	written := func(file string) string { return read(t, filepath.Join(p.volumes["containerd"], host, file)) }
+	written := func(file string) string { return filetest.Read(t, filepath.Join(p.volumes["containerd"], host, file)) }
 	for _, line := range []string{`server = "https://` + host + `"`, `[host."https://127.0.0.1:5000"]`, `ca = ["atoll-registry-ca.pem", "atoll-edge-ca.pem"]`} {
 		if hosts := written("hosts.toml"); !strings.Contains(hosts, line) {
 			t.Errorf("hosts.toml lacks %s:\n%s", line, hosts)

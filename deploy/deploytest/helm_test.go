@@ -16,6 +16,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 var (
@@ -57,7 +59,7 @@ func chartFiles(t *testing.T, pattern string) []string {
 func stamp(t *testing.T) string {
 	hash := sha256.New()
 	for _, file := range slices.Concat(chartFiles(t, "*.*"), chartFiles(t, "templates/*"), chartFiles(t, "examples/*")) {
-		fmt.Fprintf(hash, "%s %q\n", file, read(t, file))
+		fmt.Fprintf(hash, "%s %q\n", file, filetest.Read(t, file))
 	}
 	return fmt.Sprintf("# Written by '.ci/chart -update' from the chart with the hash %x.\n", hash.Sum(nil))
 }
@@ -88,7 +90,7 @@ func TestHelmRenders(t *testing.T) {
 	if *update && !t.Failed() {
 		write(t, recordedFile, rendering)
 	}
-	if rendering != read(t, recordedFile) {
+	if rendering != filetest.Read(t, recordedFile) {
 		t.Errorf("the chart does not render %s: run '.ci/chart -update'", recordedFile)
 	}
 }
@@ -106,7 +108,7 @@ func TestHelmRefersToNothingThatIsMissing(t *testing.T) {
 				_, isRendered := objects[reference]
 				_, isIssued := objects["Certificate/"+name]
 				isOfJob := strings.Contains(rendering, "--authority="+name) || strings.Contains(rendering, "--registry="+name)
-				isGiven := strings.Contains(read(t, values), name) || name == "kube-root-ca.crt"
+				isGiven := strings.Contains(filetest.Read(t, values), name) || name == "kube-root-ca.crt"
 				if !isRendered && !isGiven && (kind != "Secret" || !isIssued && !isOfJob) {
 					t.Errorf("%s with %s: nothing makes the %s", values, more, reference)
 				}
@@ -165,10 +167,10 @@ func TestHelmRouteOnGKE(t *testing.T) {
 }
 
 func TestRecordedRenderingIsOfThisChart(t *testing.T) {
-	if !strings.HasPrefix(read(t, recordedFile), stamp(t)) {
+	if !strings.HasPrefix(filetest.Read(t, recordedFile), stamp(t)) {
 		t.Error("the chart has changed: run '.ci/chart -update'")
 	}
-	if read(t, chart+"/files/alerts.yaml") != read(t, rulesFile) || read(t, chart+"/files/atoll.json") != read(t, dashboardFile) {
+	if filetest.Read(t, chart+"/files/alerts.yaml") != filetest.Read(t, rulesFile) || filetest.Read(t, chart+"/files/atoll.json") != filetest.Read(t, dashboardFile) {
 		t.Error("the chart's files must be links to the rules and the dashboard")
 	}
 }

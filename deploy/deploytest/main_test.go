@@ -41,13 +41,6 @@ func check(t *testing.T, err error) {
 	}
 }
 
-func read(t *testing.T, path string) string {
-	t.Helper()
-	content, err := os.ReadFile(path)
-	check(t, err)
-	return string(content)
-}
-
 // write replaces a file at once, and returns its path.
 func write(t *testing.T, path, content string) string {
 	t.Helper()

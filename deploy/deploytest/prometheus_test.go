@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/node/nodetest"
 )
 
@@ -137,7 +138,7 @@ func (p *prometheus) expect(cause string, alerts ...string) {
 	for _, alert := range alerts {
 		series = append(series, fmt.Sprintf("{alertname=%q}", alert))
 	}
-	metrics := metricName.FindAllString(read(p.t, rulesFile), -1)
+	metrics := metricName.FindAllString(filetest.Read(p.t, rulesFile), -1)
 	p.await(cause, metrics, map[string][]string{`group by (alertname) (ALERTS{alertstate="firing"})`: series})
 }
 

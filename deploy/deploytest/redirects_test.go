@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/jepsen/netlab"
 	"github.com/atollregistry/atoll/node/cluster/identity"
@@ -123,7 +124,7 @@ func (c *client) pushLayers(sizes ...int) map[string][]byte {
 // supplyProductionSecrets does the work of cert-manager and of the operator. The certificate has only the names that the chart asks for.
 func (k *kubernetes) supplyProductionSecrets() tls.Certificate {
 	t := k.t
-	file := func(path string) string { return base64.StdEncoding.EncodeToString([]byte(read(t, path))) }
+	file := func(path string) string { return base64.StdEncoding.EncodeToString([]byte(filetest.Read(t, path))) }
 	nodes := authority(t, "atoll", 900*day)
 	registry, err := identity.MakeRegistryCertificate(authority(t, "registry", 900*day), k.get("Certificate/atoll-tls").Spec.DNSNames)
 	check(t, err)

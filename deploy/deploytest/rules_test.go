@@ -15,6 +15,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
@@ -28,7 +29,7 @@ type rule struct {
 func rules(t *testing.T) (all []rule) {
 	t.Helper()
 	var file struct{ Groups []struct{ Rules []rule } }
-	check(t, yaml.Unmarshal([]byte(read(t, rulesFile)), &file))
+	check(t, yaml.Unmarshal([]byte(filetest.Read(t, rulesFile)), &file))
 	for _, group := range file.Groups {
 		all = append(all, group.Rules...)
 	}
@@ -41,7 +42,7 @@ func dashboardQueries(t *testing.T) (queries []string) {
 	var dashboard struct {
 		Panels []struct{ Targets []struct{ Expr string } }
 	}
-	check(t, json.Unmarshal([]byte(read(t, dashboardFile)), &dashboard))
+	check(t, json.Unmarshal([]byte(filetest.Read(t, dashboardFile)), &dashboard))
 	variables := strings.NewReplacer("$namespace", ".*", "$job", "atoll", "$__rate_interval", "5m")
 	for _, panel := range dashboard.Panels {
 		for _, target := range panel.Targets {
@@ -65,7 +66,7 @@ func TestRules(t *testing.T) {
 	run(t, "promtool", "test", "rules", "../prometheus/alerts_test.yaml", "../prometheus/alerts_slow_test.yaml")
 	deploy, err := filepath.Abs("..")
 	check(t, err)
-	settings := strings.ReplaceAll(read(t, "../prometheus/scrape.yaml"), "/usr/share/atoll", deploy)
+	settings := strings.ReplaceAll(filetest.Read(t, "../prometheus/scrape.yaml"), "/usr/share/atoll", deploy)
 	run(t, "promtool", "check", "config", write(t, filepath.Join(t.TempDir(), "prometheus.yml"), settings))
 }
 
@@ -86,7 +87,7 @@ func alertsTestedByPromtool(t *testing.T) map[string]bool {
 			} `yaml:"promql_expr_test"`
 		}
 	}
-	check(t, yaml.Unmarshal([]byte(read(t, "../prometheus/alerts_test.yaml")), &file))
+	check(t, yaml.Unmarshal([]byte(filetest.Read(t, "../prometheus/alerts_test.yaml")), &file))
 	tested := map[string]bool{}
 	for _, test := range file.Tests {
 		silent := map[string]bool{}
@@ -135,7 +136,7 @@ var alertSection = regexp.MustCompile(`(?m)^### (Atoll\w+)\n\n\*\*(\w+)\*\*`)
 func severitiesInManual(t *testing.T) map[string]string {
 	t.Helper()
 	severities := map[string]string{}
-	for _, match := range alertSection.FindAllStringSubmatch(read(t, "../../docs/alerts.md"), -1) {
+	for _, match := range alertSection.FindAllStringSubmatch(filetest.Read(t, "../../docs/alerts.md"), -1) {
 		severities[match[1]] = strings.ToLower(match[2])
 	}
 	return severities

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // The schemas are those in the projects' own modules.
@@ -32,7 +34,7 @@ func moduleFile(t *testing.T, module, file string) []byte {
 	check(t, err)
 	var found struct{ Dir string }
 	check(t, json.Unmarshal([]byte(out), &found))
-	return []byte(read(t, filepath.Join(found.Dir, file)))
+	return []byte(filetest.Read(t, filepath.Join(found.Dir, file)))
 }
 
 // apiSchemas returns a folder with a schema for each kind, named as kubeconform expects.

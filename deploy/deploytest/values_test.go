@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // releasedCommits have the charts of 0.7.0 and 0.6.0.
@@ -32,7 +34,7 @@ func TestHelmUpgradesTheReleasedChart(t *testing.T) {
 		deploy := releasedDeploy(t, commit)
 		reusing := deploy + "/reusing"
 		check(t, os.CopyFS(reusing, os.DirFS(chart)))
-		write(t, reusing+"/values.yaml", read(t, deploy+"/helm/values.yaml"))
+		write(t, reusing+"/values.yaml", filetest.Read(t, deploy+"/helm/values.yaml"))
 		examples, err := filepath.Glob(deploy + "/helm/examples/*")
 		check(t, err)
 		for _, values := range append(examples, deploy+"/deploytest/testdata/everything.yaml") {

@@ -3,29 +3,21 @@ package gatewaytest
 
 import (
 	"bytes"
+	"strings"
 	"sync"
+	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/util/waittest"
 )
 
 // Patience is how long a test waits for what must happen.
 const Patience = 10 * time.Second
 
 // Eventually waits until a condition holds.
-func Eventually(t interface {
-	Helper()
-	Fatal(args ...any)
-}, deadline time.Duration, condition func() bool) {
+func Eventually(t testing.TB, deadline time.Duration, condition func() bool) {
 	t.Helper()
-	ticker := time.NewTicker(5 * time.Millisecond)
-	defer ticker.Stop()
-	over := time.After(deadline)
-	for !condition() {
-		select {
-		case <-over:
-			t.Fatal("the condition did not come true in time")
-		case <-ticker.C:
-		}
-	}
+	waittest.For(t, deadline, "the condition holds", condition)
 }
 
 // Buffer is a log for concurrent writers.
@@ -45,3 +37,6 @@ func (b *Buffer) String() string {
 	defer b.mu.Unlock()
 	return b.buffer.String()
 }
+
+// Has reports whether the log has some words.
+func (b *Buffer) Has(words string) bool { return strings.Contains(b.String(), words) }

@@ -2,7 +2,6 @@ package access
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 
@@ -31,14 +30,11 @@ type ImportedPart struct {
 	Part []byte `json:"part"`
 }
 
-// Import adds the part, unless the cluster's level is too low. It can be repeated.
-func (o *Access) Import(ctx context.Context, encoded ImportedPart) (imported bool, err error) {
+// Import adds the part. It can be repeated.
+func (o *Access) Import(ctx context.Context, encoded ImportedPart) error {
 	var part atoll.Import
 	if err := pb.Unmarshal(encoded.Part, &part); err != nil {
-		return false, fmt.Errorf("%w: %w", metadata.ErrInvalid, err)
+		return fmt.Errorf("%w: %w", metadata.ErrInvalid, err)
 	}
-	if err = o.Store.Import(ctx, &part); errors.Is(err, metadata.ErrLevel) {
-		return false, nil
-	}
-	return err == nil, err
+	return explainAccess(o.Store.Import(ctx, &part))
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	pb "google.golang.org/protobuf/proto"
@@ -18,32 +17,11 @@ import (
 // RestoredAccess is part of a backup's policy and accounts, sent over the operator's
 // socket. Secret: it has password hashes.
 type RestoredAccess struct {
-	// Upstream is an encoded atoll.Upstream.
-	Upstream []byte `json:"upstream,omitempty"`
 	// Policy is an encoded atoll.Policy, Accounts are encoded atoll.Account.
 	Policy   []byte   `json:"policy,omitempty"`
 	Accounts [][]byte `json:"accounts,omitempty"`
-	// Mirror is an encoded atoll.PutMirror.
-	Mirror []byte `json:"mirror,omitempty"`
-	// Webhook is an encoded atoll.Webhook.
-	Webhook []byte `json:"webhook,omitempty"`
-	// Definitions has the records of all further kinds of metadata.Definition, by their kinds.
+	// Definitions has the records of metadata.Definition, by their kinds.
 	Definitions map[string][]byte `json:"definitions,omitempty"`
-}
-
-// fieldOf returns nil for a kind of definition that has no field of its own. Nodes of 0.2.0 know only these fields.
-func (part *RestoredAccess) fieldOf(kind string) *[]byte {
-	return map[string]*[]byte{metadata.DefinesUpstream: &part.Upstream, metadata.DefinesMirror: &part.Mirror, metadata.DefinesWebhook: &part.Webhook}[kind]
-}
-
-// PartOf returns the part of a restore that brings a definition.
-func PartOf(d metadata.Definition) (part RestoredAccess) {
-	if field := part.fieldOf(d.Kind); field != nil {
-		*field = d.Record
-	} else {
-		part.Definitions = map[string][]byte{d.Kind: d.Record}
-	}
-	return part
 }
 
 // AccessRestored says what RestoreAccess has added.
@@ -140,12 +118,7 @@ func hasSameLogins(a, b *atoll.Account) bool {
 }
 
 func (o *Access) restoreDefinitions(ctx context.Context, part RestoredAccess) error {
-	records := map[string][]byte{metadata.DefinesUpstream: part.Upstream, metadata.DefinesMirror: part.Mirror, metadata.DefinesWebhook: part.Webhook}
-	maps.Copy(records, part.Definitions)
-	for kind, record := range records {
-		if len(record) == 0 {
-			continue
-		}
+	for kind, record := range part.Definitions {
 		if o.RestoreDefinition == nil {
 			return socket.Refusal("this node can't restore a " + kind)
 		}

@@ -66,11 +66,6 @@ const incompleteFault = "the backup is incomplete, since it is of a standby that
 // BackupMetadata writes the cluster's state to a file, through the node with this data
 // folder, and reads it back. The file is secret. It does not replace the state of another
 // cluster: ErrOtherCluster.
-func BackupMetadata(ctx context.Context, dataDir, file string) (*BackupSummary, error) {
-	return Location{Path: file}.BackupMetadata(ctx, dataDir)
-}
-
-// BackupMetadata is that function for any location of a file.
 func (l Location) BackupMetadata(ctx context.Context, dataDir string) (*BackupSummary, error) {
 	summary, err := l.backUpToFile(ctx, dataDir)
 	if err != nil {
@@ -85,11 +80,6 @@ func (l Location) BackupMetadata(ctx context.Context, dataDir string) (*BackupSu
 // digest. With reread, those that it has are compared again, too.
 //
 // Blobs that can't be read are listed in the summary and don't stop the backup. Error: ErrOtherCluster.
-func Backup(ctx context.Context, dataDir, dir string, blobs, reread bool) (*BackupSummary, error) {
-	return Location{Path: dir}.Backup(ctx, dataDir, blobs, reread)
-}
-
-// Backup is that function for any location.
 func (l Location) Backup(ctx context.Context, dataDir string, blobs, reread bool) (*BackupSummary, error) {
 	summary, err := l.backUpByHand(ctx, dataDir, byHand{blobs: blobs, reread: reread})
 	if err != nil {

@@ -31,9 +31,6 @@ func eachDeleted(archive *metadata.Archive, repository string, digests []string,
 	return nil
 }
 
-// errNoImport says that the cluster's level is too low for times and history.
-var errNoImport = errors.New("the cluster imports nothing")
-
 // importer returns the function that sends a part of times and history to the cluster.
 func (r *restore) importer(ctx context.Context) func(*atoll.Import) error {
 	return func(part *atoll.Import) error {
@@ -43,12 +40,9 @@ func (r *restore) importer(ctx context.Context) func(*atoll.Import) error {
 		}
 		ctx, cancel := context.WithTimeout(ctx, socket.WorkTimeout)
 		defer cancel()
-		var imported bool
-		if err := socket.Ask(ctx, r.dataDir, http.MethodPost, "/restore/import", access.ImportedPart{Part: encoded}, &imported); err != nil {
+		err = socket.Ask(ctx, r.dataDir, http.MethodPost, "/restore/import", access.ImportedPart{Part: encoded}, nil)
+		if err != nil {
 			return fmt.Errorf("restore times and history: %w", err)
-		}
-		if !imported {
-			return errNoImport
 		}
 		return nil
 	}

@@ -51,9 +51,6 @@ type Listed struct {
 }
 
 // List returns the backups in a folder, newest first.
-func List(dir string) ([]Listed, error) { return Location{Path: dir}.List(context.Background()) }
-
-// List is that function for any location.
 func (l Location) List(ctx context.Context) ([]Listed, error) {
 	p, err := l.open()
 	if err != nil {

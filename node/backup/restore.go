@@ -70,17 +70,6 @@ const maxAnswerBytes = 16 << 20
 // ErrNotEmpty says that the cluster already has repositories, which a restore must not change.
 var ErrNotEmpty = errors.New("the cluster already has repositories")
 
-// Restore restores a backup's projects, policy, accounts, repositories, blobs, manifests, tags and history into
-// a cluster of any size, through the node with this data folder, as if clients pushed them.
-// from is the backup's folder, or one of its metadata files. The cluster must be empty,
-// unless resume says that an earlier restore of the same backup was interrupted; what that
-// one has restored is not sent again. Errors: ErrNotEmpty, ErrNotCutOff.
-//
-// What can't be restored is listed in the summary and doesn't stop the restore.
-func Restore(ctx context.Context, dataDir, from string, resume bool) (*RestoreSummary, error) {
-	return Location{Path: from}.Restore(ctx, dataDir, RestoreOptions{Resume: resume})
-}
-
 // RestoreOptions say how to restore.
 type RestoreOptions struct {
 	// Resume continues an interrupted restore.
@@ -91,7 +80,13 @@ type RestoreOptions struct {
 	Warn func(warning string)
 }
 
-// Restore is that function for any location.
+// Restore restores a backup's projects, policy, accounts, repositories, blobs, manifests, tags and history into
+// a cluster of any size, through the node with this data folder, as if clients pushed them.
+// The location is the backup's folder, or one of its metadata files. The cluster must be empty,
+// unless options.Resume says that an earlier restore of the same backup was interrupted; what that
+// one has restored is not sent again. Errors: ErrNotEmpty, ErrNotCutOff.
+//
+// What can't be restored is listed in the summary and doesn't stop the restore.
 func (l Location) Restore(ctx context.Context, dataDir string, options RestoreOptions) (*RestoreSummary, error) {
 	o, err := l.openBackup(ctx)
 	if err != nil {
@@ -127,9 +122,7 @@ func (r *restore) run(ctx context.Context) error {
 		return err
 	}
 	// This also pauses retention, before the policy brings its rules.
-	err := r.archive.ExportTrail(ctx, r.importer(ctx))
-	imports := !errors.Is(err, errNoImport)
-	if err != nil && imports {
+	if err := r.archive.ExportTrail(ctx, r.importer(ctx)); err != nil {
 		return err
 	}
 	if err := r.access(ctx); err != nil {
@@ -137,9 +130,9 @@ func (r *restore) run(ctx context.Context) error {
 	}
 	r.nameLostSecrets(ctx)
 	stop := loop.Start(ctx, r.bringWanted)
-	err = r.repositories(ctx)
+	err := r.repositories(ctx)
 	stop()
-	if err == nil && imports {
+	if err == nil {
 		err = r.past(ctx)
 	}
 	if err == nil && r.summary.FaultCount == 0 {

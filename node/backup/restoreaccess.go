@@ -102,7 +102,8 @@ func (r *restore) definitions(ctx context.Context, all []metadata.Definition, ow
 		}
 		isOrphan := owners[projectOf(d)].GetRemoved()
 		if err == nil && r.awaitsRule(rules, d.Kind, d.Name, isOrphan) {
-			err = r.sendRules(ctx, access.PartOf(d), rules, d.Name)
+			part := access.RestoredAccess{Definitions: map[string][]byte{d.Kind: d.Record}}
+			err = r.sendRules(ctx, part, rules, d.Name)
 		}
 		if err != nil {
 			return fmt.Errorf("restore %s %s: %w", d.Kind, d.Name, err)

@@ -34,12 +34,7 @@ func Is(path string) bool {
 	return err == nil || len(states) > 0 || place.IsS3(path)
 }
 
-// OpenSource opens the newest complete backup in a folder, or the one of a metadata file. That is copied to a temporary folder.
-func OpenSource(from string) (*Source, error) {
-	return Location{Path: from}.OpenSource(context.Background())
-}
-
-// OpenSource is that function for any location.
+// OpenSource opens a backup, or one of its metadata files, as the source of a copy.
 func (l Location) OpenSource(ctx context.Context) (*Source, error) {
 	o, err := l.openBackup(ctx)
 	if err != nil {

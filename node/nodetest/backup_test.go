@@ -74,21 +74,21 @@ func testBackupAndRestore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	first, err := backup.Backup(t.Context(), c.Members[1].Config.Home(), to, true, false)
+	first, err := backupAt(to).Backup(t.Context(), c.Members[1].Config.Home(), true, false)
 	if err != nil || first.FaultCount+first.Deleted > 0 || first.Copied == 0 {
 		t.Fatalf("backup: %+v %v", first, err)
 	}
 	pushAllKinds(t, c, 2)
-	second, err := backup.Backup(t.Context(), c.Members[2].Config.Home(), to, true, true)
+	second, err := backupAt(to).Backup(t.Context(), c.Members[2].Config.Home(), true, true)
 	if err != nil || second.FaultCount+second.Deleted > 0 || second.Copied == 0 || second.Blobs-second.Copied != first.Blobs {
 		t.Fatalf("backup again: %+v, the first was %+v (%v)", second, first, err)
 	}
-	if _, err := backup.Restore(t.Context(), c.Members[0].Config.Home(), to, false); !errors.Is(err, backup.ErrNotEmpty) {
+	if _, err := backupAt(to).Restore(t.Context(), c.Members[0].Config.Home(), backup.RestoreOptions{}); !errors.Is(err, backup.ErrNotEmpty) {
 		t.Errorf("restore over what is there: %v", err)
 	}
 	for _, nodes := range []int{1, 4} {
 		restored := Start(t, nodes)
-		summary, err := backup.Restore(t.Context(), restored.Members[0].Config.Home(), to, false)
+		summary, err := backupAt(to).Restore(t.Context(), restored.Members[0].Config.Home(), backup.RestoreOptions{})
 		if err != nil || summary.FaultCount > 0 || summary.Blobs == 0 || summary.Accounts != 1 || !summary.Policy {
 			t.Fatalf("restore: %+v %v", summary, err)
 		}
@@ -102,7 +102,7 @@ func testBackupAndRestore(t *testing.T) {
 		for _, acked := range c.Acked() {
 			restored.remember(acked)
 		}
-		again, err := backup.Restore(t.Context(), restored.Members[0].Config.Home(), to, true)
+		again, err := backupAt(to).Restore(t.Context(), restored.Members[0].Config.Home(), backup.RestoreOptions{Resume: true})
 		if err != nil || again.FaultCount > 0 || again.Blobs > 0 || again.Accounts > 0 {
 			t.Errorf("restore again: %+v %v", again, err)
 		}
@@ -124,7 +124,7 @@ func testRestoreOfARottenBackup(t *testing.T) {
 	c, to := Start(t, 1), t.TempDir()
 	push(t, c, "a", "v1", 1, c.Members...)
 	push(t, c, "b", "v1", 2, c.Members...)
-	if _, err := backup.Backup(t.Context(), c.Members[0].Config.Home(), to, true, false); err != nil {
+	if _, err := backupAt(to).Backup(t.Context(), c.Members[0].Config.Home(), true, false); err != nil {
 		t.Fatal(err)
 	}
 	content := Bytes(1*100+3, sizes[3]) // a layer of a
@@ -135,7 +135,7 @@ func testRestoreOfARottenBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	restored := Start(t, 1)
-	summary, err := backup.Restore(t.Context(), restored.Members[0].Config.Home(), to, false)
+	summary, err := backupAt(to).Restore(t.Context(), restored.Members[0].Config.Home(), backup.RestoreOptions{})
 	// The layer, the manifest that names it, and its tag.
 	if err != nil || summary.FaultCount != 3 || !strings.Contains(summary.Faults[0], digest) || summary.Tags != 1 {
 		t.Errorf("restore: %+v %v", summary, err)
@@ -146,10 +146,10 @@ func testRestoreOfARottenBackup(t *testing.T) {
 		}
 	}
 	// Made again with a look at what is there, the backup is right.
-	if summary, err := backup.Backup(t.Context(), c.Members[0].Config.Home(), to, true, true); err != nil || summary.Copied != 1 {
+	if summary, err := backupAt(to).Backup(t.Context(), c.Members[0].Config.Home(), true, true); err != nil || summary.Copied != 1 {
 		t.Errorf("backup again: %+v %v", summary, err)
 	}
-	if summary, err := backup.Restore(t.Context(), restored.Members[0].Config.Home(), to, true); err != nil || summary.FaultCount > 0 {
+	if summary, err := backupAt(to).Restore(t.Context(), restored.Members[0].Config.Home(), backup.RestoreOptions{Resume: true}); err != nil || summary.FaultCount > 0 {
 		t.Errorf("restore again: %+v %v", summary, err)
 	}
 }
@@ -161,10 +161,10 @@ func testBackupThatWasCutOff(t *testing.T) {
 	c, to := Start(t, 1), t.TempDir()
 	push(t, c, "a", "v1", 1, c.Members...)
 	file := filepath.Join(to, "metadata.atoll")
-	if _, err := backup.BackupMetadata(t.Context(), c.Members[0].Config.Home(), file); err != nil {
+	if _, err := backupAt(file).BackupMetadata(t.Context(), c.Members[0].Config.Home()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := backup.Restore(t.Context(), c.Members[0].Config.Home(), to, true); err == nil || !strings.Contains(err.Error(), "no complete backup found") {
+	if _, err := backupAt(to).Restore(t.Context(), c.Members[0].Config.Home(), backup.RestoreOptions{Resume: true}); err == nil || !strings.Contains(err.Error(), "no complete backup found") {
 		t.Errorf("restore without a complete backup: %v", err)
 	}
 	content, err := os.ReadFile(file)
@@ -175,7 +175,7 @@ func testBackupThatWasCutOff(t *testing.T) {
 		if err := os.WriteFile(file, harmed, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := backup.Restore(t.Context(), c.Members[0].Config.Home(), file, true); err == nil {
+		if _, err := backupAt(file).Restore(t.Context(), c.Members[0].Config.Home(), backup.RestoreOptions{Resume: true}); err == nil {
 			t.Errorf("restore of metadata that is %s: no error", name)
 		}
 	}
@@ -253,7 +253,7 @@ func TestBackupWhileARepositoryDropsABlob(t *testing.T) {
 		}
 	})
 	to := filepath.Join(t.TempDir(), "backup")
-	summary, err := backup.Backup(t.Context(), folder, to, true, false)
+	summary, err := backupAt(to).Backup(t.Context(), folder, true, false)
 	if err != nil || summary.FaultCount+summary.Deleted > 0 {
 		t.Errorf("backup: %+v %v", summary, err)
 	}
@@ -305,10 +305,10 @@ func testBackupLeavesItsNeighboursAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	home := c.Members[0].Config.Home()
-	if _, err := backup.BackupMetadata(t.Context(), home, filepath.Join(to, "state.atoll")); err != nil {
+	if _, err := backupAt(filepath.Join(to, "state.atoll")).BackupMetadata(t.Context(), home); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := backup.Backup(t.Context(), home, to, true, false); err != nil {
+	if _, err := backupAt(to).Backup(t.Context(), home, true, false); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(neighbour); err != nil {
@@ -372,3 +372,5 @@ func testVerify(t *testing.T) {
 		t.Errorf("the task found %v, not %s", bad, digest)
 	}
 }
+
+func backupAt(path string) backup.Location { return backup.Location{Path: path} }

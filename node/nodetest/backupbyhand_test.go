@@ -74,7 +74,7 @@ func TestBackupByHandHasTheGuardsOfTheSchedule(t *testing.T) {
 	})
 	refused := func(folder, why string) {
 		t.Helper()
-		if _, err := backup.Backup(t.Context(), m.Config.Home(), folder, true, false); !strings.Contains(fmt.Sprint(err), why) {
+		if _, err := backupAt(folder).Backup(t.Context(), m.Config.Home(), true, false); !strings.Contains(fmt.Sprint(err), why) {
 			t.Errorf("a backup to %s: %v, want %q", folder, err, why)
 		}
 	}

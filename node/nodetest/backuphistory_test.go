@@ -36,7 +36,7 @@ func testBackupBringsHistory(t *testing.T) {
 	must(c.Members[0].Call(ctx, access.SetPolicy, api.WithBody(access.NewPolicy{
 		Text: "rules: []\nquotas: [{repositories: [kept], bytes: 1}]",
 	})))
-	must(backup.Backup(ctx, c.Members[0].Config.Home(), to, true, false))
+	must(backupAt(to).Backup(ctx, c.Members[0].Config.Home(), true, false))
 
 	restored := Start(t, 1)
 	store := restored.Members[0].running().Metadata()
@@ -50,7 +50,7 @@ func testBackupBringsHistory(t *testing.T) {
 		return fmt.Sprintln(usage, repositories, len(trail), images, inventory.Tags, inventory.Images)
 	}
 	for _, resume := range []bool{false, true} {
-		summary, err := backup.Restore(ctx, restored.Members[0].Config.Home(), to, resume)
+		summary, err := backupAt(to).Restore(ctx, restored.Members[0].Config.Home(), backup.RestoreOptions{Resume: resume})
 		if err != nil || summary.FaultCount > 0 || !resume && summary.DeletedManifests != 5 {
 			t.Fatalf("restore: %+v %v", summary, err)
 		}

@@ -38,14 +38,14 @@ func testBackupsOfTwoClusters(t *testing.T) {
 	home, other := first.Members[0].Config.Home(), second.Members[0].Config.Home()
 	to := t.TempDir()
 	file := filepath.Join(to, "metadata-1.atoll") // as a backup that was cut off leaves it
-	if _, err := backup.BackupMetadata(t.Context(), home, file); err != nil {
+	if _, err := backupAt(file).BackupMetadata(t.Context(), home); err != nil {
 		t.Fatal(err)
 	}
 	refused := func(what string) {
 		t.Helper()
 		before := folderContent(t, to)
-		_, folderErr := backup.Backup(t.Context(), other, to, false, false)
-		_, fileErr := backup.BackupMetadata(t.Context(), other, file)
+		_, folderErr := backupAt(to).Backup(t.Context(), other, false, false)
+		_, fileErr := backupAt(file).BackupMetadata(t.Context(), other)
 		if !errors.Is(folderErr, backup.ErrOtherCluster) || !errors.Is(fileErr, backup.ErrOtherCluster) {
 			t.Errorf("%s: another cluster's backup: %v; %v", what, folderErr, fileErr)
 		}
@@ -54,7 +54,7 @@ func testBackupsOfTwoClusters(t *testing.T) {
 		}
 	}
 	refused("no complete backup found")
-	if _, err := backup.Backup(t.Context(), home, to, false, false); err != nil {
+	if _, err := backupAt(to).Backup(t.Context(), home, false, false); err != nil {
 		t.Fatal(err)
 	}
 	refused("with a backup")
@@ -70,11 +70,11 @@ func testBackupsOfTwoClusters(t *testing.T) {
 	m.closeRecovery(recovery)
 	m.Start()
 	m.WaitReady()
-	summary, err := backup.Backup(t.Context(), home, to, false, false)
+	summary, err := backupAt(to).Backup(t.Context(), home, false, false)
 	if err != nil || summary.Cluster != id || !strings.Contains(summary.Metadata, id) {
 		t.Fatalf("backup of the recovered cluster: %+v %v", summary, err)
 	}
-	if _, err := backup.BackupMetadata(t.Context(), home, file); !errors.Is(err, backup.ErrOtherCluster) {
+	if _, err := backupAt(file).BackupMetadata(t.Context(), home); !errors.Is(err, backup.ErrOtherCluster) {
 		t.Errorf("the state before the recovery is replaced: %v", err)
 	}
 	after := folderContent(t, to)

@@ -206,10 +206,10 @@ func restoreEveryBucket(t *testing.T, old, next *Cluster, emptyBuckets ...string
 	fillImages(t, old)
 	fillTheRest(t, old)
 	before := recordsOf(t, old)
-	if summary, err := backup.Backup(t.Context(), old.Members[0].Config.Home(), dir, true, false); err != nil || summary.FaultCount > 0 {
+	if summary, err := backupAt(dir).Backup(t.Context(), old.Members[0].Config.Home(), true, false); err != nil || summary.FaultCount > 0 {
 		t.Fatal(summary, err)
 	}
-	if summary, err := backup.Restore(t.Context(), next.Members[0].Config.Home(), dir, false); err != nil || summary.FaultCount > 0 {
+	if summary, err := backupAt(dir).Restore(t.Context(), next.Members[0].Config.Home(), backup.RestoreOptions{}); err != nil || summary.FaultCount > 0 {
 		t.Fatal(summary, err)
 	}
 	after := recordsOf(t, next)

@@ -12,6 +12,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
+	"github.com/atollregistry/atoll/gateway/gatewaytest"
 	"github.com/atollregistry/atoll/node/cluster/membership"
 	"github.com/atollregistry/atoll/node/cluster/peers"
 )
@@ -111,7 +112,7 @@ func TestRestoredNodeCatchesUp(t *testing.T) { nettest.Run(t, testRestoredNodeCa
 
 func testRestoredNodeCatchesUp(t *testing.T) {
 	c := Start(t, 3)
-	m, log := c.Members[1], &logBook{}
+	m, log := c.Members[1], &gatewaytest.Buffer{}
 	snapshot := copyOf(t, m)
 	m.Start()
 	m.WaitReady()
@@ -123,7 +124,7 @@ func testRestoredNodeCatchesUp(t *testing.T) {
 	m.Log = log
 	m.Start()
 	c.Eventually(FormTimeout, "the node says what has happened", func() error {
-		if !log.has("was rolled back") || !log.has("has caught up after its rollback") {
+		if !log.Has("was rolled back") || !log.Has("has caught up after its rollback") {
 			return errors.New("it has not")
 		}
 		return nil
@@ -157,7 +158,7 @@ func TestContinueWithoutALostVoter(t *testing.T) { nettest.Run(t, testContinueWi
 
 func testContinueWithoutALostVoter(t *testing.T) {
 	c := Start(t, 3)
-	n1, n2, n3, log := c.Members[0], c.Members[1], c.Members[2], &logBook{}
+	n1, n2, n3, log := c.Members[0], c.Members[1], c.Members[2], &gatewaytest.Buffer{}
 	snapshot := copyOf(t, n2)
 	n2.Start()
 	n2.WaitReady()
@@ -175,7 +176,7 @@ func testContinueWithoutALostVoter(t *testing.T) {
 	n2.Start()
 	n3.Start()
 	c.Eventually(FormTimeout, "the log names the command", func() error {
-		if !log.has("atoll cluster continue --without n1") {
+		if !log.Has("atoll cluster continue --without n1") {
 			return errors.New("it does not")
 		}
 		return nil

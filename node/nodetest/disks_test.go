@@ -4,39 +4,20 @@ package nodetest
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/settings"
 )
-
-// killDisk has a mounted ext4 file system answer everything with EIO from now on.
-func killDisk(t *testing.T, mount string) {
-	t.Helper()
-	const (
-		ioctlShutdown = 0x8004587d // EXT4_IOC_SHUTDOWN in fs/ext4/ext4.h.
-		noLogFlush    = 2          // EXT4_GOING_FLAGS_NOLOGFLUSH.
-	)
-	dir, err := os.Open(mount)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer dir.Close()
-	if err := unix.IoctlSetPointerInt(int(dir.Fd()), ioctlShutdown, noLogFlush); err != nil {
-		needtest.Missing(t, fmt.Sprintf("this kernel can't kill a file system: %v", err))
-	}
-}
 
 // passHeartbeats is for virtual time. A restarted node is ready before the others have heard of it, and gets no shards until then.
 func passHeartbeats() { time.Sleep(3 * time.Second) }
@@ -80,7 +61,7 @@ func testDiskDies(t *testing.T) {
 		t.Fatalf("the disk has %d shards", len(onDisk))
 	}
 	load := c.startLoad()
-	killDisk(t, folder)
+	disktest.CutPower(t, folder)
 	c.Eventually(settleTimeout, "the disk's shards are rebuilt elsewhere", func() error {
 		status, err := n2.Status()
 		if err != nil {

@@ -3,11 +3,9 @@
 package nodetest
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -16,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/node/settings"
@@ -38,17 +37,7 @@ func onSmallDisks(t *testing.T) func(*settings.Config) {
 // when absent.
 func mountDisk(t *testing.T, mount string) string {
 	t.Helper()
-	needtest.Root(t)
-	image := filepath.Join(t.TempDir(), "image")
-	if err := errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, smallDiskBytes), os.MkdirAll(mount, 0o700)); err != nil {
-		t.Fatal(err)
-	}
-	for _, argv := range [][]string{{"mkfs.ext4", "-q", "-F", "-m", "0", image}, {"mount", "-o", "loop", image, mount}} {
-		if out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput(); err != nil {
-			needtest.Missing(t, fmt.Sprintf("%s: %v: %s", argv[0], err, out))
-		}
-	}
-	t.Cleanup(func() { _ = exec.Command("umount", "-l", mount).Run() })
+	disktest.Mount(t, mount, smallDiskBytes)
 	return mount
 }
 

@@ -13,7 +13,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -26,33 +25,14 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/consensus/util/nettest"
+	"github.com/atollregistry/atoll/consensus/util/waittest"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
+	"github.com/atollregistry/atoll/gateway/gatewaytest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/recovery"
 	atoll "github.com/atollregistry/atoll/proto"
 )
-
-// lines is a log to look into while it is written.
-type lines struct {
-	mu      sync.Mutex // guards content
-	content bytes.Buffer
-}
-
-func (l *lines) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.content.Write(p)
-}
-
-func (l *lines) has(words string) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !strings.Contains(l.content.String(), words) {
-		return fmt.Errorf("the log does not say %q", words)
-	}
-	return nil
-}
 
 // certificateOf reads what a member keeps of its own.
 func (m *Member) certificateOf() (certificate tls.Certificate, content []byte) {
@@ -372,10 +352,12 @@ func testAuthorityRotation(t *testing.T) {
 	stranger := c.configure(3, 4, nil)[3]
 	stranger.Config.Cluster.CA, stranger.Config.Cluster.Cert, stranger.Config.Cluster.Key = "", "", ""
 	stranger.Config.Name, stranger.Config.Join, stranger.Config.Token = "n4", []string{c.Members[0].Config.Cluster.Address}, unused
-	log := &lines{}
+	log := &gatewaytest.Buffer{}
 	stranger.Log = log
 	stranger.Start()
-	c.Eventually(FormTimeout, "the node with the old token says why it is not let in", func() error { return log.has("The token's secret was not sent") })
+	waittest.For(t, FormTimeout, "the node with the old token says why it is not let in", func() bool {
+		return log.Has("The token's secret was not sent")
+	})
 	stranger.cancelRun()
 	_ = stranger.wait() // it was waiting
 	for _, m := range c.Members {
@@ -393,7 +375,7 @@ func testAuthorityRotation(t *testing.T) {
 func TestAwayDuringRotation(t *testing.T) { nettest.Run(t, testAwayDuringRotation) }
 
 func testAwayDuringRotation(t *testing.T) {
-	log := &lines{}
+	log := &gatewaytest.Buffer{}
 	c := StartWithTokens(t, 3, func(m *Member) { m.Config.DownAfter = 15 * time.Second })
 	push(t, c, "app", "v1", 1, c.Members...)
 	away := c.Members[2]
@@ -412,7 +394,9 @@ func testAwayDuringRotation(t *testing.T) {
 
 	away.Log = log
 	away.Start()
-	c.Eventually(FormTimeout, "the node says what to do", func() error { return log.has("needs a new join token") })
+	waittest.For(t, FormTimeout, "the node says what to do", func() bool {
+		return log.Has("needs a new join token")
+	})
 	away.cancelRun()
 	_ = away.wait() // it had not come in
 	// It can't ask the others, but it does not take them for gone.
@@ -420,7 +404,9 @@ func testAwayDuringRotation(t *testing.T) {
 	// A token for new nodes, which may be anybody's, makes nobody a member that there is.
 	away.Config.Token = c.Token(1)
 	away.Start()
-	c.Eventually(FormTimeout, "the node says which token it needs", func() error { return log.has("atoll node token create --member n3") })
+	waittest.For(t, FormTimeout, "the node says which token it needs", func() bool {
+		return log.Has("atoll node token create --member n3")
+	})
 	c.Eventually(FormTimeout, "the others' status says so too", func() error {
 		status, err := c.Members[0].Status()
 		if err == nil && !strings.Contains(strings.Join(status.Notes, "\n"), "token create --member") {

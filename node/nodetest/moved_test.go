@@ -10,6 +10,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest"
 )
 
 // Nodes come back at other addresses. They are known by their ids, and nobody but they have to be told.
@@ -119,10 +120,10 @@ func testNodeMovesBackAfterACrash(t *testing.T) {
 func TestJoiningFromNowhere(t *testing.T) { nettest.Run(t, testJoiningFromNowhere) }
 
 func testJoiningFromNowhere(t *testing.T) {
-	first := &logBook{}
+	first := &gatewaytest.Buffer{}
 	c := StartWithTokens(t, 1, func(m *Member) { m.Log = first })
 	addresses := freeAddresses(t, clusterHost(), 4)
-	joining, log := &Member{cluster: c, Config: c.Members[0].Config}, &logBook{}
+	joining, log := &Member{cluster: c, Config: c.Members[0].Config}, &gatewaytest.Buffer{}
 	joining.Log = log
 	cfg := &joining.Config
 	cfg.Name, cfg.Data, cfg.Token, cfg.Bootstrap = "n2", []string{t.TempDir()}, c.Token(1), false
@@ -131,8 +132,8 @@ func testJoiningFromNowhere(t *testing.T) {
 	joining.Start()
 	c.Eventually(FormTimeout, "both nodes say that n2 is not where it says", func() error {
 		words := "node n1 can't reach node n2 at its cluster.address " + addresses[3]
-		if !first.has(words) || !log.has(words) || !log.has("set cluster.address of node n2") {
-			return fmt.Errorf("n1 does: %v, n2: %v", first.has(words), log.has(words))
+		if !first.Has(words) || !log.Has(words) || !log.Has("set cluster.address of node n2") {
+			return fmt.Errorf("n1 does: %v, n2: %v", first.Has(words), log.Has(words))
 		}
 		return nil
 	})

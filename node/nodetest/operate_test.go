@@ -17,6 +17,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
+	"github.com/atollregistry/atoll/gateway/gatewaytest"
 	"github.com/atollregistry/atoll/node/cluster/identity"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/settings"
@@ -294,11 +295,11 @@ func testEmptyFolderIsNoReplacement(t *testing.T) {
 			return m.wantMetric(fmt.Sprintf(`atoll_node_state{name=%q,state="unreachable"} 1`, away.Config.Name))
 		})
 	}
-	log := &logBook{}
+	log := &gatewaytest.Buffer{}
 	empty.Log = log
 	empty.Start()
 	c.Eventually(settleTimeout, "the node on the empty folder is refused", func() error {
-		if !log.has("check that its disk is mounted") {
+		if !log.Has("check that its disk is mounted") {
 			return errors.New("its log does not say so")
 		}
 		return nil
@@ -321,24 +322,6 @@ func testEmptyFolderIsNoReplacement(t *testing.T) {
 	empty.Start()
 	empty.WaitReady()
 	c.Check()
-}
-
-// logBook keeps what a node logs.
-type logBook struct {
-	mu  sync.Mutex
-	all strings.Builder
-}
-
-func (l *logBook) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.all.Write(p)
-}
-
-func (l *logBook) has(words string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return strings.Contains(l.all.String(), words)
 }
 
 // removeNode asks until the removal no longer waits for a repair, as 'atoll node remove' does.

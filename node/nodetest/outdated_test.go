@@ -17,6 +17,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/node/backup"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -114,6 +115,66 @@ func testOutdatedClusterServesOnceItIsRaised(t *testing.T) {
 	dead.WaitReady()
 	digest := first.pushSeeded("app", "v1", 1, 100<<10)
 	dead.wantStatus(http.StatusOK, http.MethodGet, "/v2/app/manifests/"+digest, nil, nil)
+}
+
+func TestOutdatedClusterIsRecovered(t *testing.T) { nettest.Run(t, testOutdatedClusterIsRecovered) }
+
+func testOutdatedClusterIsRecovered(t *testing.T) {
+	c := startOutdated(t)
+	survivor := c.Members[0]
+	c.Members[1].Stop()
+	c.Members[2].Stop()
+	status := survivor.awaitStatus("node n3 does not answer", "'atoll cluster recover'")
+	if strings.Contains(status.Remedy, "node remove") {
+		t.Errorf("without a quorum, the remedy is %q", status.Remedy)
+	}
+
+	survivor.Stop()
+	recovery := survivor.openRecovery(false)
+	if _, err := recovery.Recover(anyStep); err != nil {
+		t.Fatal(err)
+	}
+	survivor.closeRecovery(recovery)
+	survivor.Config.Bootstrap = false
+	survivor.Start()
+	survivor.awaitStatus("'atoll upgrade resume' releases it")
+	c.Eventually(FormTimeout, "the node leads", func() error { return survivor.running().Metadata().CatchUp(t.Context()) })
+	survivor.wantAtSocket(http.StatusOK, http.MethodPost, "/upgrade/resume")
+	survivor.WaitReady()
+	survivor.wantStatus(http.StatusOK, http.MethodGet, "/v2/_catalog", nil, nil)
+}
+
+// A backup of a later level has times and history that the cluster can't store yet. None of them may be left out.
+func TestRestoreWaitsForTheUpgrade(t *testing.T) { nettest.Run(t, testRestoreWaitsForTheUpgrade) }
+
+func testRestoreWaitsForTheUpgrade(t *testing.T) {
+	source, location := Start(t, 1).Members[0], backupAt(t.TempDir())
+	overwritten := source.pushSeeded("app", "v1", 1, 1<<10)
+	source.pushSeeded("app", "v1", 2, 1<<10)
+	if _, err := location.Backup(t.Context(), source.Config.Home(), true, false); err != nil {
+		t.Fatal(err)
+	}
+	source.Stop()
+
+	c := startOutdated(t)
+	target := c.Members[0]
+	target.wantAtSocket(http.StatusOK, http.MethodPost, "/upgrade/resume")
+	for _, m := range c.Members {
+		m.WaitReady()
+	}
+	_, err := location.Restore(t.Context(), target.Config.Home(), backup.RestoreOptions{})
+	for _, advice := range []string{"needs level 8", "'atoll upgrade'", "--resume"} {
+		if !strings.Contains(fmt.Sprint(err), advice) {
+			t.Errorf("the restore does not say %q: %v", advice, err)
+		}
+	}
+
+	target.wantAtSocket(http.StatusOK, http.MethodPost, "/upgrade/finish")
+	summary, err := location.Restore(t.Context(), target.Config.Home(), backup.RestoreOptions{Resume: true})
+	if err != nil || summary.FaultCount > 0 {
+		t.Fatalf("after the upgrade: %+v, %v", summary, err)
+	}
+	target.wantStatus(http.StatusOK, http.MethodGet, "/v2/app/manifests/"+overwritten, nil, nil)
 }
 
 // wantAtSocket asks the API as the operator.

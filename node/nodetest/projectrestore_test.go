@@ -49,7 +49,7 @@ func TestProjectsAreRestored(t *testing.T) {
 	from.WaitReady()
 	checkRights(from)
 	dir := t.TempDir()
-	if _, err := backup.Backup(t.Context(), from.Config.Home(), dir, true, false); err != nil {
+	if _, err := backupAt(dir).Backup(t.Context(), from.Config.Home(), true, false); err != nil {
 		t.Fatal(err)
 	}
 
@@ -67,13 +67,13 @@ func TestProjectsAreRestored(t *testing.T) {
 		"it has user:eve as reader":                   {"name": "pay", "members": []map[string]string{{"subject": "user:eve", "role": "reader"}}},
 	} {
 		operate("POST", "", project)
-		if _, err := backup.Restore(t.Context(), to.Config.Home(), dir, false); !strings.Contains(fmt.Sprint(err), objection) {
+		if _, err := backupAt(dir).Restore(t.Context(), to.Config.Home(), backup.RestoreOptions{}); !strings.Contains(fmt.Sprint(err), objection) {
 			t.Fatalf("the cluster has %v: %v", project, err)
 		}
 		operate("DELETE", "/pay", nil)
 	}
 	operate("POST", "", map[string]any{"name": "shop"})
-	summary, err := backup.Restore(t.Context(), to.Config.Home(), dir, false)
+	summary, err := backupAt(dir).Restore(t.Context(), to.Config.Home(), backup.RestoreOptions{})
 	if err != nil || summary.Projects != 2 || summary.Tags != 2 || len(summary.Warnings) > 0 ||
 		!slices.ContainsFunc(summary.ProjectWarnings, func(w string) bool { return strings.Contains(w, "own project shop stays") }) {
 		t.Fatalf("%+v: %v", summary, err)

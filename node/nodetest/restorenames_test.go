@@ -31,7 +31,7 @@ func (m *Member) wantAnswer(status int, method, path string) {
 // backUpAndHide makes a backup, and takes one layer out of it. It returns where that has been.
 func (m *Member) backUpAndHide(layer []byte) (dir, file string) {
 	dir = m.cluster.t.TempDir()
-	_, err := backup.Backup(context.Background(), m.Config.Home(), dir, true, false)
+	_, err := backupAt(dir).Backup(context.Background(), m.Config.Home(), true, false)
 	hex := strings.TrimPrefix(Digest(layer), "sha256:")
 	file = filepath.Join(dir, "blobs", "sha256", hex[:2], hex)
 	m.cluster.must(err, os.Remove(file))
@@ -66,7 +66,7 @@ func testRestoreGivesNothingAway(t *testing.T) {
 	c := Start(t, 1)
 	to := c.Members[0]
 	store := to.running().Metadata()
-	if summary, err := backup.Restore(ctx, to.Config.Home(), dir, false); err != nil || summary.FaultCount == 0 {
+	if summary, err := backupAt(dir).Restore(ctx, to.Config.Home(), backup.RestoreOptions{}); err != nil || summary.FaultCount == 0 {
 		t.Fatalf("the restore without a layer: %+v, %v", summary, err)
 	}
 	for _, method := range []string{http.MethodGet, http.MethodHead, http.MethodDelete} {
@@ -87,7 +87,7 @@ func testRestoreGivesNothingAway(t *testing.T) {
 	c.must(err, store.DeleteHistory(ctx, "leak"), store.ChangeSettings(ctx, func(s *proto.Settings) { s.StaleAsAnonymous = false }))
 
 	c.must(os.WriteFile(file, Bytes(1, size), 0o600))
-	summary, err := backup.Restore(ctx, to.Config.Home(), dir, true)
+	summary, err := backupAt(dir).Restore(ctx, to.Config.Home(), backup.RestoreOptions{Resume: true})
 	if err != nil || summary.FaultCount > 0 || store.UnfinishedRestore() != nil {
 		t.Fatalf("the resumed restore: %+v, %v", summary, err)
 	}
@@ -137,10 +137,10 @@ func testRestoreLeavesOutWhatWentWithItsProject(t *testing.T) {
 	c := Start(t, 1)
 	to := c.Members[0]
 	store := to.running().Metadata()
-	_, err := backup.Restore(ctx, to.Config.Home(), dir, false)
+	_, err := backupAt(dir).Restore(ctx, to.Config.Home(), backup.RestoreOptions{})
 	c.must(err, edit(store, nil), os.WriteFile(file, Bytes(1, 100<<10), 0o600))
 	c.must(store.ChangeAwaited(ctx, []*proto.AwaitedName{{Kind: metadata.AwaitedAccount, Name: "pay+ci"}}, nil)) // as if the run had ended before the robot
-	summary, err := backup.Restore(ctx, to.Config.Home(), dir, true)
+	summary, err := backupAt(dir).Restore(ctx, to.Config.Home(), backup.RestoreOptions{Resume: true})
 	c.must(err)
 	if got := fmt.Sprint(summary.LeftOut); got != "[project pay, which was removed account pay+ci, whose project was removed]" {
 		t.Errorf("the restore has left out %s", got)
@@ -163,7 +163,7 @@ func TestWantedImageOvertakesTheRestore(t *testing.T) {
 	c.must(syscall.Mkfifo(file, 0o600))
 	ended := make(chan error, 1)
 	go func() {
-		_, err := backup.Restore(t.Context(), to.Config.Home(), dir, false)
+		_, err := backupAt(dir).Restore(t.Context(), to.Config.Home(), backup.RestoreOptions{})
 		ended <- err
 	}()
 	c.Eventually(FormTimeout, "the last image is there before the first", func() error {
@@ -190,7 +190,7 @@ func TestRestoreKeepsAnImmutableNameThroughADeletion(t *testing.T) {
 		dir, _ := from.backUpAndHide(Bytes(1, 100<<10))
 
 		to := Start(t, 1).Members[0]
-		if summary, err := backup.Restore(ctx, to.Config.Home(), dir, false); err != nil || summary.FaultCount == 0 {
+		if summary, err := backupAt(dir).Restore(ctx, to.Config.Home(), backup.RestoreOptions{}); err != nil || summary.FaultCount == 0 {
 			t.Fatalf("the restore without a layer: %+v, %v", summary, err)
 		}
 		to.pushSeeded("app", "build-7", 2, 100)

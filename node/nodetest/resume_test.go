@@ -20,7 +20,7 @@ func testResumeOnlyWhatWasCutOff(t *testing.T) {
 	for i, tag := range []string{"v1", "v2", "v3"} {
 		push(t, c, "a", tag, uint64(i+1), c.Members...)
 	}
-	if _, err := backup.Backup(t.Context(), c.Members[0].Config.Home(), to, true, false); err != nil {
+	if _, err := backupAt(to).Backup(t.Context(), c.Members[0].Config.Home(), true, false); err != nil {
 		t.Fatal(err)
 	}
 	notHere := func(m *Member, when string) {
@@ -28,7 +28,7 @@ func testResumeOnlyWhatWasCutOff(t *testing.T) {
 		if _, _, err := m.expect(http.StatusAccepted, "DELETE", "/v2/a/manifests/v3", nil); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := backup.Restore(t.Context(), m.Config.Home(), to, true); !errors.Is(err, backup.ErrNotCutOff) {
+		if _, err := backupAt(to).Restore(t.Context(), m.Config.Home(), backup.RestoreOptions{Resume: true}); !errors.Is(err, backup.ErrNotCutOff) {
 			t.Errorf("resume %s: %v", when, err)
 		}
 		if _, _, err := m.expect(http.StatusNotFound, "HEAD", "/v2/a/manifests/v3", nil); err != nil {
@@ -46,7 +46,7 @@ func testResumeOnlyWhatWasCutOff(t *testing.T) {
 				cutOff()
 			}
 		})
-		if _, err := backup.Restore(ctx, folder, to, false); !errors.Is(err, context.Canceled) {
+		if _, err := backupAt(to).Restore(ctx, folder, backup.RestoreOptions{}); !errors.Is(err, context.Canceled) {
 			t.Fatalf("%s: restore that is cut off: %v", name, err)
 		}
 		newer := ""
@@ -58,7 +58,7 @@ func testResumeOnlyWhatWasCutOff(t *testing.T) {
 		} else {
 			newer = push(t, restored, "a", "v1", 7, m) // This one is back.
 		}
-		summary, err := backup.Restore(t.Context(), m.Config.Home(), to, true)
+		summary, err := backupAt(to).Restore(t.Context(), m.Config.Home(), backup.RestoreOptions{Resume: true})
 		if err != nil || summary.FaultCount > 0 || summary.Tags+summary.KeptTags != 3 || (summary.KeptTags == 1) != (newer != "") {
 			t.Fatalf("%s: resume: %+v %v", name, summary, err)
 		}

@@ -89,7 +89,7 @@ func (n *nights) kinds() string {
 
 // state returns the file of a backup; 0 is the newest.
 func (n *nights) state(i int) string {
-	all, err := backup.List(n.cfg.To)
+	all, err := backupAt(n.cfg.To).List(n.Context())
 	n.must(err)
 	return filepath.Join(n.cfg.To, all[i].Metadata)
 }
@@ -207,11 +207,11 @@ func TestSchedule(t *testing.T) {
 		n.blob(10)
 		refused := make(chan error, 1)
 		n.meanwhile.Store(new(func() {
-			_, err := backup.Backup(n.Context(), m.Config.Home(), n.cfg.To, true, false)
+			_, err := backupAt(n.cfg.To).Backup(n.Context(), m.Config.Home(), true, false)
 			refused <- err
 			// As where locks don't reach other machines.
 			_ = os.Remove(filepath.Join(n.cfg.To, ".lock"))
-			_, _ = backup.Backup(n.Context(), m.Config.Home(), n.cfg.To, false, false)
+			_, _ = backupAt(n.cfg.To).Backup(n.Context(), m.Config.Home(), false, false)
 		}))
 		n.pass("locks don't work", "manual")
 		if err := <-refused; !strings.Contains(fmt.Sprint(err), "another backup") {
@@ -234,9 +234,9 @@ func TestSchedule(t *testing.T) {
 		n.pass("", "manual good")
 		n.has(true, file)
 
-		_, err := backup.Backup(n.Context(), m.Config.Home(), n.cfg.To, false, false)
+		_, err := backupAt(n.cfg.To).Backup(n.Context(), m.Config.Home(), false, false)
 		n.must(err)
-		if all, err := backup.List(n.cfg.To); err != nil || !all[2].Current {
+		if all, err := backupAt(n.cfg.To).List(n.Context()); err != nil || !all[2].Current {
 			n.Errorf("a backup without blobs has taken the good one's place: %+v, %v", all, err)
 		}
 	})
@@ -299,7 +299,7 @@ func TestSchedule(t *testing.T) {
 		other := newNights(n.T, fresh)
 		other.cfg.To = n.cfg.To
 		other.pass("another cluster's backup", "manual good good")
-		summary, err := backup.Restore(n.Context(), fresh.Members[0].Config.Home(), n.cfg.To, false)
+		summary, err := backupAt(n.cfg.To).Restore(n.Context(), fresh.Members[0].Config.Home(), backup.RestoreOptions{})
 		if err != nil || summary.FaultCount > 0 {
 			n.Fatal(summary, err)
 		}

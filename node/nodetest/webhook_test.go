@@ -91,8 +91,8 @@ func TestWebhookAfterRestore(t *testing.T) {
 	must(old.PushImage("app", "old", [][]byte{Bytes(1, 100)}, from))
 	hook := map[string]any{"name": "ci", "url": endpoint.URL, "headers": map[string]string{"Token": "s3cret"}}
 	must(nil, remote.SendAPI(t.Context(), from.Config.Home(), "POST", "/webhooks", hook, &struct{}{}))
-	must(backup.Backup(t.Context(), from.Config.Home(), dir, true, false))
-	must(backup.Restore(t.Context(), to.Config.Home(), dir, false))
+	must(backupAt(dir).Backup(t.Context(), from.Config.Home(), true, false))
+	must(backupAt(dir).Restore(t.Context(), to.Config.Home(), backup.RestoreOptions{}))
 	must(restored.PushImage("app", "new", [][]byte{Bytes(2, 100)}, to))
 	if status, err := to.Status(); err != nil || !strings.Contains(fmt.Sprint(status.Notes), "webhook ci is paused") {
 		t.Fatalf("status %+v, %v", status, err)

@@ -10,6 +10,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
+	"github.com/atollregistry/atoll/gateway/gatewaytest"
 	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -221,12 +222,12 @@ func testWitnessInTheZoneOfADataNode(t *testing.T) {
 	first.Config.Bootstrap = true
 	first.Start()
 	first.WaitReady()
-	var log logBook
+	var log gatewaytest.Buffer
 	witness.Config.Zone, witness.Log = "a", &log
 	witness.Start()
 	witness.WaitReady()
 	witness.Stop()
-	if !log.has("this witness is in zone a, like node n1") {
+	if !log.Has("this witness is in zone a, like node n1") {
 		t.Error("no warning of the witness's zone")
 	}
 }

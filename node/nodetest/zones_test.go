@@ -13,6 +13,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
+	"github.com/atollregistry/atoll/gateway/gatewaytest"
 	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -158,11 +159,11 @@ func testRedundancyIsSetAndRestored(t *testing.T) {
 		t.Errorf("an unknown value: %d %s", status, code)
 	}
 	m.setRedundancy("zone")
-	if _, err := backup.Backup(t.Context(), m.Config.Home(), to, true, false); err != nil {
+	if _, err := backupAt(to).Backup(t.Context(), m.Config.Home(), true, false); err != nil {
 		t.Fatal(err)
 	}
 	restored := startInZones(t, "a").Members[0]
-	if _, err := backup.Restore(t.Context(), restored.Config.Home(), to, false); err != nil {
+	if _, err := backupAt(to).Restore(t.Context(), restored.Config.Home(), backup.RestoreOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	if got := restored.running().Metadata().LocalSettings().GetRedundancy(); got != atoll.Redundancy_REDUNDANCY_ZONE {
@@ -180,7 +181,7 @@ func TestNoShardIsSweptWhileWritesAreLost(t *testing.T) {
 }
 
 func testNoShardIsSweptWhileWritesAreLost(t *testing.T) {
-	var log logBook
+	var log gatewaytest.Buffer
 	c := StartWithTokens(t, 3, func(m *Member) {
 		m.Tune = func(cfg *blobstore.Config) { cfg.SweepInterval, cfg.SweepGrace = checkSweepInterval, 0 }
 		if m.Config.Bootstrap {
@@ -200,7 +201,7 @@ func testNoShardIsSweptWhileWritesAreLost(t *testing.T) {
 	m.wantStatus(http.StatusNoContent, "DELETE", response.Header.Get("Location"), nil, nil)
 	dropped := store.Era()
 	c.Eventually(settleTimeout, "the shards are old enough for the sweep", func() error {
-		if store.Era() < dropped+3 || !log.has("kept for 'atoll node rescue'") {
+		if store.Era() < dropped+3 || !log.Has("kept for 'atoll node rescue'") {
 			return errors.New("not yet")
 		}
 		return nil

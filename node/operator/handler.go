@@ -24,7 +24,9 @@ func (o *Operations) Handler() http.Handler {
 	mux.HandleFunc("GET /blobs/{digest}", o.serveBlob)
 	mux.HandleFunc("POST /access", answerTo(o.RestoreAccess))
 	mux.HandleFunc("POST /restore/awaited", answerTo(o.Awaited))
-	mux.HandleFunc("POST /restore/import", answerTo(o.Import))
+	mux.HandleFunc("POST /restore/import", answerTo(func(ctx context.Context, part access.ImportedPart) (struct{}, error) {
+		return struct{}{}, o.Import(ctx, part)
+	}))
 	mux.HandleFunc("POST /restore", answerTo(func(ctx context.Context, note access.RestoreNote) (struct{}, error) {
 		return struct{}{}, o.NoteRestore(ctx, note)
 	}))

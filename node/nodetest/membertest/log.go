@@ -24,6 +24,15 @@ type Log struct {
 // OpenStore returns a state without records, at the lowest level that is served, and its log.
 func OpenStore(t testing.TB) (*metadata.Store, *Log) {
 	t.Helper()
+	log := OpenLog(t)
+	store := metadata.NewStore(log.Machine, log, metadata.StoreConfig{})
+	Raise(t, store, metadata.ServedLevel)
+	return store, log
+}
+
+// OpenLog returns the log of a new state, which has level 1.
+func OpenLog(t testing.TB) *Log {
+	t.Helper()
 	machine, err := metadata.OpenMachine(metadata.MachineConfig{Dir: t.TempDir(), SealKeys: &seal.Keys{}})
 	if err != nil {
 		t.Fatal(err)
@@ -33,10 +42,7 @@ func OpenStore(t testing.TB) (*metadata.Store, *Log) {
 			t.Error(err)
 		}
 	})
-	log := &Log{Machine: machine}
-	store := metadata.NewStore(machine, log, metadata.StoreConfig{})
-	Raise(t, store, metadata.ServedLevel)
-	return store, log
+	return &Log{Machine: machine}
 }
 
 // Raise takes a state to a level.

@@ -2,7 +2,6 @@ package demo
 
 import (
 	"context"
-	"errors"
 	"hash/crc32"
 	"maps"
 	"math/rand/v2"
@@ -144,9 +143,5 @@ func (f *filler) importPart(ctx context.Context, part *proto.Import) error {
 	if err != nil {
 		return err
 	}
-	var imported bool
-	if err := f.Operator.Call(ctx, http.MethodPost, "/restore/import", access.ImportedPart{Part: encoded}, &imported); err != nil || imported {
-		return err
-	}
-	return errors.New("the cluster's upgrade is not final: use a new folder for the demo")
+	return f.Operator.Call(ctx, http.MethodPost, "/restore/import", access.ImportedPart{Part: encoded}, nil)
 }
