@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	// reconcileInterval is the pause between two comparisons of the Raft group with the nodes'
-	// records.
+	// reconcileInterval is the pause between two comparisons of the Raft group with the nodes' records, and
+	// between two looks whether the next level is due.
 	reconcileInterval = time.Second
 	// checkpointInterval is the pause between two comparisons of the nodes' state. They also show that the cluster serves
 	// (metadata.StoreConfig.KeepsTime).

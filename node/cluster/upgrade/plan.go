@@ -83,6 +83,9 @@ func (p *Plan) Obstacles() (obstacles []string) {
 	waitsForAll := !p.IsOutdated() || !p.areMostVotersPresent()
 	for _, member := range p.Members {
 		switch {
+		case !member.Present && waitsForAll && p.IsOutdated(): // No quorum is left that could remove it.
+			obstacles = append(obstacles, fmt.Sprintf("node %s does not answer: start it with the new release, "+
+				"or run 'atoll cluster recover' if most voters are gone for good (docs/recover.md)", member.Name))
 		case !member.Present && waitsForAll:
 			obstacles = append(obstacles, fmt.Sprintf(
 				"node %s does not answer: start it with the new release, or remove it with 'atoll node remove %[1]s'",
