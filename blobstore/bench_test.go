@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"io"
 	"runtime"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore/buffer"
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 )
 
 // productionSizes are those of DefaultConfig.
@@ -22,16 +22,9 @@ func productionSizes(cfg *Config) {
 	cfg.MaxExtentBytes, cfg.BufferBytes = defaults.MaxExtentBytes, defaults.BufferBytes
 }
 
-// cpuTime returns the processor time of this process: of all nodes together.
-func cpuTime() time.Duration {
-	var usage syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage)
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
-}
-
 // reportCPU reports processor seconds a GB.
 func reportCPU(b *testing.B, began time.Duration, bytes int) {
-	b.ReportMetric((cpuTime()-began).Seconds()/(float64(bytes)*float64(b.N)/1e9), "cpu-s/GB")
+	b.ReportMetric((alloctest.ProcessorTime()-began).Seconds()/(float64(bytes)*float64(b.N)/1e9), "cpu-s/GB")
 }
 
 func BenchmarkEncode(b *testing.B) {
@@ -60,7 +53,7 @@ func BenchmarkAppend(b *testing.B) {
 				c := startCluster(b, nodes, productionSizes)
 				content := randomBytes(size, 1)
 				b.SetBytes(int64(size))
-				began := cpuTime()
+				began := alloctest.ProcessorTime()
 				for b.Loop() {
 					if _, _, _, err := c.nodes[0].store.Append(context.Background(), Progress{}, bytes.NewReader(content), nil); err != nil {
 						b.Fatal(err)
@@ -80,7 +73,7 @@ func BenchmarkRead(b *testing.B) {
 		content := c.nodes[0].push(size, 1)
 		read := func(b *testing.B, offset, length uint64) {
 			b.SetBytes(int64(length))
-			began := cpuTime()
+			began := alloctest.ProcessorTime()
 			for b.Loop() {
 				reader, err := c.nodes[0].store.Read(context.Background(), content.extents, offset, length)
 				if err != nil {

@@ -211,9 +211,6 @@ func (s *Store) Disks() []disk.DiskStatus { return s.disks.Status() }
 // AllDisks returns the disks, in service or not, for measuring their speed.
 func (s *Store) AllDisks() []*disk.Disk { return s.disks.All }
 
-// ServingDisks returns the disks that are in service.
-func (s *Store) ServingDisks() []*disk.Disk { return s.disks.Serving() }
-
 // DamagedShards returns how often this node has found a shard lost or corrupt, on its own disks or on other nodes.
 func (s *Store) DamagedShards() uint64 { return s.damaged.Load() }
 

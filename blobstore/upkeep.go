@@ -59,9 +59,6 @@ func (s *Store) Replaced(shards []*proto.ShardRef) { s.sweeps.Replaced(shards) }
 // and their bytes.
 func (s *Store) UnrecordedShards() (shards, bytes uint64) { return s.sweeps.Unrecorded() }
 
-// ScrubNow starts a scrub of all shards on this node, as fast as the configuration allows. A running one starts again.
-func (s *Store) ScrubNow() { s.scrub.Start() }
-
 // ScrubStatus returns the progress of this node's scrub.
 func (s *Store) ScrubStatus() upkeep.ScrubStatus { return s.scrub.Status() }
 

@@ -67,11 +67,14 @@ func (g *gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		x.describeSpan(span, status, cut)
 		event.Stringer("trace_id", span.SpanContext().TraceID())
 	}
+	if x.origin.Client.IsValid() { // A client at the operator's socket has no address.
+		event.Stringer("client", x.origin.Client)
+	}
 	event.Str("request_id", x.id).Str("method", clipText(r.Method)).Str("path", x.loggedPath()).Int("status", status).
 		Str("operation", x.operation.String()).Str("repository", clipText(x.repository)).Str("reference", clipText(x.reference)).Str("upload", x.upload).
 		Uint64("received", x.body.received).Uint64("sent", x.w.written).Dur("took", took).
 		Str("redirect", string(x.redirected)).Str("subject", x.who.Name()).Str("token", x.who.TokenID).
-		Str("remote", r.RemoteAddr).Stringer("client", x.origin.Client).Str("agent", clipText(r.UserAgent())).Err(clipError(err)).Msg("request")
+		Str("remote", r.RemoteAddr).Str("agent", clipText(r.UserAgent())).Err(clipError(err)).Msg("request")
 	if cut {
 		// The response is incomplete, and only a broken connection tells the client so.
 		panic(http.ErrAbortHandler)

@@ -12,6 +12,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/oci/reference"
 	"github.com/atollregistry/atoll/metadata"
+	"github.com/atollregistry/atoll/node/nodetest/membertest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -55,13 +56,8 @@ func (m askingMetadata) UploadFrom(ctx context.Context, repository, id, owner st
 
 // One read index covers both the rights and the upload.
 func TestStepsOfAnUploadTakeOneRound(t *testing.T) {
-	machine, err := metadata.OpenMachine(metadata.MachineConfig{Dir: t.TempDir()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer machine.Close()
 	log := &countedLog{}
-	store := metadata.NewStore(machine, log, metadata.StoreConfig{})
+	store := metadata.NewStore(membertest.OpenLog(t).Machine, log, metadata.StoreConfig{})
 	accounts := askingAccounts{newMemoryAccounts(t, testPolicy), store}
 	accounts.addUser(t, "alice", "password of alice", "team-a")
 	handler := New(Config{Logger: zerolog.Nop(), Auth: &login.AuthConfig{Accounts: accounts}}, askingMetadata{newMemoryMetadata(), store}, newMemoryBlobs())

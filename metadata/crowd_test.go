@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -98,10 +99,10 @@ func (c *crowd) apply(count, batchSize int, next func() *proto.Command) cost {
 			command.RequestId, command.TimeUnixMs = requestID(c.log.last), c.nowMS+int64(c.log.last)/100
 			batch = append(batch, entryOf(c.b, c.log.last, command))
 		}
-		processor, began := processorTime(), time.Now()
+		processor, began := alloctest.ProcessorTime(), time.Now()
 		results, err := c.log.machine.Apply(batch)
 		spent.took += time.Since(began)
-		spent.processor += processorTime() - processor
+		spent.processor += alloctest.ProcessorTime() - processor
 		if err != nil {
 			c.b.Fatal(err)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/util/loop"
 	"github.com/atollregistry/atoll/metadata/attachment"
+	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -150,9 +151,9 @@ func BenchmarkRetention(b *testing.B) {
 		b.ReportMetric(microseconds(times[len(times)*99/100]), "µs-p99-"+name)
 	}
 	for b.Loop() {
-		before := processorTime()
+		before := alloctest.ProcessorTime()
 		rules()
-		b.ReportMetric((processorTime() - before).Seconds(), "processor-s/day")
+		b.ReportMetric((alloctest.ProcessorTime() - before).Seconds(), "processor-s/day")
 		client("before", func() { time.Sleep(10 * time.Second) })
 		client("meanwhile", rules)
 	}

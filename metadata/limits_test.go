@@ -9,11 +9,12 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	bolt "go.etcd.io/bbolt"
+
+	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 )
 
 var limitEntries = flag.Int("limits", 200_000, "how many tags, and as many blobs, BenchmarkLimits puts into the state; a multiple of 200,000")
@@ -78,10 +79,10 @@ func (m *limitsMeasure) commands(name string, c cost) {
 // timed measures what takes long, by the clock and by the processor time of it, which
 // other work on the machine changes less.
 func (m *limitsMeasure) timed(name string, run func()) {
-	processor, began := processorTime(), time.Now()
+	processor, began := alloctest.ProcessorTime(), time.Now()
 	run()
 	m.table.add(name+", s", time.Since(began).Seconds())
-	m.table.add(name+", processor s", (processorTime() - processor).Seconds())
+	m.table.add(name+", processor s", (alloctest.ProcessorTime() - processor).Seconds())
 }
 
 // sizes measures the database: as a file, and by what is in it.
@@ -207,13 +208,6 @@ func (m *limitsMeasure) open(cfg MachineConfig) {
 	m.must(err)
 	m.crowd.log.machine = machine
 	m.crowd.store = NewStore(machine, m.crowd.log, StoreConfig{})
-}
-
-// processorTime is that of this process, so far.
-func processorTime() time.Duration {
-	var usage syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage)
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
 // memoryInUse returns the bytes of live heap, and of mapped files that are in memory,

@@ -10,9 +10,6 @@ import (
 // which tags are its own to move. A new one brings its history in the same step. Pushing that image by image would serve
 // old images for a moment, tell webhooks of them, and leave an immutable tag at the oldest.
 
-// TagImportLevel is the level from which a manifest may be put with a TagImport.
-const TagImportLevel = historyLevel
-
 func (c *commandTx) tagImport() *proto.TagImport { return c.command.GetPutManifest().GetTagImport() }
 
 // recordEarlier records what a new tag has pointed at elsewhere, as far as the repository has it, and returns the last of it.

@@ -7,13 +7,11 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/metadata"
@@ -66,7 +64,7 @@ func soloStore(t testing.TB) *metadata.Store {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = machine.Close() })
-	store := metadata.NewStore(machine, &soloLog{machine: machine}, metadata.StoreConfig{})
+	store := metadata.NewStore(machine, &membertest.Log{Machine: machine}, metadata.StoreConfig{})
 	membertest.Raise(t, store, metadata.ServedLevel)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
@@ -80,26 +78,6 @@ func soloStore(t testing.TB) *metadata.Store {
 	}
 	return store
 }
-
-// soloLog applies at once what is proposed.
-type soloLog struct {
-	mu      sync.Mutex
-	machine *metadata.Machine
-	last    uint64
-}
-
-func (l *soloLog) Propose(_ context.Context, command []byte) ([]byte, uint64, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.last++
-	results, err := l.machine.Apply([]consensus.Entry{{Index: l.last, Term: 1, Data: command}})
-	if err != nil {
-		return nil, 0, err
-	}
-	return results[0], l.last, nil
-}
-
-func (l *soloLog) ReadIndex(context.Context) error { return nil }
 
 // pushImage puts team/app:v1 there, of ten layers whose bytes nobody asks for.
 func pushImage(t testing.TB, store *metadata.Store) {

@@ -55,9 +55,6 @@ type Request struct {
 	FillSource Source
 }
 
-// Whole reports whether all of the blob is requested.
-func (r *Request) Whole() bool { return r.Offset == 0 && r.Length == r.Size }
-
 // Status describes a cache's content and counts its events.
 type Status struct {
 	// Blobs have at least one piece here. Bytes is the size of all pieces, including those being filled and dropped ones

@@ -13,8 +13,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
@@ -28,42 +26,8 @@ type fileSystem struct{ image, mount string }
 
 func newFileSystem(t *testing.T, bytes int64) *fileSystem {
 	t.Helper()
-	needtest.Root(t)
-	dir := t.TempDir()
-	f := &fileSystem{image: filepath.Join(dir, "image"), mount: filepath.Join(dir, "mount")}
-	image, err := os.Create(f.image)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := errors.Join(image.Truncate(bytes), image.Close(), os.Mkdir(f.mount, 0o700)); err != nil {
-		t.Fatal(err)
-	}
-	if out, err := exec.Command("mkfs.ext4", "-q", "-F", f.image).CombinedOutput(); err != nil {
-		needtest.Missing(t, fmt.Sprintf("mkfs.ext4: %v: %s", err, out))
-	}
-	if out, err := exec.Command("mount", "-o", "loop", f.image, f.mount).CombinedOutput(); err != nil {
-		needtest.Missing(t, fmt.Sprintf("mount: %v: %s", err, out))
-	}
-	t.Cleanup(func() { _ = exec.Command("umount", "-l", f.mount).Run() })
-	return f
-}
-
-// losePower stops the file system as a power failure does: what was not made
-// durable, in files and in the journal, is gone.
-func (f *fileSystem) losePower(t *testing.T) {
-	t.Helper()
-	const (
-		ioctlShutdown = 0x8004587d // EXT4_IOC_SHUTDOWN in fs/ext4/ext4.h.
-		noLogFlush    = 2          // EXT4_GOING_FLAGS_NOLOGFLUSH.
-	)
-	dir, err := os.Open(f.mount)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer dir.Close()
-	if err := unix.IoctlSetPointerInt(int(dir.Fd()), ioctlShutdown, noLogFlush); err != nil {
-		needtest.Missing(t, fmt.Sprintf("this kernel can't simulate a power failure: %v", err))
-	}
+	mount := filepath.Join(t.TempDir(), "mount")
+	return &fileSystem{image: disktest.Mount(t, mount, bytes), mount: mount}
 }
 
 // restart mounts what is on the disk after the failure. It mounts a copy of it: a
@@ -118,7 +82,7 @@ func TestPowerFailure(t *testing.T) {
 			defer mu.Unlock()
 			return len(committed) >= 20+20*round
 		})
-		f.losePower(t)
+		disktest.CutPower(t, f.mount)
 		all.Wait()
 		if _, err := disktest.Write(d, disktest.NewShard(255, 16, 40)); err == nil {
 			t.Fatal("the disk takes a shard without power")

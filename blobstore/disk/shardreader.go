@@ -106,15 +106,6 @@ func (s *OpenShard) Release() { s.Disk.open.release(s) }
 // Forget closes the shard's file after the reads in progress, and makes the next read open the current one.
 func (s *OpenShard) Forget() { s.Disk.open.forget(s.id) }
 
-// ReadCell reads a cell into buf and verifies its checksum. Errors: ErrChecksum, ErrDisk.
-func (s *OpenShard) ReadCell(cell int, buf []byte) error {
-	if err := s.Disk.read(s.file, buf, s.Layout.CellOffset(cell)); err != nil {
-		return err
-	}
-	run := layout.ShardRun{ExtentID: s.id.Extent[:], Layout: s.Layout, Number: int(s.id.Number), First: cell, Cells: 1}
-	return run.Verify(s.checksums[cell:cell+1], buf)
-}
-
 // close is called when nobody reads any more.
 func (s *OpenShard) close() {
 	_ = s.file.Close() // only read

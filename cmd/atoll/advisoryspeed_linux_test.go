@@ -13,6 +13,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/packages"
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/node/nodetest"
+	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 )
 
 var advisedImages = flag.Int("advised-images", 0, "with how many images TestAdvisorySpeed compares a feed")
@@ -41,7 +42,7 @@ func TestAdvisorySpeed(t *testing.T) {
 		records = append(records, debianAdvisory(fmt.Sprintf("CVE-2025-%05d", i), source, fixed, "low", time.Now()))
 	}
 	s.atoll("security advisories load " + osvExport(t, records...))
-	began, cpu := time.Now(), processCPUTime()
+	began, cpu := time.Now(), alloctest.ProcessorTime()
 	s.Eventually(time.Hour, "all images are compared", func() error {
 		found := s.printed[vulnerabilities.Search]("security find --vulnerability CVE-2026-9999")
 		if found.Coverage.Compared != *advisedImages {
@@ -49,11 +50,11 @@ func TestAdvisorySpeed(t *testing.T) {
 		}
 		return nil
 	})
-	t.Logf("the feed showed in all %d images after %s, with %s of CPU time", *advisedImages, time.Since(began), processCPUTime()-cpu)
+	t.Logf("the feed showed in all %d images after %s, with %s of CPU time", *advisedImages, time.Since(began), alloctest.ProcessorTime()-cpu)
 	for range 3 {
-		began, cpu = time.Now(), processCPUTime()
+		began, cpu = time.Now(), alloctest.ProcessorTime()
 		s.atoll("security find --vulnerability CVE-2026-0001", "images were compared")
-		t.Logf("a search took %s, with %s of CPU time", time.Since(began), processCPUTime()-cpu)
+		t.Logf("a search took %s, with %s of CPU time", time.Since(began), alloctest.ProcessorTime()-cpu)
 	}
 }
 

@@ -6,15 +6,13 @@ import (
 	"path"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 func manualPage(t *testing.T, name string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/" + name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(page)
+	return filetest.Read(t, "../../docs/"+name)
 }
 
 func TestOverviewOfPerformanceStaysShort(t *testing.T) {

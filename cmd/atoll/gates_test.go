@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/node/nodetest"
@@ -118,11 +119,7 @@ func (g *gatedSite) gets(robot, repository, reference string, says ...string) {
 
 func (g *gatedSite) file(text string) string {
 	g.t.Helper()
-	path := filepath.Join(g.t.TempDir(), "file.yaml")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		g.t.Fatal(err)
-	}
-	return path
+	return filetest.Write(g.t, filepath.Join(g.t.TempDir(), "file.yaml"), text)
 }
 
 func signedGate(repositories, mode string) string {

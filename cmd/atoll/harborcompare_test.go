@@ -2,16 +2,14 @@ package main
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/internal/harbor/harbortest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/signtest"
 )
 
@@ -57,9 +55,7 @@ func (m *move) setMetadata(more string) {
 
 func (m *move) write(name, content string) {
 	m.t.Helper()
-	if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(content), 0o600)); err != nil {
-		m.t.Fatal(err)
-	}
+	filetest.Write(m.t, name, content)
 }
 
 func (m *move) run(succeeds bool, line string, says ...string) (stdout string) {

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/atollregistry/atoll/cmd/atoll/config"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // TestWhatTheManualShowsExists checks the commands, flags, settings, routes and metrics in README.md and docs/*.md.
@@ -79,7 +80,7 @@ func codeInManual(t *testing.T) map[string]string {
 	code := map[string]string{}
 	for _, file := range append(files, "../../README.md") {
 		var text strings.Builder
-		for _, match := range codeInMarkdown.FindAllStringSubmatch(readSource(t, file), -1) {
+		for _, match := range codeInMarkdown.FindAllStringSubmatch(filetest.Read(t, file), -1) {
 			block, span := match[1], match[2]
 			if filepath.Base(file) == "commands.md" {
 				block = sentenceAboutAtoll.ReplaceAllString(block, "")
@@ -202,7 +203,7 @@ func metricChecker(t *testing.T) func(string) error {
 	for _, layer := range []string{"blobstore", "consensus", "metadata", "gateway", "node", "cmd/atoll"} {
 		err := filepath.WalkDir("../../"+layer, func(file string, _ fs.DirEntry, err error) error {
 			if err == nil && strings.HasSuffix(file, ".go") && !strings.HasSuffix(file, "_test.go") {
-				sources = append(sources, readSource(t, file))
+				sources = append(sources, filetest.Read(t, file))
 			}
 			return err
 		})

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
 	"strings"
 	"testing"
@@ -23,33 +22,21 @@ func TestConfigCheckQuestionsMinutes(t *testing.T) {
 func TestMinutesAreQuestionedWhereTheyDelete(t *testing.T) {
 	s := startSite(t, 1, withLogins)
 	s.as("root", s.atoll("robot add root --group admins"))
-	accepts := func(line string, says ...string) {
-		t.Helper()
-		var out bytes.Buffer
-		root := newRootCommand()
-		root.SetArgs(append(strings.Fields(line), "--data="+s.Members[0].Config.Home()))
-		root.SetOut(&out)
-		root.SetErr(&out)
-		if err := root.ExecuteContext(t.Context()); err != nil {
-			t.Fatalf("atoll %s: %v", line, err)
-		}
-		s.has("atoll "+line, out.String(), says...)
-	}
 	file := func(text string) string { return folderOf(t, "f.yaml", text) + "/f.yaml" }
 
 	s.refused("cluster settings set collect.untagged 6m", doubtOfMinutes)
-	accepts("cluster apply --dry-run -f "+file("settings: {retention.history: 6m}"), "retention.history"+doubtOfMinutes)
-	accepts("cluster settings set retention.history 6m", "retention.history"+doubtOfMinutes)
+	s.says("cluster apply --dry-run -f "+file("settings: {retention.history: 6m}"), "retention.history"+doubtOfMinutes)
+	s.says("cluster settings set retention.history 6m", "retention.history"+doubtOfMinutes)
 	s.has("the page", s.http(200, "GET", "/ui/settings", ""), "retention.history"+doubtOfMinutes)
-	accepts("cluster settings set retention.history 1h30m", "!minutes")
-	accepts("gc --skip-grace --spare 6m --dry-run", "spare"+doubtOfMinutes)
+	s.says("cluster settings set retention.history 1h30m", "!minutes")
+	s.says("gc --skip-grace --spare 6m --dry-run", "spare"+doubtOfMinutes)
 
 	const rules = `retention: [{repositories: ["team/**"], keep: {pushed-within: 6m, pulled-within: 6m}, untagged-after: 6m}]`
 	all := []string{"keep.pushed-within" + doubtOfMinutes, "keep.pulled-within" + doubtOfMinutes, "untagged-after" + doubtOfMinutes}
 	s.atoll("project add team")
-	accepts("cluster apply --dry-run --force -f "+file(fmt.Sprintf("policy:\n  rules: []\n  %s\n", rules)), all...)
-	accepts("cluster apply --dry-run -f "+file(fmt.Sprintf("projects:\n  team:\n    rules:\n      %s\n", rules)),
+	s.says("cluster apply --dry-run --force -f "+file(fmt.Sprintf("policy:\n  rules: []\n  %s\n", rules)), all...)
+	s.says("cluster apply --dry-run -f "+file(fmt.Sprintf("projects:\n  team:\n    rules:\n      %s\n", rules)),
 		all...)
-	accepts("project rules team "+file(rules), all...)
-	accepts("policy set --dry-run "+file("rules: []\n"+rules), all...)
+	s.says("project rules team "+file(rules), all...)
+	s.says("policy set --dry-run "+file("rules: []\n"+rules), all...)
 }

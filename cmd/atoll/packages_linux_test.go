@@ -10,7 +10,6 @@ import (
 	"net/url"
 	"os"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -21,6 +20,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/packages"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/nodetest"
+	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 	"github.com/atollregistry/atoll/node/settings"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -215,15 +215,9 @@ func TestFindSpeed(t *testing.T) {
 		return nil
 	})
 	for _, wanted := range []string{"openssl", "openssl@3.0.7", "openssl@1", "m200@1.50.0", "m200@2", "missing"} {
-		began, before := time.Now(), processCPUTime()
+		began, before := time.Now(), alloctest.ProcessorTime()
 		found := s.printed[packages.Matches]("security find --package " + wanted)
 		t.Logf("%-14s %3d of %d images in %s, with %s of CPU time", wanted, len(found.Items), found.Coverage.Examined,
-			time.Since(began).Round(time.Millisecond), (processCPUTime() - before).Round(time.Millisecond))
+			time.Since(began).Round(time.Millisecond), (alloctest.ProcessorTime() - before).Round(time.Millisecond))
 	}
-}
-
-func processCPUTime() time.Duration {
-	var usage syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage)
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }

@@ -1,11 +1,12 @@
 package main
 
 import (
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // quickTests are the tests with nodes that a plain "go test" runs, and .ci/run also with the race detector.
@@ -38,9 +39,9 @@ func TestQuickTestsExist(t *testing.T) {
 		files, _ := filepath.Glob(dir + "/*_test.go") // fails only for a malformed pattern
 		var sources strings.Builder
 		for _, file := range files {
-			sources.WriteString(readSource(t, file))
+			sources.WriteString(filetest.Read(t, file))
 		}
-		listed := quickTestName.FindAllStringSubmatch(readSource(t, dir+"/quick_test.go"), -1)
+		listed := quickTestName.FindAllStringSubmatch(filetest.Read(t, dir+"/quick_test.go"), -1)
 		if len(listed) == 0 {
 			t.Errorf("%s lists no quick tests", dir)
 		}
@@ -53,12 +54,3 @@ func TestQuickTestsExist(t *testing.T) {
 }
 
 var quickTestName = regexp.MustCompile(`"(Test\w+)",`)
-
-func readSource(t *testing.T, file string) string {
-	t.Helper()
-	content, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(content)
-}

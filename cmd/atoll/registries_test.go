@@ -24,6 +24,7 @@ import (
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 	"github.com/atollregistry/atoll/node/nodetest"
@@ -70,19 +71,10 @@ func (s *site) servesRelease(repository string, r release) {
 	}
 }
 
-func writeTemp(t *testing.T, content string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
 // loginFlags are those for a registry where ann has the password s3cret.
 func loginFlags(t *testing.T, ca string) string {
 	t.Helper()
-	return " --user ann --password-file " + writeTemp(t, "s3cret") + " --ca " + writeTemp(t, ca)
+	return " --user ann --password-file " + filetest.Temp(t, "s3cret") + " --ca " + filetest.Temp(t, ca)
 }
 
 // readsFrom caches, imports and mirrors the release in a registry's repository team/app, each below a name of its own.
@@ -155,11 +147,11 @@ func startDistribution(s *site) (address, ca string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := exec.CommandContext(t.Context(), program, "serve", writeTemp(t, fmt.Sprintf(`version: 0.1
+	server := exec.CommandContext(t.Context(), program, "serve", filetest.Temp(t, fmt.Sprintf(`version: 0.1
 storage: {filesystem: {rootdirectory: %s}}
 http: {addr: %q, tls: {certificate: %s, key: %s}}
 auth: {htpasswd: {realm: test, path: %s}}
-`, t.TempDir(), host, writeTemp(t, cert), writeTemp(t, key), writeTemp(t, "ann:"+string(hash)))))
+`, t.TempDir(), host, filetest.Temp(t, cert), filetest.Temp(t, key), filetest.Temp(t, "ann:"+string(hash)))))
 	server.Env = []string{"OTEL_TRACES_EXPORTER=none"}
 	if err := server.Start(); err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/atollregistry/atoll/cmd/atoll/config"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // maxSetupLines is how long a set-up may be, for all of its commands.
@@ -86,51 +87,23 @@ func TestSecurityCommands(t *testing.T) {
 // TestSecuritySettings: every configuration in docs/tls.md is one that a node
 // starts with, as far as that can be said without its files.
 func TestSecuritySettings(t *testing.T) {
-	content, err := os.ReadFile(filepath.Join("..", "..", "docs", "tls.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	blocks := fenced(string(content), "yaml")
+	page := manualPage(t, "tls.md")
+	blocks := fenced(page, "yaml")
 	if len(blocks) < 3 {
 		t.Fatalf("%d configurations", len(blocks))
 	}
 	for _, block := range blocks {
-		file := filepath.Join(t.TempDir(), "atoll.yaml")
-		if err := os.WriteFile(file, []byte("{name: n1, data: /data, bootstrap: true}\n---\n"+block), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		flags := pflag.NewFlagSet("serve", pflag.ContinueOnError)
-		config.AddFlags(flags)
-		if err := flags.Parse([]string{"--config=" + file}); err != nil {
-			t.Fatal(err)
-		}
-		cfg, err := config.Load(flags, nil)
-		if err == nil {
-			err = cfg.Validate()
-		}
-		if err != nil {
-			t.Errorf("%v\n%s", err, block)
-		}
+		file := filetest.Temp(t, "{name: n1, data: /data, bootstrap: true}\n---\n"+block)
+		wantValidSettings(t, block, "--config="+file)
 	}
 	// Serve's command lines are whole, too.
-	for _, block := range fenced(string(content), "sh") {
+	for _, block := range fenced(page, "sh") {
 		for _, line := range commandLines(block) {
 			args, serves := strings.CutPrefix(line, "atoll serve ")
 			if !serves || strings.Contains(line, "--config") {
 				continue
 			}
-			flags := pflag.NewFlagSet("serve", pflag.ContinueOnError)
-			config.AddFlags(flags)
-			if err := flags.Parse(strings.Fields(args)); err != nil {
-				t.Fatal(err)
-			}
-			cfg, err := config.Load(flags, nil)
-			if err == nil {
-				err = cfg.Validate()
-			}
-			if err != nil {
-				t.Errorf("%s: %v", line, err)
-			}
+			wantValidSettings(t, line, strings.Fields(args)...)
 		}
 	}
 }
@@ -181,5 +154,22 @@ func TestStrictCheckAsksForThePagesSettings(t *testing.T) {
 		if found := shortfalls(strings.Replace(example, line, "", 1)); len(found) != 1 || !strings.HasPrefix(found[0].Error(), key+":") {
 			t.Errorf("without %s, the check finds %v", key, found)
 		}
+	}
+}
+
+// wantValidSettings fails unless 'atoll serve' accepts some arguments. shown is what the manual has.
+func wantValidSettings(t *testing.T, shown string, args ...string) {
+	t.Helper()
+	flags := pflag.NewFlagSet("serve", pflag.ContinueOnError)
+	config.AddFlags(flags)
+	if err := flags.Parse(args); err != nil {
+		t.Fatal(err)
+	}
+	cfg, err := config.Load(flags, nil)
+	if err == nil {
+		err = cfg.Validate()
+	}
+	if err != nil {
+		t.Errorf("%v\n%s", err, shown)
 	}
 }

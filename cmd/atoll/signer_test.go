@@ -18,6 +18,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/signtest"
@@ -47,11 +48,7 @@ func (s *signing) run(program string, args ...string) {
 
 func (s *signing) write(name, text string) string {
 	s.t.Helper()
-	path := filepath.Join(s.dir, name)
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		s.t.Fatal(err)
-	}
-	return path
+	return filetest.Write(s.t, filepath.Join(s.dir, name), text)
 }
 
 // image pushes one, and returns its name for atoll and for the programs.

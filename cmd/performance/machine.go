@@ -26,9 +26,6 @@ type machine struct {
 	// Atoll is the program's version, with its commit and that of Go. Others has those of what it is compared with.
 	Atoll  string `json:"atoll"`
 	Others string `json:"compared_with"`
-	// DockerRegistry and Nginx are empty, since neither takes part. Readers of the reports of 0.2.0 expect the fields.
-	DockerRegistry string `json:"docker_registry"`
-	Nginx          string `json:"nginx"`
 }
 
 // thisMachine asks the kernel, and each program for its version.

@@ -12,9 +12,9 @@ import (
 	"runtime"
 	"runtime/debug"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
+
+	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 )
 
 // madeUpArchive is as large as one of OSV's export. Each record has a score, an alias, and so many random words and listed versions.
@@ -35,7 +35,7 @@ func BenchmarkRealSizes(b *testing.B) {
 	}
 	debug.FreeOSMemory()
 	var peak uint64
-	began := processorTime(b)
+	began := alloctest.ProcessorTime()
 	for b.Loop() {
 		c := newCompiler(b)
 		c.CheckRoom = func(uint64) error {
@@ -50,14 +50,8 @@ func BenchmarkRealSizes(b *testing.B) {
 		b.Logf("%d records left %d hashes, and %d MB of lines", feed.Records, len(c.seen)+len(c.lent), c.spill.size/1e6)
 		b.Logf("the table of %s has %d MB", feed.Tables[0].Name, feed.Tables[0].Size/1e6)
 	}
-	b.ReportMetric((processorTime(b)-began).Seconds()/float64(b.N), "cpu-s/op")
+	b.ReportMetric((alloctest.ProcessorTime()-began).Seconds()/float64(b.N), "cpu-s/op")
 	b.ReportMetric(float64(peak>>20), "peak-MiB")
-}
-
-func processorTime(b *testing.B) time.Duration {
-	var usage syscall.Rusage
-	must(b, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
 func (a madeUpArchive) write(b *testing.B, export string) {

@@ -11,7 +11,7 @@ import (
 )
 
 // paramParty says whose share a pull counts for, since a signed URL comes without a login. It grants nothing, and has a signature of its
-// own, so that nodes of earlier releases can ignore it.
+// own.
 const paramParty = "atoll-for"
 
 // partyParameter returns what to append to the query of a signed URL.

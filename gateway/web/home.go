@@ -51,10 +51,6 @@ const patienceFrozen = time.Second
 
 func (p *Pages) showHome(w http.ResponseWriter, r *http.Request) {
 	v := view{Title: "Home", Section: "home", Search: strings.TrimSpace(r.URL.Query().Get("search"))}
-	if after := r.URL.Query().Get("after"); after != "" { // In earlier releases this page listed all repositories.
-		redirect(w, query("repositories", "text", v.Search, "order", byName, "after", after))
-		return
-	}
 	if err := p.call(r, access.GetMe, api.None{}, &v.Me); err != nil {
 		p.fail(w, r, err)
 		return
@@ -138,9 +134,6 @@ func (p *Pages) readCards(r *http.Request, who access.Me, into *homeView) (err e
 		into.Cards = append(into.Cards, projectCard{list.Items[i], latest.Items})
 	}
 	slices.SortStableFunc(into.Cards, func(a, b projectCard) int { return b.pushed().Compare(a.pushed()) })
-	if isNotYet(err) { // The cluster has no projects yet.
-		return nil
-	}
 	return err
 }
 

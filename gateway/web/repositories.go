@@ -92,10 +92,7 @@ func filterOf(asked url.Values) repositoryFilter {
 		Text: strings.TrimSpace(asked.Get("text")), Kind: asked.Get("kind"), Visibility: asked.Get("visibility"),
 		Project: strings.ToLower(strings.TrimSpace(asked.Get("project"))), Order: asked.Get("order"),
 	}
-	switch {
-	case f.Order == "" && asked.Get("after") != "": // Earlier releases made such addresses.
-		f.Order = byName
-	case f.Order != byName && f.Order != bySize && f.Order != byPulls:
+	if f.Order != byName && f.Order != bySize && f.Order != byPulls {
 		f.Order = byTime
 	}
 	return f

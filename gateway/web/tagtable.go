@@ -27,9 +27,9 @@ const (
 type tagTable struct {
 	api.List[contents.Tag]
 	Repository, Order string
-	// Contains is a part of the names. Prefix is their beginning, which only addresses of earlier releases ask for.
-	Contains, Prefix string
-	Rows             []tagRow
+	// Contains is a part of the names.
+	Contains string
+	Rows     []tagRow
 	// CutShort says that the search has stopped before it had a page or came to the end.
 	CutShort bool
 	// Note says why the tags are in another order than was asked for.
@@ -60,12 +60,9 @@ func (r tagRow) Statements() []string {
 func tagTableOf(asked url.Values) tagTable {
 	t := tagTable{
 		Repository: asked.Get("name"), Order: asked.Get("order"), after: asked.Get("after"),
-		Contains: strings.TrimSpace(asked.Get("contains")), Prefix: asked.Get("prefix"),
+		Contains: strings.TrimSpace(asked.Get("contains")),
 	}
-	switch {
-	case t.Prefix != "":
-		t.Order = byName
-	case t.Order != byName && t.Order != byVersion:
+	if t.Order != byName && t.Order != byVersion {
 		t.Order = byTime
 	}
 	return t
@@ -76,7 +73,7 @@ func (t tagTable) IsFirst() bool { return t.Order == byTime && t.Contains == "" 
 
 // NextPage is the address of the page that follows.
 func (t tagTable) NextPage() string {
-	return query("repository", "name", t.Repository, "order", t.Order, "contains", t.Contains, "prefix", t.Prefix, "after", t.Next)
+	return query("repository", "name", t.Repository, "order", t.Order, "contains", t.Contains, "after", t.Next)
 }
 
 func (p *Pages) readTags(r *http.Request, t *tagTable, few bool) error {
@@ -86,7 +83,7 @@ func (p *Pages) readTags(r *http.Request, t *tagTable, few bool) error {
 	}
 	read := func(order, after string) error {
 		in := contents.ListTagsInput{
-			Repository: t.Repository, Order: order, Prefix: t.Prefix, Contains: t.Contains, Unattached: true, Vulnerabilities: true,
+			Repository: t.Repository, Order: order, Contains: t.Contains, Unattached: true, Vulnerabilities: true,
 			Limit: limit, After: after,
 		}
 		return p.call(r, contents.ListTags, in, &t.List)

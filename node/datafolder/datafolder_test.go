@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 func TestDataFolderKeepsItsIdentity(t *testing.T) {
@@ -47,17 +49,17 @@ func TestDataFolderRefusals(t *testing.T) {
 		{"data without identity", func(t *testing.T, dir string) {
 			makeFolder(t, dir, "n1")
 			remove(t, filepath.Join(dir, IdentityFile))
-			write(t, filepath.Join(dir, RaftDir, "raft.db"), "x")
+			filetest.Write(t, filepath.Join(dir, RaftDir, "raft.db"), "x")
 		}, "n1", []string{dirWord, "has data but no node.json"}},
 		{"damaged identity", func(t *testing.T, dir string) {
 			makeFolder(t, dir, "n1")
-			write(t, filepath.Join(dir, IdentityFile), `{"format":1,"id":"x","na`)
+			filetest.Write(t, filepath.Join(dir, IdentityFile), `{"format":1,"id":"x","na`)
 		}, "n1", []string{IdentityFile, "damaged"}},
 		{"identity that is no UUID", func(t *testing.T, dir string) {
-			write(t, filepath.Join(dir, IdentityFile), `{"format":1,"id":"7","name":"n1"}`)
+			filetest.Write(t, filepath.Join(dir, IdentityFile), `{"format":1,"id":"7","name":"n1"}`)
 		}, "n1", []string{IdentityFile, "not a UUID"}},
 		{"newer format", func(t *testing.T, dir string) {
-			write(t, filepath.Join(dir, IdentityFile), `{"format":9}`)
+			filetest.Write(t, filepath.Join(dir, IdentityFile), `{"format":9}`)
 		}, "n1", []string{dirWord, "format 9"}},
 	}
 	for _, test := range tests {
@@ -91,16 +93,6 @@ func makeFolder(t *testing.T, dir, name string) {
 		t.Fatal(err)
 	}
 	if err := folder.Close(); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func write(t *testing.T, path, content string) {
-	t.Helper()
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }

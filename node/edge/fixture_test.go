@@ -4,12 +4,12 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/loop"
 	"github.com/atollregistry/atoll/node/edge/edgewire"
 )
@@ -102,9 +102,7 @@ func (f *fixture) cutOff() {
 
 func (f *fixture) write(path, content string) {
 	f.Helper()
-	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-		f.Fatal(err)
-	}
+	filetest.Write(f, path, content)
 }
 
 func (f *fixture) equal(what string, got, want any) {

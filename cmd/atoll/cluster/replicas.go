@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// podOperationsPort is that of the chart's pods. Its metrics need no login, and the nodes of earlier releases have them too.
+	// podOperationsPort is that of the chart's pods. Its metrics need no login.
 	podOperationsPort = "5200"
 	podMetricsTimeout = 10 * time.Second
 	maxMetricsBytes   = 16 << 20

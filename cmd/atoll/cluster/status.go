@@ -180,7 +180,7 @@ func printStatus(w io.Writer, s *cluster.Status) error {
 	for _, problem := range s.Problems {
 		line("problem", problem)
 	}
-	if strings.Contains(strings.Join(s.Problems, " "), "docs/") { // Earlier releases name a section for few problems.
+	if strings.Contains(strings.Join(s.Problems, " "), "docs/") {
 		line("manual", "'atoll help docs/PAGE.md#SECTION' prints the section that is named above")
 	}
 	for _, note := range s.Notes {

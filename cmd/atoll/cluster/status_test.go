@@ -9,7 +9,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
-// TestPrintStatus has the status of 0.2.0, without the newer fields.
+// What a status does not have gets no line.
 func TestPrintStatus(t *testing.T) {
 	status := &cluster.Status{
 		Health: cluster.HealthDegraded, Cluster: "f00d", Node: "n2",

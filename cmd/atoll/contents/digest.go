@@ -3,7 +3,6 @@ package contents
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
-	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
 	"github.com/atollregistry/atoll/gateway/oci/reference"
 )
@@ -76,9 +74,6 @@ func digestsFrom(ctx context.Context, data, repository, prefix string) (digests 
 	}
 	request := contents.ListImagesInput{Repository: repository, After: prefix, Limit: 2}
 	deleted, err := cli.Do(ctx, data, contents.ListDeletedImages, request)
-	if api.StatusOf(err) == http.StatusConflict { // Level 1 has no history.
-		return digests, nil
-	}
 	if err != nil {
 		return nil, err
 	}

@@ -2,24 +2,14 @@ package dockersettings
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/spf13/pflag"
 
 	"github.com/atollregistry/atoll/cmd/atoll/config"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
-
-func write(t *testing.T, text string) string {
-	t.Helper()
-	file := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return file
-}
 
 // check is 'atoll config check', with a folder and ports that a test may have.
 func check(t *testing.T, text string) error {
@@ -27,7 +17,7 @@ func check(t *testing.T, text string) error {
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	config.AddFlags(flags)
 	const ports = "--cluster-address=127.0.0.1:5100 --registry-listen=127.0.0.1:0 --cluster-listen=127.0.0.1:0 --operations-listen=127.0.0.1:0"
-	if err := flags.Parse(append(strings.Fields(ports), "--name=n1", "--bootstrap", "--config", write(t, text), "--data", t.TempDir())); err != nil {
+	if err := flags.Parse(append(strings.Fields(ports), "--name=n1", "--bootstrap", "--config", filetest.Temp(t, text), "--data", t.TempDir())); err != nil {
 		t.Fatal(err)
 	}
 	return config.Check(t.Context(), flags, nil)
@@ -35,7 +25,7 @@ func check(t *testing.T, text string) error {
 
 func TestTranslate(t *testing.T) {
 	const open = "enabled: false"
-	users := write(t, "ann:$2y$05$"+strings.Repeat("a", 53)+"\n")
+	users := filetest.Temp(t, "ann:$2y$05$"+strings.Repeat("a", 53)+"\n")
 	for name, test := range map[string]struct {
 		variables  string
 		has, lacks []string
@@ -91,7 +81,7 @@ func TestOtherFilesAreRefused(t *testing.T) {
 		"version: 0.1\nauth:\n\u00a0token: x":  "line 3 has an invisible",
 		"version: 0.1\n---\nauth: {token: {}}": "second document",
 	} {
-		if _, err := Translate(write(t, text), nil); !strings.Contains(fmt.Sprint(err), want) {
+		if _, err := Translate(filetest.Temp(t, text), nil); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%q: %v, want %s", text, err, want)
 		}
 	}

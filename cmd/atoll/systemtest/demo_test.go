@@ -17,6 +17,7 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/contents"
@@ -71,10 +72,10 @@ func startDemo(t *testing.T, auth bool) *demo {
 		setenv(t, "CURL_CA_BUNDLE", authority)
 	}
 	logins := filepath.Join(home, "config.json")
-	writeText(t, logins, fmt.Sprintf(`{"auths":{%q:{"auth":%q}}}`, d.host(""), base64.StdEncoding.EncodeToString([]byte("ben:"+d.password))))
+	filetest.Write(t, logins, fmt.Sprintf(`{"auths":{%q:{"auth":%q}}}`, d.host(""), base64.StdEncoding.EncodeToString([]byte("ben:"+d.password))))
 	// Commands run as they are shown, so their settings come from the environment.
-	writeText(t, filepath.Join(home, "storage.conf"), fmt.Sprintf("[storage]\ndriver = \"vfs\"\ngraphroot = %q\nrunroot = %q\n", home+"/root", home+"/run"))
-	writeText(t, filepath.Join(home, "containers.conf"), fmt.Sprintf("[engine]\nlock_type = \"file\"\nevents_logger = \"none\"\ncgroup_manager = \"cgroupfs\"\ntmp_dir = %q\n", home+"/tmp"))
+	filetest.Write(t, filepath.Join(home, "storage.conf"), fmt.Sprintf("[storage]\ndriver = \"vfs\"\ngraphroot = %q\nrunroot = %q\n", home+"/root", home+"/run"))
+	filetest.Write(t, filepath.Join(home, "containers.conf"), fmt.Sprintf("[engine]\nlock_type = \"file\"\nevents_logger = \"none\"\ncgroup_manager = \"cgroupfs\"\ntmp_dir = %q\n", home+"/tmp"))
 	for name, value := range map[string]string{
 		"DOCKER_CONFIG": home, "REGISTRY_AUTH_FILE": logins, "HELM_REGISTRY_CONFIG": logins, "HELM_CACHE_HOME": home, "XDG_RUNTIME_DIR": home,
 		"CONTAINERS_STORAGE_CONF": home + "/storage.conf", "CONTAINERS_CONF": home + "/containers.conf", "COSIGN_PASSWORD": "", "TUF_MIRROR": "file://" + home, "TUF_ROOT": home,
@@ -82,13 +83,6 @@ func startDemo(t *testing.T, auth bool) *demo {
 		setenv(t, name, value)
 	}
 	return d
-}
-
-func writeText(t *testing.T, path, text string) {
-	t.Helper()
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
 }
 
 // shell runs a line in a folder.
@@ -103,7 +97,7 @@ func (d *demo) pushMore(t *testing.T) {
 	shell(t, dir, "helm create till && helm package till --version 2.0.0-rc.1+build.7 && helm push till-*.tgz oci://"+host+"/shop/charts", plain)
 	shell(t, dir, "oras tag "+host+"/shop/charts/till:2.0.0-rc.1_build.7 latest", plain)
 	shell(t, dir, "echo weights > a.safetensors && oras push "+host+"/shop/model:1 a.safetensors till/values.yaml", plain)
-	writeText(t, filepath.Join(dir, "bom.json"), `{"bomFormat":"CycloneDX","specVersion":"1.6","components":[{"name":"musl"}]}`)
+	filetest.Write(t, filepath.Join(dir, "bom.json"), `{"bomFormat":"CycloneDX","specVersion":"1.6","components":[{"name":"musl"}]}`)
 	attest := "cosign attest --key cosign.key --predicate bom.json --use-signing-config=false --tlog-upload=false --new-bundle-format=false " + host + "/shop/worker:latest --type"
 	shell(t, dir, "cosign generate-key-pair &&", attest, "cyclonedx &&", attest, "https://example.com/review")
 }

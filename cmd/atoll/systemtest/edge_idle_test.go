@@ -26,7 +26,7 @@ import (
 
 var idleEdges = flag.Int("idle-edges", 0, "have TestIdleEdges measure what so many edges cost one node")
 
-// idleEdge speaks version 1 of the edges' protocol by itself, as an edge of an old release would. It has a connection of its own.
+// idleEdge speaks version 1 of the edges' protocol by itself, which costs far less than an edge. It has a connection of its own.
 type idleEdge struct {
 	client        *http.Client
 	registry      string
@@ -53,7 +53,7 @@ func (e *idleEdge) call(ctx context.Context, path string, message map[string]any
 
 func (e *idleEdge) report(ctx context.Context) error {
 	return e.call(ctx, "report", map[string]any{
-		"orders": e.Version, "zone": "site1/rack7", "platform": "linux/amd64", "release": "0.3.0", "warm": []string{"0123456789ab", "ba9876543210"},
+		"orders": e.Version, "zone": "site1/rack7", "platform": "linux/amd64", "release": "0.7.0", "warm": []string{"0123456789ab", "ba9876543210"},
 		"usage": map[string]int{"blobs": 200, "bytes": 1 << 30, "limit": 1 << 30, "served": 1 << 30, "from_cluster": 1 << 20, "from_neighbours": 1 << 30},
 	})
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,27 +16,11 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 	"golang.org/x/sys/unix"
 
+	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
-
-// mountDisk mounts a new file system on a folder, which is made.
-func mountDisk(t *testing.T, mount string) {
-	t.Helper()
-	needtest.Root(t)
-	needtest.Programs(t, "mkfs.ext4")
-	image := filepath.Join(t.TempDir(), "image")
-	if err := errors.Join(os.WriteFile(image, nil, 0o600), os.Truncate(image, 2<<30), os.Mkdir(mount, 0o700)); err != nil {
-		t.Fatal(err)
-	}
-	for _, argv := range [][]string{{"mkfs.ext4", "-q", "-F", "-m", "0", image}, {"mount", "-o", "loop", image, mount}} {
-		if out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput(); err != nil {
-			needtest.Missing(t, fmt.Sprintf("%s: %v: %s", argv[0], err, out))
-		}
-	}
-	t.Cleanup(func() { _ = exec.Command("umount", "-l", mount).Run() })
-}
 
 // keepFull takes every byte of a file system, and goes on to take all that becomes free, as a runaway log would.
 func keepFull(t *testing.T, mount string) (empty func()) {
@@ -92,7 +75,7 @@ func TestDisksFilledByOthers(t *testing.T) {
 	const isFull = "is full, reserve and all"
 	c := planCluster(t, 3)
 	for _, n := range c.spare {
-		mountDisk(t, n.data)
+		disktest.Mount(t, n.data, 2<<30)
 	}
 	c.found(program(t, "atoll"), 3)
 	secret := c.operate("robot", "create", "ci", "--push=app")

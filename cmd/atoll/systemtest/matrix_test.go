@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/signtest"
 )
@@ -58,9 +59,9 @@ func startMatrixSite(t *testing.T) *matrixSite {
 	setenv(t, "REGISTRY_AUTH_FILE", s.dir+"/config.json")
 	s.use(s.cluster.devCluster)
 
-	writeText(t, s.dir+"/cosign.pub", s.key.PEM)
+	filetest.Write(t, s.dir+"/cosign.pub", s.key.PEM)
 	writeBelow(t, s.dir+"/app/Dockerfile", []byte("FROM scratch\nCOPY program /\n"))
-	writeText(t, s.dir+"/buildkitd.toml", fmt.Sprintf("[registry.%q]\nhttp = false\n", s.cluster.host("")))
+	filetest.Write(t, s.dir+"/buildkitd.toml", fmt.Sprintf("[registry.%q]\nhttp = false\n", s.cluster.host("")))
 	state := t.TempDir()
 	socket := "unix://" + state + "/socket"
 	setenv(t, "BUILDKIT_HOST", socket)
@@ -89,7 +90,7 @@ func (s *matrixSite) release(tag string) matrixRelease {
 	r := matrixRelease{tag: tag, platforms: map[string]string{}, layers: map[string]string{}}
 	merge := "crane index append --flatten --tag $IMAGE:" + tag
 	for _, arch := range matrixArchitectures {
-		writeText(s.t, s.dir+"/app/program", "release "+tag+" for "+arch)
+		filetest.Write(s.t, s.dir+"/app/program", "release "+tag+" for "+arch)
 		s.sh(fmt.Sprintf(matrixJob, arch), "exporting attestation manifest")
 		job := s.sh(`jq -er '."containerimage.digest"' job.json`)
 		r.manifests = append(r.manifests, job)

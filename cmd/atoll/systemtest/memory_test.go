@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
@@ -55,8 +56,8 @@ func (c *devCluster) cappingWrapper(bytes int) []string {
 	if _, err := os.Stat(filepath.Join(group, limit)); err != nil {
 		needtest.Missing(c.t, "cgroups can't limit memory: in a container, prepare them as .github/workflows/ci.yml does")
 	}
-	writeText(c.t, filepath.Join(group, limit), strconv.Itoa(bytes))
-	writeText(c.t, filepath.Join(group, swap), "0")
+	filetest.Write(c.t, filepath.Join(group, limit), strconv.Itoa(bytes))
+	filetest.Write(c.t, filepath.Join(group, swap), "0")
 	return []string{"sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, group}
 }
 

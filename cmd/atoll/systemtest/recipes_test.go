@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 	cri "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/issuertest"
 )
@@ -67,15 +67,15 @@ func (r *recipes) startMachine() {
 		mkdir -p /etc/docker
 		mount -t tmpfs none /etc/docker
 		ip address add 192.0.2.1/32 dev lo`)
-	writeText(t, "/etc/hosts", "127.0.0.1 localhost\n192.0.2.1 "+recipeHost+"\n")
-	writeText(t, "/etc/containers/storage.conf", "[storage]\ndriver = 'vfs'\ngraphroot = '/run/podman-data'\nrunroot = '/run/podman-state'\n")
-	writeText(t, "/etc/containers/containers.conf", "[engine]\nlock_type = 'file'\nevents_logger = 'none'\ncgroup_manager = 'cgroupfs'\n")
+	filetest.Write(t, "/etc/hosts", "127.0.0.1 localhost\n192.0.2.1 "+recipeHost+"\n")
+	filetest.Write(t, "/etc/containers/storage.conf", "[storage]\ndriver = 'vfs'\ngraphroot = '/run/podman-data'\nrunroot = '/run/podman-state'\n")
+	filetest.Write(t, "/etc/containers/containers.conf", "[engine]\nlock_type = 'file'\nevents_logger = 'none'\ncgroup_manager = 'cgroupfs'\n")
 	images, dir := startContainerd(t)
 	r.containerd = images
 	command(t, "ln", "-s", "/etc/containerd/certs.d", dir)
 	startDaemon(t, []string{"docker", "version"}, "dockerd", "--data-root=/run/docker-data", "--containerd="+dir+"/socket",
 		"--storage-driver=vfs", "--bridge=none", "--iptables=false")
-	writeText(t, r.dir+"/Dockerfile", "FROM scratch\nCOPY version /\n")
+	filetest.Write(t, r.dir+"/Dockerfile", "FROM scratch\nCOPY version /\n")
 }
 
 // startRegistry starts a node that issues its own certificate, as after 'atoll init'.
@@ -167,12 +167,12 @@ func (r *recipes) artifacts() {
 	r.sh("helm create web")
 	r.want(r.sh(trust, r.take("artifacts.md: Push and pull a Helm chart")), "helm.sh/chart: web-1.4.0")
 
-	writeText(r.t, r.dir+"/README.md", "# Shop")
-	writeText(r.t, r.dir+"/shopctl", "a program")
+	filetest.Write(r.t, r.dir+"/README.md", "# Shop")
+	filetest.Write(r.t, r.dir+"/shopctl", "a program")
 	r.sh(trust, r.take("artifacts.md: Push and pull files"))
 	r.sh("cmp shopctl tools/shopctl")
 
-	writeText(r.t, r.dir+"/model.safetensors", string(randomBytes(2<<20)))
+	filetest.Write(r.t, r.dir+"/model.safetensors", string(randomBytes(2<<20)))
 	r.sh(trust, r.take("artifacts.md: Push a model"))
 	r.want(r.sh("atoll image show shop/model:7 --json | jq .kind"), "model")
 	r.run("artifacts.md: Download a model into a folder")
@@ -220,7 +220,7 @@ func (r *recipes) refusedClients() {
 func (r *recipes) refusedByRules() {
 	r.sh("COSIGN_PASSWORD= cosign generate-key-pair")
 	r.operate("security signer add release --key cosign.pub")
-	writeText(r.t, r.dir+"/rules.yaml", "immutable: [{tags: ['1.*']}]\ngates: [{signed-by: [release], mode: enforce}]\n")
+	filetest.Write(r.t, r.dir+"/rules.yaml", "immutable: [{tags: ['1.*']}]\ngates: [{signed-by: [release], mode: enforce}]\n")
 	r.sh("atoll project rules shop rules.yaml --stop-images")
 	r.build(recipeWeb + ":1.0")
 	r.wantQuoted("The tag is immutable", r.fails("docker push "+recipeWeb+":1.0"))
@@ -239,11 +239,7 @@ func (r *recipes) refusedByRules() {
 
 func recipePage(t *testing.T, name string) string {
 	t.Helper()
-	text, err := os.ReadFile("../../../docs/" + name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
+	return filetest.Read(t, "../../../docs/"+name)
 }
 
 // codeBlocks returns those of pages of the manual, by "PAGE: HEADING".
@@ -302,7 +298,7 @@ func (r *recipes) fails(lines ...string) string {
 // typePassword runs a script on a terminal, where ann types her password.
 func (r *recipes) typePassword(script string) {
 	r.t.Helper()
-	writeText(r.t, r.dir+"/recipe.sh", script)
+	filetest.Write(r.t, r.dir+"/recipe.sh", script)
 	r.sh("script --quiet --return --command 'bash -euo pipefail recipe.sh' /dev/null <<< " + r.password)
 }
 
@@ -314,7 +310,7 @@ func (r *recipes) operate(args string) string {
 // build makes a local image that differs from all others.
 func (r *recipes) build(name string) {
 	r.t.Helper()
-	writeText(r.t, r.dir+"/version", name)
+	filetest.Write(r.t, r.dir+"/version", name)
 	r.sh("docker build --tag " + name + " .")
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -14,6 +13,7 @@ import (
 
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/operator/remote"
@@ -138,14 +138,6 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// fileWith returns the path of a new file.
-func fileWith(t *testing.T, text string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "file")
-	must(t, os.WriteFile(path, []byte(text), 0o600))
-	return path
-}
-
 // fill stores what level 1 has, by the first node's program.
 func (c *releasedCluster) fill() *releasedContent {
 	c.t.Helper()
@@ -159,7 +151,7 @@ func (c *releasedCluster) fill() *releasedContent {
 		backup:   filepath.Join(c.t.TempDir(), "backup"),
 		policy:   releasedPolicy,
 	}
-	c.operate("policy", "set", fileWith(c.t, content.policy))
+	c.operate("policy", "set", filetest.Temp(c.t, content.policy))
 	c.operate("cluster", "repair", "--rate=48MiB", "--concurrency=3")
 	c.operate("cluster", "rebalance", "--pause")
 	content.settings = c.repairSettings()

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 const hookSecret = "known to both ends"
@@ -47,7 +48,7 @@ func (c *releasedCluster) addHooks() *hookEndpoint {
 	e.refusing.Store(true)
 	server := httptest.NewServer(e)
 	c.t.Cleanup(server.Close)
-	both := []string{"webhook", "add", "--actions=push", "--header=X-Team=shop", "--secret-file=" + fileWith(c.t, hookSecret)}
+	both := []string{"webhook", "add", "--actions=push", "--header=X-Team=shop", "--secret-file=" + filetest.Temp(c.t, hookSecret)}
 	c.operate(append(both, "deploy", server.URL+"/deploy", "--repositories="+shop)...)
 	c.operate(append(both, "load", server.URL+"/load", "--repositories=team/load*", "--format=cloudevents")...)
 	return e

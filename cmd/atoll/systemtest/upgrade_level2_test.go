@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 )
 
@@ -46,7 +47,7 @@ func (c *releasedCluster) fillLevel2(level1 *releasedContent) *level2Content {
 	c.t.Helper()
 	content := &level2Content{ci: level1.secret}
 	level1.policy += level2Policy
-	c.operate("policy", "set", fileWith(c.t, level1.policy))
+	c.operate("policy", "set", filetest.Temp(c.t, level1.policy))
 	content.fillAccounts(c)
 	content.hooks = c.addHooks()
 	content.fillHistory(c)
@@ -125,7 +126,7 @@ func (content *level2Content) fillOutside(c *releasedCluster) {
 	c.t.Helper()
 	content.source = registrytest.New(c.t, registrytest.Options{TLS: true, User: "ann", Password: sourcePassword})
 	content.cached = content.source.Image("base", "one", layerOf(mirroredBytes))
-	login := []string{"--user=ann", "--password-file=" + fileWith(c.t, sourcePassword), "--ca=" + fileWith(c.t, content.source.CA)}
+	login := []string{"--user=ann", "--password-file=" + filetest.Temp(c.t, sourcePassword), "--ca=" + filetest.Temp(c.t, content.source.CA)}
 	c.operate(append([]string{"upstream", "add", "hub.example", content.source.URL, "--ttl=1d"}, login...)...)
 	c.operate(append([]string{"mirror", "add", "west", "--from=" + content.source.URL, "--repositories=base", "--prefix=west", "--every=1d"}, login...)...)
 	content.pullFromSource(c, "hub.example/base", "one", content.cached)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // level3Content has records that release 0.3.0 can store, and 0.2.0 can't: a private project with a robot, a ban, and a group of edges.
@@ -48,7 +49,7 @@ func (content *level3Content) check(c *releasedCluster) {
 func (c *releasedCluster) startEdge(program, token, name string) string {
 	c.t.Helper()
 	address := fmt.Sprint("127.0.0.1:", proctest.FreePort(c.t))
-	startUntilTheEnd(c.t, nil, program, "edge", "serve", "--join=http://"+c.registry, "--token-file="+fileWith(c.t, token),
+	startUntilTheEnd(c.t, nil, program, "edge", "serve", "--join=http://"+c.registry, "--token-file="+filetest.Temp(c.t, token),
 		"--name="+name, "--data="+c.t.TempDir(), "--listen="+address, "--peer-listen=127.0.0.1:0")
 	c.waitEdgeReady(address)
 	return address

@@ -3,6 +3,8 @@ package systemtest
 import (
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // fillLevel4 stores what release 0.4.0 can store, and 0.3.0 can't: an exception for a package, a group of edges with an earlier key,
@@ -58,7 +60,7 @@ func TestUpgradeWaitsForAnOlderStandby(t *testing.T) {
 // startStandby founds a cluster of one node that follows this one, and waits for its first copy.
 func (c *releasedCluster) startStandby(program, name string) *releasedCluster {
 	c.t.Helper()
-	token := fileWith(c.t, c.operate("standby", "token", "--name="+name))
+	token := filetest.Temp(c.t, c.operate("standby", "token", "--name="+name))
 	standby := foundCluster(c.t, program, 1)
 	standby.operate("standby", "follow", "http://"+c.nodes[0].registry, "--token-file="+token)
 	standby.awaitPrimary()

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // fillLevel5 stores what release 0.5.0 can store, and 0.4.0 can't: an issuer, a limit for projects, a rule that spares private ones,
@@ -13,7 +14,7 @@ func (c *releasedCluster) fillLevel5(content *releasedContent) {
 	c.operate("issuer", "add", "prod", "--kubernetes", "--keys=../testdata/issuer.jwks", "--audience=registry.example.net")
 	c.operate("cluster", "settings", "set", "projects.max-tags", "200000,payments=5000")
 	content.policy += `  - {repositories: ["**"], subjects: ["group:auditors"], rights: [pull], spare-private: true}` + "\n"
-	c.operate("policy", "set", fileWith(c.t, content.policy))
+	c.operate("policy", "set", filetest.Temp(c.t, content.policy))
 
 	last := c.nodes[len(c.nodes)-1]
 	c.operate("node", "maintenance", last.name, "--for=1h", "--force")

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 )
 
@@ -13,14 +14,14 @@ func (c *releasedCluster) fillLevel6(content *releasedContent) {
 	c.t.Helper()
 	content.policy += `  - {repositories: ["**"], subjects: ["group:auditors"], rights: [audit]}` + "\n"
 	content.policy += `  - {repositories: ["young.example/**"], subjects: ["robot:ci"], rights: [pull]}` + "\n"
-	c.operate("policy", "set", fileWith(c.t, content.policy))
-	c.operate("running", "report", "host17", fileWith(c.t, c.nodes[0].registry+"/payments/app:good checkout\n"))
+	c.operate("policy", "set", filetest.Temp(c.t, content.policy))
+	c.operate("running", "report", "host17", filetest.Temp(c.t, c.nodes[0].registry+"/payments/app:good checkout\n"))
 	c.operate("cluster", "freeze", "--reason=the disks are replaced")
 	c.operate("cluster", "unfreeze")
 
 	source := registrytest.New(c.t, registrytest.Options{TLS: true})
 	image := source.Image("tool", "fresh", randomBytes(inlineBytes))
-	c.operate("upstream", "add", "young.example", source.URL, "--ca="+fileWith(c.t, source.CA), "--min-age=3d", "--min-age-mode=enforce")
+	c.operate("upstream", "add", "young.example", source.URL, "--ca="+filetest.Temp(c.t, source.CA), "--min-age=3d", "--min-age-mode=enforce")
 	client := c.client("ci", content.secret)
 	must(c.t, client.login("young.example/tool"))
 	if err := client.pull("young.example/tool/manifests/fresh", image.Digest.String()); err == nil {
@@ -47,7 +48,7 @@ func TestUpgradeOpensSealedSecrets(t *testing.T) {
 	c := foundCluster(t, released, 1)
 	source := registrytest.New(t, registrytest.Options{TLS: true, User: "ann", Password: sourcePassword})
 	source.Image("base", "one", randomBytes(inlineBytes))
-	c.operate("upstream", "add", "hub.example", source.URL, "--user=ann", "--password-file="+fileWith(t, sourcePassword), "--ca="+fileWith(t, source.CA))
+	c.operate("upstream", "add", "hub.example", source.URL, "--user=ann", "--password-file="+filetest.Temp(t, sourcePassword), "--ca="+filetest.Temp(t, source.CA))
 	c.operate("backup", "--blobs", "--to="+backup)
 
 	c.stop(c.nodes...)

@@ -1,12 +1,15 @@
 package systemtest
 
-import "github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
+import (
+	"github.com/atollregistry/atoll/consensus/util/filetest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
+)
 
 // fillLevel7 stores what release 0.7.0 can store, and 0.6.0 can't: an upstream that is not watched, and a webhook for a chat.
 func (c *releasedCluster) fillLevel7() {
 	c.t.Helper()
 	source := registrytest.New(c.t, registrytest.Options{TLS: true})
-	ca := "--ca=" + fileWith(c.t, source.CA)
+	ca := "--ca=" + filetest.Temp(c.t, source.CA)
 	c.operate("upstream", "add", "unwatched.example", source.URL, ca, "--no-watch")
 	c.operate("webhook", "add", "room", source.URL, ca, "--format=chat", "--actions=push", "--repositories=silent/**")
 	c.checkLevel7()

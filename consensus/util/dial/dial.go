@@ -35,9 +35,6 @@ type standIn struct {
 // standIns are by host and port. All dialers share them, since a command makes several clients.
 var standIns, _ = lru.New[string, standIn](rememberedNames) // It fails only for a size below 1.
 
-// With is Network.With for the operating system's network. It is for commands: what runs in a node uses the node's Network.
-func With(dialer *net.Dialer) Func { return Network{}.With(dialer) }
-
 // Within is the same for Network.Within.
 func Within(timeout time.Duration) Func { return Network{}.Within(timeout) }
 

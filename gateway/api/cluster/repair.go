@@ -72,8 +72,7 @@ type Repair struct {
 
 // RepairSettings are the cluster's settings for repair and rebalancing.
 type RepairSettings struct {
-	// BytesPerSecond bounds what each node rebuilds or moves; 0 for no bound. With AutoRate, it bounds only nodes of
-	// 0.4.0.
+	// BytesPerSecond bounds what each node rebuilds or moves; 0 for no bound. It does not count with AutoRate.
 	BytesPerSecond uint64 `json:"bytes_per_second"`
 	// AutoRate is true while no rate is set, so that repair uses what clients leave.
 	AutoRate bool `json:"auto_rate,omitempty"`

@@ -143,7 +143,7 @@ type Space struct {
 	// FreeBytes is the space for new shards, without the reserves.
 	FreeBytes     uint64 `json:"free_bytes"`
 	CapacityBytes uint64 `json:"capacity_bytes"`
-	// PushableBytes is how many bytes of large layers can be pushed now, at least; nil from 0.4.0 and before.
+	// PushableBytes is how many bytes of large layers can be pushed now, at least.
 	PushableBytes *uint64 `json:"pushable_bytes,omitempty"`
 	// BeforeEvictionBytes is how many of them can be pushed before history is evicted.
 	BeforeEvictionBytes uint64 `json:"before_eviction_bytes,omitempty"`
@@ -198,7 +198,7 @@ type NodeStatus struct {
 	ShardBytes uint64 `json:"shard_bytes"`
 	// Disks are its folders for shards.
 	Disks []DiskStatus `json:"disks,omitempty"`
-	// StateFile is nil if the node was never heard from, or runs 0.3.0 or before.
+	// StateFile is nil if the node was never heard from.
 	StateFile *StateFile `json:"state_file,omitempty"`
 	// CertificateExpires is nil if it is not known or the certificate comes from a file.
 	CertificateExpires *time.Time `json:"certificate_expires,omitempty"`

@@ -10,19 +10,18 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"sync"
 	"testing"
 
 	"github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/gateway/access/audit"
 	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/oci/manifests"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/node/nodetest/membertest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -55,10 +54,6 @@ type registry struct {
 	testing.TB
 	store *metadata.Store
 	api   *api.API
-
-	mu      sync.Mutex
-	machine *metadata.Machine
-	last    uint64
 	// stored are the bytes of blobs that the state does not have, by digest.
 	stored map[string][]byte
 }
@@ -70,21 +65,15 @@ func open(t testing.TB, log *audit.AuditLog) *registry {
 
 func openAt(t testing.TB, log *audit.AuditLog, highest uint32) *registry {
 	t.Helper()
-	machine, err := metadata.OpenMachine(metadata.MachineConfig{Dir: t.TempDir()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = machine.Close() })
-	r := &registry{TB: t, machine: machine, stored: map[string][]byte{}}
-	r.store = metadata.NewStore(machine, r, metadata.StoreConfig{})
+	entries := membertest.OpenLog(t)
+	r := &registry{TB: t, stored: map[string][]byte{}}
+	r.store = metadata.NewStore(entries.Machine, entries, metadata.StoreConfig{})
 	parsed, err := policy.Parse([]byte(rules))
 	if err != nil {
 		t.Fatal(err)
 	}
 	r.must(r.store.PutNode(t.Context(), &proto.Node{Id: "n1", Name: "n1"}, ""))
-	for level := metadata.OldestLevel + 1; level <= highest; level++ {
-		r.must(r.store.RaiseLevel(t.Context(), level, r.store.LocalNodes()))
-	}
+	membertest.Raise(t, r.store, highest)
 	r.must(r.store.PutPolicy(t.Context(), 0, parsed))
 	r.api = api.New(api.Config{Policy: r.store.LocalPolicy, Unexpected: func(_ context.Context, err error) { t.Error(err) }})
 	RoutesConfig{Store: r.store, Blobs: r, Log: log}.Register(r.api)
@@ -97,21 +86,6 @@ func (r *registry) must(err error) {
 		r.Fatal(err)
 	}
 }
-
-// Propose implements metadata.Log.
-func (r *registry) Propose(_ context.Context, command []byte) ([]byte, uint64, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.last++
-	results, err := r.machine.Apply([]consensus.Entry{{Index: r.last, Term: 1, Data: command}})
-	if err != nil {
-		return nil, 0, err
-	}
-	return results[0], r.last, nil
-}
-
-// ReadIndex implements metadata.Log.
-func (r *registry) ReadIndex(context.Context) error { return nil }
 
 // Pull implements Blobs.
 func (r *registry) Pull(_ context.Context, digest string, extents []*proto.Extent, offset, length uint64, _ bool) (io.ReadCloser, error) {

@@ -55,7 +55,7 @@ type WithActions struct {
 }
 
 func (w WithActions) wants(change metadata.RecordedChange) bool {
-	if len(w.Action) == 0 { // Readers of earlier releases expect only changes of content.
+	if len(w.Action) == 0 { // Those who name none expect only changes of content.
 		return metadata.TrustTopic(change.Change) == "" && change.GetAction() != proto.ChangeAction_CHANGE_ACTION_VULNERABILITIES_FOUND &&
 			change.GetAction() != proto.ChangeAction_CHANGE_ACTION_LAYER_NOT_EXAMINED && change.GetAction() != proto.ChangeAction_CHANGE_ACTION_IMAGE_BROKEN &&
 			change.GetAction() != proto.ChangeAction_CHANGE_ACTION_IMAGE_WITHDRAWN

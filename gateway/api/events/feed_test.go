@@ -188,9 +188,7 @@ func TestFeedSaysWhenItIsCutOff(t *testing.T) {
 			t.Fatalf("a beat is %q", f.lines.Text())
 		}
 	}
-	r.mu.Lock()
-	r.cutOff = errors.New("no leader")
-	r.mu.Unlock()
+	r.log.SetDown(true)
 	f.expect("unavailable", "end")
 	if w := r.ask(root, "/events"); w.Code != http.StatusServiceUnavailable {
 		t.Errorf("a new reader gets %d %s", w.Code, w.Body)

@@ -7,14 +7,13 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"slices"
-	"sync"
 	"testing"
 
-	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/policy"
+	"github.com/atollregistry/atoll/node/nodetest/membertest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -39,29 +38,17 @@ type registry struct {
 	store  *metadata.Store
 	api    *api.API
 	events *Events
-
-	mu      sync.Mutex
-	machine *metadata.Machine
-	last    uint64
-	// cutOff is why nothing is known of other nodes.
-	cutOff error
+	log    *membertest.Log
 }
 
 func open(t testing.TB) *registry {
 	t.Helper()
-	machine, err := metadata.OpenMachine(metadata.MachineConfig{Dir: t.TempDir()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = machine.Close() })
-	r := &registry{TB: t, machine: machine}
-	r.store = metadata.NewStore(machine, r, metadata.StoreConfig{})
+	r := &registry{TB: t}
+	r.store, r.log = membertest.OpenStore(t)
 	parsed, err := policy.Parse([]byte(rules))
 	r.must(err)
 	r.must(r.store.PutNode(t.Context(), &proto.Node{Id: "n1", Name: "n1"}, ""))
-	for level := metadata.OldestLevel + 1; level <= metadata.NewestLevel; level++ {
-		r.must(r.store.RaiseLevel(t.Context(), level, r.store.LocalNodes()))
-	}
+	membertest.Raise(t, r.store, metadata.NewestLevel)
 	r.must(r.store.PutPolicy(t.Context(), 0, parsed))
 	r.api = api.New(api.Config{Policy: r.store.LocalPolicy, Unexpected: func(_ context.Context, err error) { t.Error(err) }})
 	r.events = Register(r.api, r.store)
@@ -73,25 +60,6 @@ func (r *registry) must(err error) {
 	if err != nil {
 		r.Fatal(err)
 	}
-}
-
-// Propose implements metadata.Log.
-func (r *registry) Propose(_ context.Context, command []byte) ([]byte, uint64, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.last++
-	results, err := r.machine.Apply([]consensus.Entry{{Index: r.last, Term: 1, Data: command}})
-	if err != nil {
-		return nil, 0, err
-	}
-	return results[0], r.last, nil
-}
-
-// ReadIndex implements metadata.Log.
-func (r *registry) ReadIndex(context.Context) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.cutOff
 }
 
 // push stores a manifest with this content under a tag, and more.

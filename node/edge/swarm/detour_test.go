@@ -81,7 +81,7 @@ func TestASlowClusterSendsOneCopy(t *testing.T) {
 	})
 }
 
-func TestEdgesOfEarlierReleasesGetOnlyWholeFrames(t *testing.T) {
+func TestStreamWithoutPartsGetsWholeFrames(t *testing.T) {
 	nettest.Run(t, func(t *testing.T) {
 		r := newHeldRig(t)
 		g := r.blob(2 * mib)

@@ -10,7 +10,6 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"testing/iotest"
 	"time"
@@ -19,6 +18,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 )
 
 var benchmarkLayer = flag.String("layer", "", "the file of a layer, compressed with gzip or zstd, for BenchmarkReadLayer")
@@ -125,12 +125,6 @@ func TestChildHasNoSecrets(t *testing.T) {
 	}
 }
 
-func ownCPUTime() time.Duration {
-	var usage syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage)
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
-}
-
 // BenchmarkReadLayer compares the CPU time of reading a layer, in a running child and in the node, with that of only decompressing it with
 // the same library.
 func BenchmarkReadLayer(b *testing.B) {
@@ -143,7 +137,7 @@ func BenchmarkReadLayer(b *testing.B) {
 	listBy(b, c, tarOf("a", "b"))
 	c.count = func(_ uint64, cpu time.Duration) { reading += cpu }
 	for b.Loop() {
-		began := ownCPUTime()
+		began := alloctest.ProcessorTime()
 		var plain io.Reader
 		plain, err := gzip.NewReader(bytes.NewReader(layer))
 		if err != nil {
@@ -152,14 +146,14 @@ func BenchmarkReadLayer(b *testing.B) {
 		if err == nil {
 			_, err = io.Copy(io.Discard, plain)
 		}
-		between := ownCPUTime()
+		between := alloctest.ProcessorTime()
 		packed, readErr := c.read(b.Context(), sourceOf(layer))
 		decoded, decodeErr := decodeList(packed)
 		if err := errors.Join(err, readErr, decodeErr); err != nil || decoded.GetIncomplete() != "" {
 			b.Fatal(err, decoded.GetIncomplete())
 		}
 		filterOf(decoded.PackageList)
-		reading, decompressing = reading+ownCPUTime()-between, decompressing+between-began
+		reading, decompressing = reading+alloctest.ProcessorTime()-between, decompressing+between-began
 	}
 	b.ReportMetric(reading.Seconds()/float64(b.N), "read-cpu-s")
 	b.ReportMetric(decompressing.Seconds()/float64(b.N), "decompress-cpu-s")

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/api/packages"
 	"github.com/atollregistry/atoll/node/security/inventory/unpack"
@@ -135,9 +136,5 @@ func output(t testing.TB, argv ...string) string {
 
 func fileAt(t testing.TB, path ...string) string {
 	t.Helper()
-	content, err := os.ReadFile(filepath.Join(path...))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(content)
+	return filetest.Read(t, filepath.Join(path...))
 }

@@ -153,9 +153,6 @@ func (o *options) send(ctx context.Context, request configfile.ApplyRequest) (*c
 	switch {
 	case said && refused.Code == configfile.CodeMistakes:
 		return nil, refused // Each line begins with its file.
-	case said && request.Unattended && strings.Contains(refused.Message, "body.unattended"): // A node of 0.4.0 does not know the field.
-		request.Unattended = false
-		return o.send(ctx, request)
 	case ctx.Err() != nil && !request.DryRun:
 		return nil, fmt.Errorf("the run was interrupted, and some changes may have been made: apply the files again: %w", ctx.Err())
 	}

@@ -8,16 +8,13 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/atollregistry/atoll/cmd/atoll/internal/harbor/harbortest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // psqlOutput returns what psql has printed for HashQuery at a Harbor 2.16.
 func psqlOutput(t *testing.T, format string) string {
 	t.Helper()
-	text, err := os.ReadFile("testdata/hashes-" + format + ".txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
+	return filetest.Read(t, "testdata/hashes-"+format+".txt")
 }
 
 func TestHashesInEveryFormat(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/kubelet/kubelettest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 const (
@@ -50,13 +51,6 @@ func must(t *testing.T, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-}
-
-func read(t *testing.T, path string) string {
-	t.Helper()
-	content, err := os.ReadFile(path)
-	must(t, err)
-	return string(content)
 }
 
 func trySetup(k kubelettest.Kubelet, args ...string) (role, advice string, err error) {
@@ -105,12 +99,12 @@ func TestSetupKeepsWhatIsThere(t *testing.T) {
 		must(t, os.Symlink(target, k.Config))
 		cloud := k.Providers(t)[0]
 		setup(t, k, "a.test")
-		first := read(t, target)
+		first := filetest.Read(t, target)
 		if after := k.Providers(t); len(after) != 2 || !reflect.DeepEqual(after[0], cloud) || !strings.HasPrefix(first, beginning) {
 			t.Errorf("the configuration has become:\n%s", first)
 		}
 		setup(t, k, "a.test")
-		if second := read(t, k.Config); second != first {
+		if second := filetest.Read(t, k.Config); second != first {
 			t.Errorf("after a second run, the kubelet reads:\n%s\nwant:\n%s", second, first)
 		}
 		if info, err := os.Stat(target); err != nil || info.Mode() != 0o600 {
@@ -128,7 +122,7 @@ func TestSetupInAFolder(t *testing.T) {
 	setup(t, folder, "b.test")
 	setup(t, folder, "b.test")
 	if providers := file.Providers(t); len(providers) != 2 || providers[1].TokenAttributes.ServiceAccountTokenAudience != "changed" {
-		t.Errorf("the provider was not changed where it is:\n%s", read(t, file.Config))
+		t.Errorf("the provider was not changed where it is:\n%s", filetest.Read(t, file.Config))
 	}
 	file.Config = filepath.Join(folder.Config, "atoll-b.test.yaml")
 	if providers := file.Providers(t); len(providers) != 1 {
@@ -163,7 +157,7 @@ func TestARefusedSetupWritesNothing(t *testing.T) {
 		if _, _, err := trySetup(k, strings.Fields(test.args)...); !strings.Contains(fmt.Sprint(err), test.refusal) {
 			t.Errorf("setup %s: %v, want %q for:\n%s", test.args, err, test.refusal, test.config)
 		}
-		if programs, _ := os.ReadDir(k.BinDir); len(programs) != 1 || read(t, k.Config) != test.config {
+		if programs, _ := os.ReadDir(k.BinDir); len(programs) != 1 || filetest.Read(t, k.Config) != test.config {
 			t.Errorf("setup %s has written something for:\n%s", test.args, test.config)
 		}
 	}

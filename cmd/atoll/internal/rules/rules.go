@@ -46,7 +46,7 @@ func readPolicy(cmd *cobra.Command) (*ruleSet, error) {
 	if err != nil {
 		return nil, err
 	}
-	rules, err := policy.Parse(policy.StoredText([]byte(current.Text))) // A node of an earlier release may leave modes out.
+	rules, err := policy.Parse(policy.StoredText([]byte(current.Text))) // A node of 0.7.0 leaves modes out.
 	return &ruleSet{revision: current.Revision, rules: rules}, err
 }
 
