@@ -32,7 +32,7 @@ func TestListsOfTagsShowFindings(t *testing.T) {
 		"uncovered": "parts not scanned", "bare": "parts not scanned", "junk": "not examined", "nested": "not examined",
 	} {
 		s.until(list+" --prefix "+tag, want)
-		page := s.http(200, "GET", "/ui/repository?name=team/app&prefix="+tag, "")
+		page := s.http(200, "GET", "/ui/repository?name=team/app&contains="+tag, "")
 		if tag == "clean" {
 			s.has(tag, page, "no findings")
 		} else {

@@ -355,7 +355,8 @@ func TestAlertsOfANode(t *testing.T) {
 		return strings.HasPrefix(metric, "atoll_edge") || strings.HasPrefix(metric, "atoll_standby") ||
 			strings.HasPrefix(metric, "atoll_address_") || strings.HasSuffix(metric, "_served") || metric == "atoll_heal_spare_bytes"
 	}
-	p.expectAnswers("all metrics of rules and dashboard exist", slices.DeleteFunc(metricName.FindAllString(filetest.Read(t, rulesFile)+filetest.Read(t, dashboardFile), -1), elsewhere))
+	named := metricName.FindAllString(filetest.Read(t, rulesFile)+filetest.Read(t, dashboardFile), -1)
+	p.expectAnswers("all metrics of rules and dashboard exist", slices.DeleteFunc(named, elsewhere))
 	p.expectAnswers("all panels show something", dashboardQueries(t))
 
 	check(t, os.RemoveAll(filepath.Dir(sound.Audit.File)))

@@ -170,7 +170,8 @@ func TestRecordedRenderingIsOfThisChart(t *testing.T) {
 	if !strings.HasPrefix(filetest.Read(t, recordedFile), stamp(t)) {
 		t.Error("the chart has changed: run '.ci/chart -update'")
 	}
-	if filetest.Read(t, chart+"/files/alerts.yaml") != filetest.Read(t, rulesFile) || filetest.Read(t, chart+"/files/atoll.json") != filetest.Read(t, dashboardFile) {
+	if filetest.Read(t, chart+"/files/alerts.yaml") != filetest.Read(t, rulesFile) ||
+		filetest.Read(t, chart+"/files/atoll.json") != filetest.Read(t, dashboardFile) {
 		t.Error("the chart's files must be links to the rules and the dashboard")
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// paramParty says whose share a pull counts for, since a signed URL comes without a login. It grants nothing, and has a signature of its
-// own.
+// paramParty says whose share a pull counts for, since a signed URL comes without a login. It grants
+// nothing, and has a signature of its own.
 const paramParty = "atoll-for"
 
 // partyParameter returns what to append to the query of a signed URL.

@@ -149,7 +149,8 @@ func testRestoreOfARottenBackup(t *testing.T) {
 	if summary, err := backupAt(to).Backup(t.Context(), c.Members[0].Config.Home(), true, true); err != nil || summary.Copied != 1 {
 		t.Errorf("backup again: %+v %v", summary, err)
 	}
-	if summary, err := backupAt(to).Restore(t.Context(), restored.Members[0].Config.Home(), backup.RestoreOptions{Resume: true}); err != nil || summary.FaultCount > 0 {
+	summary, err = backupAt(to).Restore(t.Context(), restored.Members[0].Config.Home(), backup.RestoreOptions{Resume: true})
+	if err != nil || summary.FaultCount > 0 {
 		t.Errorf("restore again: %+v %v", summary, err)
 	}
 }
@@ -164,8 +165,9 @@ func testBackupThatWasCutOff(t *testing.T) {
 	if _, err := backupAt(file).BackupMetadata(t.Context(), c.Members[0].Config.Home()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := backupAt(to).Restore(t.Context(), c.Members[0].Config.Home(), backup.RestoreOptions{Resume: true}); err == nil || !strings.Contains(err.Error(), "no complete backup found") {
-		t.Errorf("restore without a complete backup: %v", err)
+	_, resumeErr := backupAt(to).Restore(t.Context(), c.Members[0].Config.Home(), backup.RestoreOptions{Resume: true})
+	if resumeErr == nil || !strings.Contains(resumeErr.Error(), "no complete backup found") {
+		t.Errorf("restore without a complete backup: %v", resumeErr)
 	}
 	content, err := os.ReadFile(file)
 	if err != nil {

@@ -422,7 +422,8 @@ func TestUpstreamWithLogins(t *testing.T) {
 		dir, restored := t.TempDir(), cachedRegistry{r.Registry, t, Start(t, 1).Members[0], r.name}
 		before := r.Count("")
 		restored.must(backupAt(dir).Backup(t.Context(), m.Config.Home(), true, false))
-		if summary, err := backupAt(dir).Restore(t.Context(), restored.m.Config.Home(), backup.RestoreOptions{}); err != nil || summary.FaultCount > 0 || summary.Tags != 3 || len(restored.m.lost()) > 0 {
+		summary, err := backupAt(dir).Restore(t.Context(), restored.m.Config.Home(), backup.RestoreOptions{})
+		if err != nil || summary.FaultCount > 0 || summary.Tags != 3 || len(restored.m.lost()) > 0 {
 			t.Fatalf("restore: %+v, %v", summary, err)
 		}
 		restored.pull("app", public.Digest.String(), public)

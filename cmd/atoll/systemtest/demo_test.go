@@ -75,7 +75,8 @@ func startDemo(t *testing.T, auth bool) *demo {
 	filetest.Write(t, logins, fmt.Sprintf(`{"auths":{%q:{"auth":%q}}}`, d.host(""), base64.StdEncoding.EncodeToString([]byte("ben:"+d.password))))
 	// Commands run as they are shown, so their settings come from the environment.
 	filetest.Write(t, filepath.Join(home, "storage.conf"), fmt.Sprintf("[storage]\ndriver = \"vfs\"\ngraphroot = %q\nrunroot = %q\n", home+"/root", home+"/run"))
-	filetest.Write(t, filepath.Join(home, "containers.conf"), fmt.Sprintf("[engine]\nlock_type = \"file\"\nevents_logger = \"none\"\ncgroup_manager = \"cgroupfs\"\ntmp_dir = %q\n", home+"/tmp"))
+	filetest.Write(t, filepath.Join(home, "containers.conf"),
+		fmt.Sprintf("[engine]\nlock_type = \"file\"\nevents_logger = \"none\"\ncgroup_manager = \"cgroupfs\"\ntmp_dir = %q\n", home+"/tmp"))
 	for name, value := range map[string]string{
 		"DOCKER_CONFIG": home, "REGISTRY_AUTH_FILE": logins, "HELM_REGISTRY_CONFIG": logins, "HELM_CACHE_HOME": home, "XDG_RUNTIME_DIR": home,
 		"CONTAINERS_STORAGE_CONF": home + "/storage.conf", "CONTAINERS_CONF": home + "/containers.conf", "COSIGN_PASSWORD": "", "TUF_MIRROR": "file://" + home, "TUF_ROOT": home,

@@ -48,7 +48,8 @@ func TestUpgradeOpensSealedSecrets(t *testing.T) {
 	c := foundCluster(t, released, 1)
 	source := registrytest.New(t, registrytest.Options{TLS: true, User: "ann", Password: sourcePassword})
 	source.Image("base", "one", randomBytes(inlineBytes))
-	c.operate("upstream", "add", "hub.example", source.URL, "--user=ann", "--password-file="+filetest.Temp(t, sourcePassword), "--ca="+filetest.Temp(t, source.CA))
+	c.operate("upstream", "add", "hub.example", source.URL, "--user=ann",
+		"--password-file="+filetest.Temp(t, sourcePassword), "--ca="+filetest.Temp(t, source.CA))
 	c.operate("backup", "--blobs", "--to="+backup)
 
 	c.stop(c.nodes...)
