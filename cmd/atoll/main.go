@@ -17,6 +17,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cluster"
 	"github.com/atollregistry/atoll/cmd/atoll/serve/systemd"
 	"github.com/atollregistry/atoll/consensus/util/outside"
+	"github.com/atollregistry/atoll/gateway/access/audit"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/cluster/identity"
 	"github.com/atollregistry/atoll/node/cluster/membership"
@@ -35,7 +36,7 @@ func main() {
 }
 
 func printError(failure error) error {
-	for line := range strings.SplitSeq(node.WithoutSecrets(failure.Error()), "\n") {
+	for line := range strings.SplitSeq(audit.WithoutSecrets(failure.Error()), "\n") {
 		if _, err := fmt.Fprintln(systemd.WithPriorities(os.Stderr), "atoll:", line); err != nil {
 			return err
 		}

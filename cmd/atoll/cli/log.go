@@ -7,7 +7,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/consensus/util/outside"
-	"github.com/atollregistry/atoll/node"
+	"github.com/atollregistry/atoll/gateway/access/audit"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -34,7 +34,7 @@ func formatted(cfg settings.LogConfig, w io.Writer) io.Writer {
 	if cfg.Format == "console" {
 		w = zerolog.ConsoleWriter{Out: w, TimeFormat: time.TimeOnly}
 	}
-	return node.VisibleLog(w)
+	return audit.VisibleLog(w)
 }
 
 // SetLogLevel sets the level of every logger of the process. An unknown level counts as info.

@@ -10,6 +10,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/argument"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/backupflags"
 	backups "github.com/atollregistry/atoll/node/backup"
 )
 
@@ -17,7 +18,7 @@ import (
 func NewBackupCommand() *cobra.Command {
 	var data, to string
 	var blobs, reread, takeOver bool
-	var access cli.BackupFlags
+	var access backupflags.Flags
 	cmd := &cobra.Command{
 		Use:   "backup --to PLACE",
 		Short: "Back up a running cluster",
@@ -198,7 +199,7 @@ func adviseEarlier(from backups.Location, faults error) error {
 // backupSource has the flags of a command that reads backups.
 type backupSource struct {
 	from   string
-	access cli.BackupFlags
+	access backupflags.Flags
 }
 
 func (s *backupSource) addFlags(cmd *cobra.Command, usage string) {

@@ -12,6 +12,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/dockersettings"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/backupflags"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/direct"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/harbor"
 	"github.com/atollregistry/atoll/gateway/api"
@@ -33,7 +34,7 @@ type importFlags struct {
 	wait, allowOlder bool
 	login            loginFlags
 	harbor           harborFlags
-	backup           cli.BackupFlags
+	backup           backupflags.Flags
 	options          transfer.Options
 }
 

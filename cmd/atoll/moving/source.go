@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/backupflags"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/direct"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/gateway/transfer/distribution"
@@ -49,7 +49,7 @@ func (f loginFlags) advise(err error) error {
 }
 
 // openSource finds out what kind of source a name is.
-func openSource(cmd *cobra.Command, name string, login loginFlags, access *cli.BackupFlags) (source transfer.Source, release func(), err error) {
+func openSource(cmd *cobra.Command, name string, login loginFlags, access *backupflags.Flags) (source transfer.Source, release func(), err error) {
 	isBackup := backup.Is(name)
 	if _, err := os.Stat(name); !isBackup && access.Given() && (err == nil || remote.IsServer(name)) {
 		return nil, nil, fmt.Errorf("--key-file and the flags for S3 are for a backup, and %s is none", name)

@@ -1,4 +1,5 @@
-package cli
+// Package backupflags has the flags of all commands that read or write backups.
+package backupflags
 
 import (
 	"cmp"
@@ -11,14 +12,14 @@ import (
 	"github.com/atollregistry/atoll/node/backup"
 )
 
-// BackupFlags say how to get at backups.
-type BackupFlags struct {
+// Flags say how to get at backups.
+type Flags struct {
 	given backup.Location
 	at    input.Moment
 }
 
 // Add adds the flags to those of a command.
-func (f *BackupFlags) Add(flags *pflag.FlagSet) {
+func (f *Flags) Add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.given.KeyFile, "key-file", "", "`FILE` from 'atoll backup keygen', for encrypted backups")
 	flags.StringVar(&f.given.S3.Endpoint, "s3-endpoint", "", "`URL` of the S3 server, like https://s3.example.net")
 	flags.StringVar(&f.given.S3.CredentialsFile, "s3-credentials-file", "", "`FILE` with aws_access_key_id and aws_secret_access_key")
@@ -27,16 +28,16 @@ func (f *BackupFlags) Add(flags *pflag.FlagSet) {
 }
 
 // AddForReading is Add for a command that only reads backups.
-func (f *BackupFlags) AddForReading(flags *pflag.FlagSet) {
+func (f *Flags) AddForReading(flags *pflag.FlagSet) {
 	f.Add(flags)
 	flags.Var(&f.at, "at", "read a bucket with versioning as it was at this `TIME`, or so long ago")
 }
 
 // Given reports whether any of the flags has a value.
-func (f *BackupFlags) Given() bool { return f.given != backup.Location{} || !f.at.IsZero() }
+func (f *Flags) Given() bool { return f.given != backup.Location{} || !f.at.IsZero() }
 
 // Location returns the location of a path. For a bucket, the variables of the settings backup.s3.* stand in for flags that are missing.
-func (f *BackupFlags) Location(path string) (backup.Location, error) {
+func (f *Flags) Location(path string) (backup.Location, error) {
 	l := f.given
 	l.Path = path
 	l.At = f.at.Time

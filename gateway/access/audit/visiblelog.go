@@ -1,9 +1,8 @@
-package node
+package audit
 
 import (
 	"io"
 
-	"github.com/atollregistry/atoll/gateway/access/audit"
 	"github.com/atollregistry/atoll/metadata"
 )
 
@@ -15,7 +14,7 @@ type visibleLog struct{ w io.Writer }
 
 // Write implements io.Writer.
 func (v visibleLog) Write(line []byte) (int, error) {
-	if _, err := v.w.Write(audit.VisibleJSON(metadata.HideSecrets(line))); err != nil {
+	if _, err := v.w.Write(VisibleJSON(metadata.HideSecrets(line))); err != nil {
 		return 0, err
 	}
 	return len(line), nil
