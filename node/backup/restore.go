@@ -17,12 +17,15 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/atollregistry/atoll/consensus/util/loop"
+	"github.com/atollregistry/atoll/gateway/api"
+	clusterapi "github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/gateway/api/errcode"
 	"github.com/atollregistry/atoll/gateway/oci/headers"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/access"
 	"github.com/atollregistry/atoll/node/backup/place"
 	"github.com/atollregistry/atoll/node/cluster/upgrade"
+	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/operator/socket"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -94,6 +97,9 @@ func (l Location) Restore(ctx context.Context, dataDir string, options RestoreOp
 	}
 	defer func() { _ = o.close() }() // only read
 	r := &restore{opened: o, dataDir: dataDir, client: socket.Client(dataDir), options: options}
+	if err := r.checkLevel(ctx); err != nil {
+		return nil, fmt.Errorf("restore from %s: %w", l.Path, err)
+	}
 	r.warn(o.notes...)
 	if o.incomplete { // The restore stays unfinished, so the missing names don't lead to the default upstream.
 		r.summary.FaultCount = 1
@@ -112,6 +118,21 @@ func (l Location) Restore(ctx context.Context, dataDir string, options RestoreOp
 		return nil, fmt.Errorf("restore from %s: %w\nthe restore is unfinished: continue it with --resume", l.Path, err)
 	}
 	return &r.summary, nil
+}
+
+// checkLevel refuses a backup whose records the cluster can't store yet. Some of them are restrictions, such as that a
+// mirror leaves out private projects, and no image may arrive without those.
+func (r *restore) checkLevel(ctx context.Context) error {
+	progress, err := remote.Call(ctx, r.dataDir, clusterapi.GetUpgrade, api.None{})
+	if err != nil {
+		return err
+	}
+	if progress.Level < r.archive.Level() {
+		return fmt.Errorf("the backup has level %d, and the cluster only level %d, so nothing was restored: "+
+			"make its upgrade final with 'atoll upgrade finish', or restore into a new cluster",
+			r.archive.Level(), progress.Level)
+	}
+	return nil
 }
 
 func (r *restore) run(ctx context.Context) error {

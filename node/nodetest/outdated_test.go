@@ -144,7 +144,7 @@ func testOutdatedClusterIsRecovered(t *testing.T) {
 	survivor.wantStatus(http.StatusOK, http.MethodGet, "/v2/_catalog", nil, nil)
 }
 
-// A backup of a later level has times and history that the cluster can't store yet. None of them may be left out.
+// A backup of a later level has records that the cluster can't store yet. None of them may be left out.
 func TestRestoreWaitsForTheUpgrade(t *testing.T) { nettest.Run(t, testRestoreWaitsForTheUpgrade) }
 
 func testRestoreWaitsForTheUpgrade(t *testing.T) {
@@ -162,15 +162,16 @@ func testRestoreWaitsForTheUpgrade(t *testing.T) {
 	for _, m := range c.Members {
 		m.WaitReady()
 	}
-	_, err := location.Restore(t.Context(), target.Config.Home(), backup.RestoreOptions{})
-	for _, advice := range []string{"needs level 8", "'atoll upgrade'", "--resume"} {
-		if !strings.Contains(fmt.Sprint(err), advice) {
-			t.Errorf("the restore does not say %q: %v", advice, err)
+	for _, options := range []backup.RestoreOptions{{}, {Project: "app"}} {
+		_, err := location.Restore(t.Context(), target.Config.Home(), options)
+		if !strings.Contains(fmt.Sprint(err), "'atoll upgrade finish'") {
+			t.Errorf("a restore with %+v: %v", options, err)
 		}
 	}
+	target.wantStatus(http.StatusNotFound, http.MethodGet, "/v2/app/tags/list", nil, nil)
 
 	target.wantAtSocket(http.StatusOK, http.MethodPost, "/upgrade/finish")
-	summary, err := location.Restore(t.Context(), target.Config.Home(), backup.RestoreOptions{Resume: true})
+	summary, err := location.Restore(t.Context(), target.Config.Home(), backup.RestoreOptions{})
 	if err != nil || summary.FaultCount > 0 {
 		t.Fatalf("after the upgrade: %+v, %v", summary, err)
 	}
