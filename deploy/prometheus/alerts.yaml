@@ -50,11 +50,10 @@ groups:
           description: "'atoll status' says why."
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollredirectsfail
 
-      # Nodes before 0.3.0 lack atoll_blobs_out_of_reach, so all blobs that they can't read count as lost.
       - alert: AtollBlobsLost
         expr: |-
           max by (namespace, job) (
-            (atoll_blobs{condition="lost"} - ignoring (condition) atoll_blobs_out_of_reach or ignoring (condition) atoll_blobs{condition="lost"})
+            (atoll_blobs{condition="lost"} - ignoring (condition) atoll_blobs_out_of_reach)
             and on (namespace, job, instance) atoll_ready == 1
           ) > 0
         for: 2m
@@ -332,11 +331,11 @@ groups:
           description: Add nodes, or raise the limit that the dashboard names.
           runbook_url: https://github.com/atollregistry/atoll/blob/main/docs/alerts.md#atollclientsrefused
 
-      # These two fire in the last sixth of a lifetime. Nodes before 0.5.0 don't report that, and get 14 days.
+      # These two fire in the last sixth of a lifetime.
       - alert: AtollCertificateExpiring
         expr: |-
           atoll_gateway_certificate_expiry_timestamp_seconds - time()
-          < (clamp_max(atoll_gateway_certificate_lifetime_seconds / 6, 30 * 86400) or 0 * atoll_gateway_certificate_expiry_timestamp_seconds + 14 * 86400)
+          < clamp_max(atoll_gateway_certificate_lifetime_seconds / 6, 30 * 86400)
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -347,9 +346,7 @@ groups:
       - alert: AtollNodeCertificateExpiring
         expr: |-
           max by (namespace, job, name) (atoll_cluster_certificate_expiry_timestamp_seconds) - time()
-          < min by (namespace, job, name) (
-            clamp_max(atoll_cluster_certificate_lifetime_seconds / 6, 30 * 86400) or 0 * atoll_cluster_certificate_expiry_timestamp_seconds + 14 * 86400
-          )
+          < min by (namespace, job, name) (clamp_max(atoll_cluster_certificate_lifetime_seconds / 6, 30 * 86400))
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -41,6 +41,7 @@ tests:
     input_series:
       - {series: 'atoll_ready{job="atoll",instance="n1"}', values: 1x13}
       - {series: 'atoll_blobs{job="atoll",instance="n1",condition="lost"}', values: 0x9 2x3}
+      - {series: 'atoll_blobs_out_of_reach{job="atoll",instance="n1"}', values: 0x13}
     alert_rule_test:
       - {alertname: AtollBlobsLost, eval_time: 11m, exp_alerts: []}
     promql_expr_test:
@@ -378,6 +379,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'atoll_gateway_certificate_expiry_timestamp_seconds{job="atoll",instance="n1"}', values: 1296000x9 1123200x16}
+      - {series: 'atoll_gateway_certificate_lifetime_seconds{job="atoll",instance="n1"}', values: 7257600x26}
     alert_rule_test:
       - {alertname: AtollCertificateExpiring, eval_time: 24m, exp_alerts: []}
     promql_expr_test:
@@ -389,6 +391,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'atoll_cluster_certificate_expiry_timestamp_seconds{job="atoll",instance="n1",name="n3"}', values: 1296000x9 1123200x16}
+      - {series: 'atoll_cluster_certificate_lifetime_seconds{job="atoll",instance="n1",name="n3"}', values: 7257600x26}
     alert_rule_test:
       - {alertname: AtollNodeCertificateExpiring, eval_time: 24m, exp_alerts: []}
     promql_expr_test:
