@@ -181,7 +181,7 @@ func Run(ctx context.Context, f *Field, nemeses []Nemesis, two bool, length time
 	if mixed >= 0 {
 		early := slices.Clone(nemeses)
 		for i := range early {
-			early[i].timed = false // Long faults would crowd out the others.
+			early[i].timed = false // So they get a partner and stay short, since long faults would crowd out the others.
 		}
 		if err := f.runMixed(ctx, nemeses[mixed], early, two, length/2); err != nil || ctx.Err() != nil {
 			return err

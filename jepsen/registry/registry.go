@@ -4,6 +4,7 @@ package registry
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
@@ -71,6 +72,8 @@ func Manifest(config Descriptor, layers []Descriptor, note string) []byte {
 // Client sends requests.
 type Client struct {
 	HTTP *http.Client
+	// timeout replaces requestTimeout unless it is 0.
+	timeout time.Duration
 }
 
 // New returns a client whose connections are made by dial.
@@ -103,9 +106,16 @@ type Reply struct {
 // ErrCutOff is returned if a reply ends early, together with the part that came.
 var ErrCutOff = errors.New("reply was cut off")
 
+// WithTimeout returns a client with the same connections that waits so long for each reply.
+func (c *Client) WithTimeout(timeout time.Duration) *Client {
+	patient := *c
+	patient.timeout = timeout
+	return &patient
+}
+
 // Do sends one request, with a body unless it is nil, and reads the whole reply. Header has names and values in turn.
 func (c *Client) Do(ctx context.Context, method, url string, body []byte, header ...string) (*Reply, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.timeout, requestTimeout))
 	defer cancel()
 	// net/http would resend bodies of types that it knows on another connection, without a trace in the history.
 	var reader io.Reader

@@ -109,7 +109,9 @@ func (r *run) comeBack(ctx context.Context) error {
 		return err
 	}
 	r.checkRefusesPushes(ctx, r.standby.leadingNode(ctx))
-	follow := func() error { return r.post(ctx, r.standby, "/standby/follow", r.followRequest()) }
+	follow := func() error {
+		return r.standby.comparingNode(ctx).call(ctx, r.admin, http.MethodPost, "/standby/follow", r.followRequest(), nil)
+	}
 	if err := follow(); err != nil {
 		r.Cluster.Log("before the rescue, %v", err)
 	} else {
@@ -123,7 +125,8 @@ func (r *run) comeBack(ctx context.Context) error {
 
 func (r *run) rescue(ctx context.Context) error {
 	var report struct{ Counts map[string]int }
-	if err := r.standby.leadingNode(ctx).call(ctx, r.admin, http.MethodPost, "/standby/rescue", map[string]any{}, &report); err != nil {
+	leader := r.standby.comparingNode(ctx)
+	if err := leader.call(ctx, r.admin, http.MethodPost, "/standby/rescue", map[string]any{}, &report); err != nil {
 		return err
 	}
 	r.Cluster.Log("the rescue reports %v", report.Counts)

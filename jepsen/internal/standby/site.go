@@ -47,6 +47,14 @@ func (s *site) readyNode() node { return s.connect(s.balance()) }
 // leadingNode returns a node that is on the side of the quorum, once that has a leader.
 func (s *site) leadingNode(ctx context.Context) node { return s.connect(s.leader(ctx)) }
 
+// comparingNode is leadingNode for a request that compares all records of two sites. That takes as long as the machine
+// needs, and a request that is cut off has to begin again.
+func (s *site) comparingNode(ctx context.Context) node {
+	patient := *s
+	patient.client = s.client.WithTimeout(cluster.SettleTimeout)
+	return patient.leadingNode(ctx)
+}
+
 func (s *site) leader(ctx context.Context) *cluster.Node { return cmp.Or(s.Leader(ctx), s.balance()) }
 
 func (s *site) balance() *cluster.Node {
