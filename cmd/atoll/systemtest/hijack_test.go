@@ -73,7 +73,7 @@ func (s *hijackScene) publishChart(version string) {
 	dir := s.t.TempDir()
 	must(s.t, os.WriteFile(dir+"/Chart.yaml", []byte("apiVersion: v2\nname: chart\nversion: "+version), 0o600))
 	command(s.t, "helm", "package", dir, "--destination", dir)
-	command(s.t, "helm", "push", "--plain-http", dir+"/chart-"+version+".tgz", "oci://"+s.hub)
+	command(s.t, "helm", "push", "--plain-http", dir+"/chart-"+version+".tgz", "oci://"+s.hub+"/charts")
 }
 
 // wantPulls has docker and containerd pull tags from the cluster and from the edge. An empty digest stands for a refusal.
@@ -98,7 +98,7 @@ func (s *hijackScene) wantPulls(repository, digest string, tags ...string) {
 func (s *hijackScene) wantChart(version string) {
 	s.t.Helper()
 	for _, host := range s.hosts {
-		said := command(s.t, "helm", "show", "chart", "oci://"+host+"/hub/chart", "--version=^1", "--username=admin", "--password="+s.login.Password)
+		said := command(s.t, "helm", "show", "chart", "oci://"+host+"/hub/charts/chart", "--version=^1", "--username=admin", "--password="+s.login.Password)
 		if !strings.Contains(said, "version: "+version) {
 			s.t.Fatalf("helm has chosen %s, want %s", said, version)
 		}
@@ -129,7 +129,7 @@ func TestHijackedUpstream(t *testing.T) {
 	s.wantPulls("hub/tool", "", added...)
 	s.wantChart("1.0.0")
 	s.crane("delete", s.hub+"/tool@"+bad)
-	s.crane("delete", s.hub+"/chart@"+craneDigest(t, s.hub, "chart:1.0.1"))
+	s.crane("delete", s.hub+"/charts/chart@"+craneDigest(t, s.hub, "charts/chart:1.0.1"))
 	s.crane("delete", s.hub+"/old@"+old)
 	s.retag(good, "1", "2")
 
@@ -142,7 +142,7 @@ func TestHijackedUpstream(t *testing.T) {
 	s.wantPulls("hub/old", old, "1")
 	update := s.publish("1")
 	proctest.Eventually(t, proctest.ReadyTimeout, "the updates arrive", func() bool {
-		return craneDigest(t, s.hosts[1], "hub/tool:1") == update && s.crane("ls", s.hosts[0]+"/hub/chart") == "1.0.0\n1.1.0"
+		return craneDigest(t, s.hosts[1], "hub/tool:1") == update && s.crane("ls", s.hosts[0]+"/hub/charts/chart") == "1.0.0\n1.1.0"
 	})
 	s.wantChart("1.1.0")
 	s.atoll("upstream change hub --min-age 3d")

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/signtest"
@@ -18,7 +19,7 @@ const (
 	matrixPolicy = `
 rules: [{repositories: ["team/**"], subjects: ["group:developers"], rights: [pull, push, delete]}]
 `
-	matrixRetention = `retention: [{repositories: ["team/**"], keep: {newest: 2}}]`
+	matrixRetention = `retention: [{repositories: ["team/**"], keep: {newest: 2}, untagged-after: 5s}]`
 	// matrixJob is what a job of docker/build-push-action asks of BuildKit, for an architecture.
 	matrixJob = `buildctl build --frontend dockerfile.v0 --local context=app --local dockerfile=app --metadata-file job.json \
 		--opt platform=linux/%s --opt attest:provenance=mode=max --output type=image,name=$IMAGE,push-by-digest=true,push=true`
@@ -193,6 +194,10 @@ func TestMatrixBuildIsOneImage(t *testing.T) {
 	s.cluster.setPolicy(matrixPolicy + matrixRetention)
 	s.sh("atoll retention run team/app", "deleted")
 	s.wantTags("2", "2-amd64", "2-arm64", "3", "3-amd64", "3-arm64")
+	proctest.Eventually(t, proctest.ReadyTimeout, "the last pull of release 1 is long enough ago", func() bool {
+		s.sh("atoll retention run team/app")
+		return strings.Contains(s.sh("atoll image list --deleted team/app --json"), one.index)
+	})
 	s.wantGone(one)
 	s.wantWhole(two)
 	s.wantWhole(three)

@@ -382,7 +382,10 @@ func (r *recipes) githubJob(issuer *issuertest.Cluster, text string) {
 			w.WriteHeader(http.StatusForbidden)
 			return
 		}
-		fmt.Fprintf(w, `{"value": %q}`, issuer.Sign(map[string]any{"sub": "job", "repository": "example/web", "aud": q.FormValue("audience")}))
+		fmt.Fprintf(w, `{"value": %q}`, issuer.Sign(map[string]any{
+			"sub": "job", "repository": "example/web", "aud": q.FormValue("audience"),
+			"event_name": "push", "ref": "refs/heads/main", "ref_protected": "true",
+		}))
 	}))
 	defer tokens.Close()
 	r.job("GITHUB_SHA=github", "ACTIONS_ID_TOKEN_REQUEST_TOKEN=runner", "ACTIONS_ID_TOKEN_REQUEST_URL="+tokens.URL+"/?v=2", r.githubScript(job.Steps))
@@ -416,7 +419,10 @@ func (r *recipes) gitlabJob(issuer *issuertest.Cluster, text string) {
 	r.decode(text, &jobs)
 	lines := []string{"CI_COMMIT_SHA=gitlab"}
 	for name, token := range jobs["push"].Tokens {
-		lines = append(lines, name+"="+issuer.Sign(map[string]any{"sub": "job", "project_path": "example/web", "aud": token.Aud}))
+		lines = append(lines, name+"="+issuer.Sign(map[string]any{
+			"sub": "job", "project_path": "example/web", "aud": token.Aud,
+			"pipeline_source": "push", "ref_type": "branch", "ref": "main", "ref_protected": "true",
+		}))
 	}
 	r.job(append(lines, jobs["push"].Script...)...)
 }

@@ -34,7 +34,7 @@ var upgradedViews = map[string][]string{
 var restoredViews = map[string][]string{
 	"user list":                    {"created", "updated", "last_used"},
 	"robot list":                   {"created", "updated", "last_used"},
-	"upstream list":                {"state"},
+	"upstream list":                {"state", "ttl"},
 	"tag list " + shop:             nil,
 	"image list --deleted " + shop: nil,
 }
