@@ -11,7 +11,7 @@ import (
 
 // Settings of a new cluster.
 const (
-	// DefaultRepairBytesPerSecond is Settings.repair_bytes_per_second while no operator has set a rate. Nodes of 0.4.0 take it as one.
+	// DefaultRepairBytesPerSecond is Settings.repair_bytes_per_second while no operator has set a rate.
 	DefaultRepairBytesPerSecond = 64 << 20
 	// chosenDefaultRate is stored if an operator sets that very rate. Every release and level keeps to it, which a new field would not achieve.
 	chosenDefaultRate = DefaultRepairBytesPerSecond - 1

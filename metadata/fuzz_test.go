@@ -125,7 +125,7 @@ func commandsOfAllKinds(t testing.TB) (commands []*proto.Command) {
 	return commands
 }
 
-// FuzzRestore: whatever comes over the network, the state is whole afterwards.
+// FuzzRestore: whatever the file of a backup has, the state is whole afterwards.
 func FuzzRestore(f *testing.F) {
 	f.Add([]byte{})
 	whole := snapshotOf(f, makeHistory(f, 30, 20).machine)

@@ -42,7 +42,7 @@ func (m *Machine) Snapshot() (snapshot io.ReadCloser, size int64, logIndex uint6
 	return snapshot, size, live.LogIndex(), nil
 }
 
-// Restore replaces the state by one from Snapshot. It checks every record before it replaces the old state with a
+// Restore replaces the state by a snapshot, as a backup has it. It checks every record before it replaces the old state with a
 // single rename; after an error before that, the old state is intact and in use. A snapshot older than the current
 // state is read to its end and dropped. Restore must not overlap with Apply.
 func (m *Machine) Restore(snapshot io.Reader) error {

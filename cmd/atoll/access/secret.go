@@ -67,10 +67,8 @@ func newSecretAddCommand() *cobra.Command {
 				wanted.Days = days
 			case lifetime == 0 || lifetime > 366*day:
 				return errors.New("every personal secret expires: give --ttl a duration of at most 366d")
-			case lifetime%day == 0:
-				wanted.Days = int(lifetime / day)
 			default:
-				wanted.Days = int(lifetime/day) + 1
+				wanted.Days = int((lifetime + day - 1) / day)
 				wanted.TTL = lifetime
 			}
 			made, err := cli.Run(cmd, access.CreateSecret, api.WithBody(wanted))

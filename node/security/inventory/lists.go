@@ -51,7 +51,7 @@ func decodeList(packed []byte) (list, error) {
 	}
 	for _, file := range decoded.GetFiles() {
 		for _, p := range file.GetPackages() {
-			if p.GetType() == "chiseled" { // unpack/chisel.go says why.
+			if p.GetType() == "chiseled" { // Lists are stored with this type (unpack/chisel.go).
 				p.Type = string(packages.Deb)
 			}
 		}

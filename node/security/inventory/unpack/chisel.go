@@ -14,7 +14,7 @@ import (
 // chiselManifest lists the packages and files of a chiseled Ubuntu, as lines of JSON that are compressed with zstd.
 const chiselManifest = "var/lib/chisel/manifest.wall"
 
-// chiseledType stands for deb. Nodes of 0.3.0 would compare such packages by the wrong names, find nothing, and admit the image.
+// chiseledType stands for deb in the stored lists of chiseled packages, and is read as that.
 const chiseledType = "chiseled"
 
 func (w *walker) chiselFile(e entry, content io.Reader) error {
