@@ -198,6 +198,13 @@ func (r *recipes) undo() {
 	r.wantImage(":1.0", "web")
 	r.want(r.run("undo.md: See who changed what"), "robot:shop+ci")
 
+	r.operate("user add leaver")
+	r.operate("user remove leaver")
+	tombstones := strings.NewReplacer("atoll ", "", "user:ann", "user:leaver").Replace(r.take("undo.md: Tombstones"))
+	list, lift, _ := strings.Cut(strings.TrimSpace(tombstones), "\n")
+	r.want(r.operate(list), "leaver")
+	r.want(r.operate(lift), "lifted 1 tombstone")
+
 	r.run("push.md: Copy or rename an image")
 	r.want(r.operate("image show --json shop/site:1.0"), imageID(r.t, "web"))
 	r.sh("atoll tag restore shop/web:1.0", "atoll repository delete shop/site")
