@@ -80,7 +80,7 @@ func TestAppendResumes(t *testing.T) {
 	for i := range len(cuts) - 1 {
 		part := content[cuts[i]:cuts[i+1]]
 		// Readers may return as little as they like, and the end with the last bytes.
-		var source io.Reader = iotest.DataErrReader(bytes.NewReader(part))
+		source := iotest.DataErrReader(bytes.NewReader(part))
 		if i%2 == 1 {
 			source = iotest.HalfReader(bytes.NewReader(part))
 		}
