@@ -12,7 +12,7 @@ func TestAllocations(t *testing.T) { alloctest.Check(t, hotFunctions) }
 
 // hotFunctions are those of every write and read, on a cluster of one node. Between
 // several nodes, heartbeats and the batches of what is replicated allocate as well, by
-// the clock, and no count comes out the same twice: BenchmarkPropose shows their times.
+// the clock, and no count comes out the same twice.
 func hotFunctions(t testing.TB) []alloctest.Function {
 	c := form(t, 1, func(cfg *Config) { cfg.AutopilotInterval = time.Hour })
 	leader, ctx := c.leader(), t.Context()

@@ -114,26 +114,6 @@ func TestCheckOwn(t *testing.T) {
 	}
 }
 
-// A thousand robots are looked through for each list.
-func BenchmarkManages(b *testing.B) {
-	m := Compile(mustParse(b, delegation)).Manager(Subject{Kind: User, Name: "ann", Groups: []string{"leads"}})
-	robot := Subject{Kind: Robot, Name: "team-ci", Own: ownOf(b, "push team/app", "pull tools/*")}
-	b.ReportAllocs()
-	for b.Loop() {
-		if !m.Manages(robot) {
-			b.Fatal("not managed")
-		}
-	}
-}
-
-func BenchmarkCompileOwn(b *testing.B) {
-	rules := []*proto.PolicyRule{{Rights: []string{"push"}, Repositories: []string{"team/app"}}, {Rights: []string{"pull"}, Repositories: []string{"team/**"}}}
-	b.ReportAllocs()
-	for b.Loop() {
-		CompileOwn(rules)
-	}
-}
-
 func TestOwnersGetNoPrivilegesByTheirRobots(t *testing.T) {
 	owners := []*proto.Member{{Subject: "user:lea", Role: proto.Role_ROLE_OWNER}, {Subject: "user:sam", Role: proto.Role_ROLE_OWNER}}
 	c := Compile(mustParse(t, `rules:

@@ -68,10 +68,3 @@ func TestNeededGroups(t *testing.T) {
 		t.Errorf("%d grants by one pattern, and in b: %s", len(grants), rules.Rights(who, "b"))
 	}
 }
-
-func BenchmarkRightsInManyGroups(b *testing.B) {
-	rules, who := compileText(b, directoryRules), inManyGroups()
-	for b.Loop() {
-		rules.Rights(who, "b")
-	}
-}

@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 )
@@ -38,34 +37,5 @@ rules:
 		} else if len(got) != test.want {
 			t.Errorf("%+v reads %d repositories %q, want %d", test.who, len(got), got, test.want)
 		}
-	}
-}
-
-// BenchmarkReadable measures a member of one of a thousand teams among 100,000 repositories, and of all of them.
-func BenchmarkReadable(b *testing.B) {
-	text := "rules:\n"
-	var groups []string
-	for team := range 1000 {
-		text += fmt.Sprintf("- {repositories: [team-%03d/**], subjects: [\"group:g%d\"], rights: [push]}\n", team, team)
-		groups = append(groups, fmt.Sprintf("g%d", team))
-	}
-	parsed, err := Parse([]byte(text))
-	if err != nil {
-		b.Fatal(err)
-	}
-	c := Compile(parsed)
-	names := make([]string, 100_000)
-	for i := range names {
-		names[i] = fmt.Sprintf("team-%03d/app-%03d", i/100, i%100)
-	}
-	for _, teams := range []int{1, 1000} {
-		b.Run(fmt.Sprintf("teams=%d", teams), func(b *testing.B) {
-			who := Subject{Kind: User, Name: "ann", Groups: groups[:teams]}
-			for b.Loop() {
-				if got := len(c.Readable(who, names)); got != teams*100 {
-					b.Fatalf("%d repositories", got)
-				}
-			}
-		})
 	}
 }
