@@ -127,6 +127,10 @@ func (r *restore) checkLevel(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if progress.Level < metadata.ServedLevel { // It may only have to catch up, and then have any level.
+		return fmt.Errorf("the node in %s does not serve yet, so nothing was restored: "+
+			"'atoll status' says what it waits for", r.dataDir)
+	}
 	if progress.Level < r.archive.Level() {
 		return fmt.Errorf("the backup has level %d, and the cluster only level %d, so nothing was restored: "+
 			"make its upgrade final with 'atoll upgrade finish', or restore into a new cluster",
