@@ -30,16 +30,17 @@ type noise struct {
 const retryPause = time.Second
 
 // noisesOf takes the robots of two projects. In a single one, the limit that one noise meets would silence the others.
-func noisesOf(build, scratch *team, large oneBlobImage) []noise {
+func noisesOf(build, scratch *team, large oneBlobImage, allNodes []string) []noise {
 	invalid := []byte(`{"description":"` + strings.Repeat("a", 800_000) + `","readme":[` + strings.Repeat("{},", 9000) + "{}]}")
 	farAway := build.withSmallWindow()
+	farAway.nodes = allNodes // Redirects would spread these pulls anyway.
 	return []noise{
-		{"slow uploads", 3 * 300, func(ctx context.Context, _ int) error {
+		{"slow uploads", 300, func(ctx context.Context, _ int) error {
 			_, err := build.send(ctx, "POST", "/v2/build/app/blobs/uploads/?digest="+large.blobDigest, io.LimitReader(slowLink{ctx}, 128<<10), io.Discard)
 			return err
 		}, "ask an operator to raise limits.uploads", "256 uploads at once; robot:build+bot in project build had 25"},
-		{"failed logins", 3 * 30, func(ctx context.Context, job int) error {
-			stale := &team{name: fmt.Sprint("job", job), secret: rand.Text(), client: scratch.client, nodes: scratch.nodes[job%3:][:1]}
+		{"failed logins", 30, func(ctx context.Context, job int) error {
+			stale := &team{name: fmt.Sprint("job", job), secret: rand.Text(), client: scratch.client, nodes: scratch.nodes}
 			return stale.do(ctx, "GET", "/v2/", nil)
 		}, "the limit is fixed at 10 a minute", ""},
 		{"slow pulls", 3 * 1100, func(ctx context.Context, _ int) error {
@@ -53,17 +54,17 @@ func noisesOf(build, scratch *team, large oneBlobImage) []noise {
 			}
 			return scratch.do(ctx, "PATCH", location, large.blob[:4<<20])
 		}, "ask an operator to raise the quota", "unfinished uploads to scratch/** have reached"},
-		{"a loop of tags", 3 * 30, func(ctx context.Context, _ int) error {
+		{"a loop of tags", 30, func(ctx context.Context, _ int) error {
 			var tags string
 			for range 64 {
 				tags += "&tag=" + rand.Text()
 			}
 			return scratch.do(ctx, "PUT", "/v2/scratch/app/manifests/"+large.digest()+"?"+tags[1:], large.manifest)
 		}, "ask an operator to raise the setting projects.max-changes", "project scratch makes more than 6000 changes a minute"},
-		{"searches", 3 * 30, func(ctx context.Context, _ int) error {
+		{"searches", 30, func(ctx context.Context, _ int) error {
 			return scratch.do(ctx, "GET", "/api/v1/search?project=scratch&text=nowhere", nil)
 		}, "<nil>", ""},
-		{"invalid requests", 3 * 6, func(ctx context.Context, _ int) error {
+		{"invalid requests", 6, func(ctx context.Context, _ int) error {
 			return scratch.do(ctx, "PATCH", "/api/v1/repository?repository=scratch/app", invalid)
 		}, `"status":422`, ""},
 	}

@@ -29,7 +29,7 @@ const (
 	maxQuietTime = 30 * time.Second
 )
 
-// team sends the requests of one account to all nodes in turn.
+// team sends the requests of one account to some nodes in turn.
 type team struct {
 	name, secret string
 	nodes        []string
@@ -41,7 +41,7 @@ func (c *loginCluster) team(name, secret string) *team {
 	transport := c.transport.Clone()
 	transport.MaxIdleConnsPerHost = 1024
 	c.t.Cleanup(transport.CloseIdleConnections)
-	return &team{name: name, secret: secret, client: &http.Client{Transport: transport}, nodes: []string{c.host("n1"), c.host("n2"), c.host("n3")}}
+	return &team{name: name, secret: secret, client: &http.Client{Transport: transport}, nodes: []string{c.host("n1")}}
 }
 
 // send copies the answer to into, and returns its Location.
@@ -127,6 +127,10 @@ func (m *team) workQuietly(t *testing.T) (median, slowest time.Duration) {
 
 // TestOneTeamCannotHurtAnother has a quiet team push and pull, from the same address as one that does everything wrong. All limits have
 // their defaults. It prints the times, and does not judge them: the noisy clients share the processors of the nodes.
+//
+// Both teams use the first of three nodes, which the noise takes to all of its limits. A node sizes its limits on
+// searches and on checks of passwords by the machine's processors. Three nodes at those limits would ask one machine
+// for three times what it has.
 func TestOneTeamCannotHurtAnother(t *testing.T) {
 	alone(t)
 	c := startLogin(t, filepath.Join(t.TempDir(), "audit.log"), "--set=capacity=1GiB", "--set=registry.redirect=auto")
@@ -138,7 +142,8 @@ func TestOneTeamCannotHurtAnother(t *testing.T) {
 	if err := errors.Join(quietErr, quiet.do(t.Context(), "DELETE", "/v2/pay/old/manifests/"+deleted.digest(), nil)); err != nil {
 		t.Fatal(err)
 	}
-	noises := noisesOf(c.addNoisyProject("build", large), c.addNoisyProject("scratch", large), large)
+	allNodes := []string{c.host("n1"), c.host("n2"), c.host("n3")}
+	noises := noisesOf(c.addNoisyProject("build", large), c.addNoisyProject("scratch", large), large, allNodes)
 	usualMedian, usualSlowest := quiet.workQuietly(t)
 	t.Logf("alone: median %s, 99th percentile %s", usualMedian, usualSlowest)
 
