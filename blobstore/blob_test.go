@@ -14,6 +14,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -21,13 +22,6 @@ import (
 type blob struct {
 	content []byte
 	extents []*proto.Extent
-}
-
-func randomBytes(size int, seed uint64) []byte {
-	content := make([]byte, size)
-	source := rand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8), byte(seed >> 16)})
-	_, _ = source.Read(content)
-	return content
 }
 
 func sha256Digest(content []byte) string {
@@ -126,7 +120,7 @@ func (c *testCluster) shardPath(e *proto.Extent, number int) string {
 func (n *testNode) push(size int, seed uint64) *blob {
 	t := n.cluster.t
 	t.Helper()
-	content := randomBytes(size, seed)
+	content := filetest.Noise(size, seed)
 	to, extents, err := n.appendAll(Progress{UploadID: fmt.Sprint("upload-", seed)}, bytes.NewReader(content))
 	if err != nil {
 		t.Fatalf("append %d bytes: %v", size, err)

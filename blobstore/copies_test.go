@@ -10,6 +10,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -25,7 +26,7 @@ func TestSmallBlobsAreCopied(t *testing.T) {
 	for _, nodes := range []int{1, 3, 5} {
 		c := startCluster(t, nodes, withCopies)
 		for i, size := range []int{3001, 4096, 4097, copiedBytes - 1, copiedBytes, copiedBytes + 1, copiedBytes + 2, 3 * copiedBytes} {
-			content := randomBytes(size, uint64(i))
+			content := filetest.Noise(size, uint64(i))
 			for _, source := range []io.Reader{bytes.NewReader(content), iotest.DataErrReader(iotest.HalfReader(bytes.NewReader(content)))} {
 				to, extents, err := c.nodes[0].appendAll(Progress{}, source)
 				if err != nil {
@@ -50,7 +51,7 @@ func TestChunksOfALargeBlobAreNotCopied(t *testing.T) {
 	n := startCluster(t, 3, withCopies).nodes[0]
 	var progress Progress
 	for chunk := range uint64(3) {
-		to, extents, err := n.appendAll(progress, bytes.NewReader(randomBytes(copiedBytes, chunk)))
+		to, extents, err := n.appendAll(progress, bytes.NewReader(filetest.Noise(copiedBytes, chunk)))
 		if err != nil || isMirrored(extents[0]) != (chunk == 0) {
 			t.Fatalf("chunk %d is stored as %v: %v", chunk, extents, err)
 		}

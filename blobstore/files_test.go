@@ -1,9 +1,9 @@
 package blobstore
 
 import (
-	"os"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -22,14 +22,9 @@ func TestHolderConfirmsNoNewShardWithRot(t *testing.T) {
 	if !isConfirmed() {
 		t.Fatal("a sound shard is not confirmed")
 	}
-	content, err := os.ReadFile(c.shardPath(extent, 0))
-	if err != nil {
-		t.Fatal(err)
-	}
+	content := filetest.ReadBytes(t, c.shardPath(extent, 0))
 	content[len(content)/2] ^= 1
-	if err := os.WriteFile(c.shardPath(extent, 0), content, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, c.shardPath(extent, 0), content)
 	if isConfirmed() {
 		t.Error("a shard with a rotten cell is confirmed")
 	}

@@ -14,6 +14,7 @@ import (
 	"testing/iotest"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/proto"
@@ -95,7 +96,7 @@ func TestInlineWhateverTheReaderDoes(t *testing.T) {
 		"end with the last bytes": iotest.DataErrReader, "byte by byte": iotest.OneByteReader, "halves": iotest.HalfReader,
 	} {
 		for _, size := range []int{1, testInline, testInline + 1} {
-			content := randomBytes(size, 7)
+			content := filetest.Noise(size, 7)
 			to, extents, err := c.nodes[0].appendAll(Progress{}, reader(bytes.NewReader(content)))
 			if err != nil || len(extents) != 1 || layout.IsInline(extents[0]) != (size <= testInline) {
 				t.Fatalf("%s, %d bytes: %v, %v", name, size, extents, err)
@@ -122,7 +123,7 @@ func TestInlineThenShards(t *testing.T) {
 			c := startCluster(t, nodes, func(cfg *Config) {
 				cfg.InlineBlobBytes, cfg.CacheBytes, cfg.CacheDir = testInline, 1<<30, t.TempDir()
 			})
-			content := randomBytes(60_000, 1)
+			content := filetest.Noise(60_000, 1)
 			b := &blob{content: content}
 			progress := Progress{UploadID: "u"}
 			var err error
@@ -176,7 +177,7 @@ func (n *testNode) checkInlineRanges(b *blob) {
 // inline extent behind others.
 func TestInlineBetweenShards(t *testing.T) {
 	c := startCluster(t, 3, nil)
-	content := randomBytes(40_000, 1)
+	content := filetest.Noise(40_000, 1)
 	progress, first, err := c.nodes[0].appendAll(Progress{UploadID: "u"}, bytes.NewReader(content[:500]))
 	if err != nil {
 		t.Fatal(err)
@@ -236,7 +237,7 @@ func TestInlineIsNoWayAroundAFullCluster(t *testing.T) {
 func testInlineIsNoWayAroundAFullCluster(t *testing.T) {
 	c := startCluster(t, 3, inlineConfig)
 	push := func(size int) error {
-		_, _, err := c.nodes[0].appendAll(Progress{UploadID: "u"}, bytes.NewReader(randomBytes(size, 1)))
+		_, _, err := c.nodes[0].appendAll(Progress{UploadID: "u"}, bytes.NewReader(filetest.Noise(size, 1)))
 		return err
 	}
 	for _, test := range []struct {
@@ -270,7 +271,7 @@ func TestInlineSparesFullNodes(t *testing.T) {
 	c := startCluster(t, 3, inlineConfig)
 	for _, full := range []bool{false, true, false} {
 		c.nodes[2].setFull(full)
-		_, extents, err := c.nodes[0].appendAll(Progress{UploadID: "u"}, bytes.NewReader(randomBytes(testInline, 1)))
+		_, extents, err := c.nodes[0].appendAll(Progress{UploadID: "u"}, bytes.NewReader(filetest.Noise(testInline, 1)))
 		if err != nil {
 			t.Fatal(err)
 		}

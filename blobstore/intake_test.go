@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore/disk"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // pausingReader gives the first bytes of content, and the rest once it is released.
@@ -42,7 +43,7 @@ func TestSlowClientsStarveNobody(t *testing.T) {
 			n := c.nodes[0]
 			n.store.patience = 10 * time.Millisecond
 			release := make(chan struct{})
-			content := randomBytes(first+100_000, 1)
+			content := filetest.Noise(first+100_000, 1)
 			var slow sync.WaitGroup
 			begun := make(chan struct{}, clients)
 			for range clients {
@@ -93,10 +94,18 @@ func TestMemoryForSmallBlobs(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.checkPull(n.push(16, 1))
-	_, _, err = n.appendAll(Progress{}, bytes.NewReader(randomBytes(1<<20, 1)))
+	_, _, err = n.appendAll(Progress{}, bytes.NewReader(filetest.Noise(1<<20, 1)))
 	if !errors.Is(err, disk.ErrBusy) {
 		t.Errorf("without memory: got %v, want disk.ErrBusy", err)
 	}
 	held.Release()
 	n.checkPull(n.push(1<<20, 1))
+}
+
+// productionSizes are those of DefaultConfig.
+func productionSizes(cfg *Config) {
+	defaults := DefaultConfig()
+	cfg.CellBytes, cfg.SmallBlobBytes = defaults.CellBytes, defaults.SmallBlobBytes
+	cfg.CopiedBlobBytes, cfg.CachedShardBytes = defaults.CopiedBlobBytes, defaults.CachedShardBytes
+	cfg.MaxExtentBytes, cfg.BufferBytes = defaults.MaxExtentBytes, defaults.BufferBytes
 }

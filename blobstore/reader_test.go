@@ -16,6 +16,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/consensus/util/waittest"
 	"github.com/atollregistry/atoll/proto"
@@ -72,13 +73,8 @@ func (c *testCluster) remove(e *proto.Extent, number int) {
 func TestReadSwappedShards(t *testing.T) {
 	c := startCluster(t, 3, nil)
 	one, two := c.nodes[0].push(20_000, 1), c.nodes[0].push(20_000, 2)
-	from, err := os.ReadFile(c.shardPath(two.extents[0], 0))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(c.shardPath(one.extents[0], 0), from, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	from := filetest.ReadBytes(t, c.shardPath(two.extents[0], 0))
+	filetest.Write(t, c.shardPath(one.extents[0], 0), from)
 	c.nodes[1].checkPull(one)
 	if got := c.nodes[1].store.DamagedShards(); got == 0 {
 		t.Error("nobody noticed")
@@ -94,19 +90,14 @@ func TestReadOnlyNeededCells(t *testing.T) {
 	// Everything is rotten but one cell of shard 1, the third.
 	for number := range 3 {
 		path := c.shardPath(e, number)
-		file, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		file := filetest.ReadBytes(t, path)
 		l, _ := layout.Of(e)
 		for stripe := range l.Stripes() {
 			if number != 1 || stripe != 2 {
 				file[int(l.CellOffset(stripe))] ^= 1
 			}
 		}
-		if err := os.WriteFile(path, file, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, path, file)
 		c.holderOf(e, number).store.disks.All[0].CloseFiles()
 	}
 	start := 2*2*cell + cell

@@ -17,6 +17,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/consensus/util/waittest"
 	"github.com/atollregistry/atoll/proto"
@@ -88,10 +89,7 @@ func TestRebuildInPlace(t *testing.T) {
 func (c *testCluster) rebuildInPlace(e *proto.Extent, number int) {
 	t, path, holder := c.t, c.shardPath(e, number), c.holderOf(e, number)
 	t.Helper()
-	before, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	before := filetest.ReadBytes(t, path)
 	for name, harm := range harms {
 		if err := harm(path, before); err != nil {
 			t.Fatal(err)
@@ -139,15 +137,10 @@ func TestRebuildFindsTheShardOfADeadProcess(t *testing.T) {
 		}
 	})
 	e := c.nodes[0].push(90_000, 1).extents[0]
-	content, err := os.ReadFile(c.shardPath(e, 1))
-	if err != nil {
-		t.Fatal(err)
-	}
+	content := filetest.ReadBytes(t, c.shardPath(e, 1))
 	to := c.others(c.holderOf(e, 0), c.holderOf(e, 1), c.holderOf(e, 2))[0]
 	left := filepath.Join(to.cfg.Dir, disktest.Path(layout.ShardID{Extent: [layout.ExtentIDBytes]byte(e.GetId()), Number: 1}))
-	if err := os.WriteFile(left, content, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, left, content)
 	before, err := os.Stat(left)
 	if err != nil {
 		t.Fatal(err)
@@ -176,10 +169,7 @@ func TestRebuildElsewhere(t *testing.T) {
 					to = n
 				}
 			}
-			before, err := os.ReadFile(c.shardPath(e, 1))
-			if err != nil {
-				t.Fatal(err)
-			}
+			before := filetest.ReadBytes(t, c.shardPath(e, 1))
 			if dead {
 				from.kill()
 			}
@@ -204,10 +194,7 @@ func TestRebuildOfTheLastGoodCells(t *testing.T) {
 	e := b.extents[0]
 	for number := range 2 {
 		path := c.shardPath(e, number)
-		content, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		content := filetest.ReadBytes(t, path)
 		if err := flip(path, content, number*testConfig().CellBytes*5); err != nil {
 			t.Fatal(err)
 		}
@@ -338,18 +325,13 @@ func TestSweepSparesWhatRepairReuses(t *testing.T) {
 	c := startCluster(t, 4, func(cfg *Config) { cfg.MaxDataShards, cfg.SweepGrace = 2, 0 })
 	e := c.nodes[0].push(90_000, 1).extents[0]
 	to := c.nodes[slices.IndexFunc(c.nodes, func(n *testNode) bool { return !slices.Contains(e.GetHolders(), n.id) })]
-	content, err := os.ReadFile(c.shardPath(e, 1))
-	if err != nil {
-		t.Fatal(err)
-	}
+	content := filetest.ReadBytes(t, c.shardPath(e, 1))
 	id, err := layout.NewShardID(e.GetId(), 1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	disk := to.store.disks.All[0]
-	if err := os.WriteFile(filepath.Join(disk.Dir(), disktest.Path(id)), content, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, filepath.Join(disk.Dir(), disktest.Path(id)), content)
 	if removed, err := to.store.sweeps.Round(t.Context()); err != nil || removed > 0 {
 		t.Fatalf("%d shards removed at first sight, %v", removed, err)
 	}

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -40,7 +41,7 @@ func TestPushesOutliveTheDisksUnderThem(t *testing.T) {
 	var pushes sync.WaitGroup
 	for i, n := range c.nodes[:2] {
 		pushes.Go(func() {
-			b := &blob{content: randomBytes(33<<20, uint64(i))}
+			b := &blob{content: filetest.Noise(33<<20, uint64(i))}
 			var err error
 			if _, b.extents, err = n.appendAll(Progress{}, bytes.NewReader(b.content)); err != nil {
 				t.Errorf("push at %s: %v", n.id, err)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/buffer"
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // TestStripeEncode encodes stripes, full and not, in memory that was used before.
@@ -18,7 +19,7 @@ func TestStripeEncode(t *testing.T) {
 			for i := range st.buf.Data {
 				st.buf.Data[i] = 0xff
 			}
-			content := randomBytes(filled, 1)
+			content := filetest.Noise(filled, 1)
 			st.filled = copy(st.buf.Data, content)
 			got, err := st.encode(l, &code)
 			if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/upkeep"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -43,10 +44,7 @@ func TestScrubFindsDamage(t *testing.T) {
 	var harmed []string
 	for i, name := range slices.Sorted(maps.Keys(harms)) {
 		path := c.shardPath(extents[i], number(extents[i]))
-		content, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		content := filetest.ReadBytes(t, path)
 		if err := harms[name](path, content); err != nil {
 			t.Fatal(err)
 		}
@@ -54,13 +52,8 @@ func TestScrubFindsDamage(t *testing.T) {
 	}
 	// A shard's place is taken by another's sound file.
 	swapped := extents[len(harms)]
-	content, err := os.ReadFile(c.shardPath(extents[len(harms)+1], number(extents[len(harms)+1])))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(c.shardPath(swapped, number(swapped)), content, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	content := filetest.ReadBytes(t, c.shardPath(extents[len(harms)+1], number(extents[len(harms)+1])))
+	filetest.Write(t, c.shardPath(swapped, number(swapped)), content)
 	harmed = append(harmed, string(swapped.GetId()))
 
 	last := victim.mustPass()
@@ -145,7 +138,7 @@ func TestReadersReportDamage(t *testing.T) {
 // holders have swept what it has stored: the record is refused.
 func TestRecordAfterTheSweepIsRefused(t *testing.T) {
 	c := startCluster(t, 3, func(cfg *Config) { cfg.SweepGrace = 0 })
-	content := randomBytes(90_000, 1)
+	content := filetest.Noise(90_000, 1)
 	_, stored, _, err := c.nodes[0].store.Append(t.Context(), Progress{UploadID: "u"}, bytes.NewReader(content), nil)
 	if err != nil {
 		t.Fatal(err)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/consensus/util/waittest"
@@ -69,7 +70,7 @@ func TestAppendSizes(t *testing.T) {
 // TestAppendResumes spreads an upload over nodes and appends.
 func TestAppendResumes(t *testing.T) {
 	c := startCluster(t, 3, nil)
-	content := randomBytes(300_000, 1)
+	content := filetest.Noise(300_000, 1)
 	progress := Progress{UploadID: "u"}
 	var err error
 	if progress.Hashes, err = startHashes(); err != nil {
@@ -119,7 +120,7 @@ func TestAppendHashStateUnusable(t *testing.T) {
 // TestAppendRecord has what record says decide.
 func TestAppendRecord(t *testing.T) {
 	c := startCluster(t, 3, nil)
-	content := randomBytes(250_000, 1)
+	content := filetest.Noise(250_000, 1)
 	refused := errors.New("refused")
 	calls := 0
 	_, _, _, err := c.nodes[0].store.Append(context.Background(), Progress{}, bytes.NewReader(content), func(context.Context, Recorded) error {
@@ -165,7 +166,7 @@ func (c *testCluster) appendWithFault(name string, fault func(*testNode), at int
 	t := c.t
 	t.Helper()
 	victim := c.nodes[1]
-	content := randomBytes(250_000, 1)
+	content := filetest.Noise(250_000, 1)
 	source := &gateReader{content: content, gate: at, reached: func() { fault(victim) }}
 	to, extents, err := c.nodes[0].appendAll(Progress{UploadID: "u"}, source)
 	if err != nil {
@@ -191,7 +192,7 @@ func (c *testCluster) appendWithFault(name string, fault func(*testNode), at int
 // TestAppendOwnDiskFull has the disk of the node that takes the bytes fill up.
 func TestAppendOwnDiskFull(t *testing.T) {
 	c := startCluster(t, 3, nil)
-	content := randomBytes(250_000, 1)
+	content := filetest.Noise(250_000, 1)
 	source := &gateReader{content: content, gate: 60_000, reached: func() { c.nodes[0].setFull(true) }}
 	_, extents, err := c.nodes[0].appendAll(Progress{UploadID: "u"}, source)
 	if err != nil {
@@ -227,7 +228,7 @@ func testAppendFullNodeIsNotAskedAgain(t *testing.T) {
 	full.full, full.stale = true, true
 	full.mu.Unlock()
 	away.setSick(true)
-	content := randomBytes(250_000, 1)
+	content := filetest.Noise(250_000, 1)
 	_, extents, err := writer.appendAll(Progress{UploadID: "u"}, bytes.NewReader(content))
 	if err != nil {
 		t.Fatal(err)
@@ -242,7 +243,7 @@ func testAppendFullNodeIsNotAskedAgain(t *testing.T) {
 // down can lose m nodes all the same.
 func TestAppendSurvivesNextFailure(t *testing.T) {
 	c := startCluster(t, 3, nil)
-	content := randomBytes(250_000, 1)
+	content := filetest.Noise(250_000, 1)
 	source := &gateReader{content: content, gate: 60_000, reached: c.nodes[2].cut}
 	_, extents, err := c.nodes[0].appendAll(Progress{UploadID: "u"}, source)
 	if err != nil {
@@ -282,7 +283,7 @@ func TestAppendOwnDiskHangs(t *testing.T) { nettest.Run(t, testAppendOwnDiskHang
 
 func testAppendOwnDiskHangs(t *testing.T) {
 	c := startCluster(t, 3, func(cfg *Config) { cfg.StallTimeout, cfg.HedgeDelay, cfg.LateDelay = testStall, testHedge, testHedge })
-	content := randomBytes(250_000, 1)
+	content := filetest.Noise(250_000, 1)
 	var release func()
 	source := &gateReader{content: content, gate: 60_000, reached: func() { release = c.nodes[0].hang() }}
 	_, extents, err := c.nodes[0].appendAll(Progress{UploadID: "u"}, source)
@@ -296,7 +297,7 @@ func testAppendOwnDiskHangs(t *testing.T) {
 // TestAppendTooManyFail loses more holders than the redundancy covers.
 func TestAppendTooManyFail(t *testing.T) {
 	c := startCluster(t, 3, nil)
-	content := randomBytes(250_000, 1)
+	content := filetest.Noise(250_000, 1)
 	source := &gateReader{content: content, gate: 60_000, reached: func() {
 		c.nodes[1].cut()
 		c.nodes[2].cut()
@@ -314,7 +315,7 @@ func TestAppendTooManyFail(t *testing.T) {
 // TestAppendTwoFailWithTwoParities has m = 2.
 func TestAppendTwoFailWithTwoParities(t *testing.T) {
 	c := startCluster(t, 6, func(cfg *Config) { cfg.MaxExtentBytes = 1 << 20 })
-	content := randomBytes(900_000, 1)
+	content := filetest.Noise(900_000, 1)
 	source := &gateReader{content: content, gate: 60_000, reached: func() {
 		c.nodes[1].cut()
 		c.nodes[2].cut()
@@ -357,7 +358,7 @@ func TestAppendWaitsForNodes(t *testing.T) {
 	c.nodes[1].setSick(true)
 	done := make(chan error, 1)
 	go func() {
-		_, _, err := c.nodes[0].appendAll(Progress{}, bytes.NewReader(randomBytes(9000, 1)))
+		_, _, err := c.nodes[0].appendAll(Progress{}, bytes.NewReader(filetest.Noise(9000, 1)))
 		done <- err
 	}()
 	waittest.For(t, waitLimit, "append begins", func() bool { return c.nodes[0].store.appends.Load() == 1 })
@@ -387,7 +388,7 @@ func TestAppendDraining(t *testing.T) {
 // TestAppendClientHangsUp breaks the client's connection at many places.
 func TestAppendClientHangsUp(t *testing.T) {
 	c := startCluster(t, 3, nil)
-	content := randomBytes(210_000, 1)
+	content := filetest.Noise(210_000, 1)
 	random := rand.New(rand.NewPCG(1, 2))
 	cuts := []int{0, 1, 2999, 3000, 3001, 4095, 4096, 8191, 8192, 8193, 16384, 98_304, 100_000, 106_496}
 	for range 20 {
@@ -412,7 +413,7 @@ func TestAppendCancelled(t *testing.T) {
 	c := startCluster(t, 3, nil)
 	for _, at := range []int{0, 3001, 50_000, 150_000} {
 		ctx, cancel := context.WithCancel(context.Background())
-		source := &gateReader{content: randomBytes(200_000, 1), gate: at, reached: cancel}
+		source := &gateReader{content: filetest.Noise(200_000, 1), gate: at, reached: cancel}
 		_, _, _, err := c.nodes[0].store.Append(ctx, Progress{}, source, nil)
 		if !errors.Is(err, context.Canceled) {
 			t.Errorf("cancelled at %d: %v", at, err)
@@ -438,7 +439,7 @@ func TestAppendManyAtOnce(t *testing.T) {
 	var writers sync.WaitGroup
 	for i := range 200 {
 		writers.Go(func() {
-			content := randomBytes(200_000+i*7919%600_000, uint64(i))
+			content := filetest.Noise(200_000+i*7919%600_000, uint64(i))
 			n := c.nodes[i%3]
 			to, tail, _, err := n.store.Append(context.Background(), Progress{UploadID: fmt.Sprint(i)}, bytes.NewReader(content), nil)
 			if err != nil {
@@ -464,7 +465,7 @@ func TestAppendManyWhenNodeDies(t *testing.T) {
 	var writers sync.WaitGroup
 	for i := range 60 {
 		writers.Go(func() {
-			content := randomBytes(150_000, uint64(i))
+			content := filetest.Noise(150_000, uint64(i))
 			n := c.nodes[i%3]
 			source := &gateReader{content: content, gate: 20_000 + i*1000, reached: func() {
 				if i > 20 {
@@ -512,7 +513,7 @@ func TestShareCell(t *testing.T) {
 // TestRecut has the layout change between the first bytes and the placement.
 func TestRecut(t *testing.T) {
 	c := startCluster(t, 5, nil)
-	content := randomBytes(90_000, 1)
+	content := filetest.Noise(90_000, 1)
 	for at, change := range map[int]func(){
 		1:    func() { c.nodes[4].setSick(true) },
 		100:  func() { c.nodes[4].setSick(false) },

@@ -2,7 +2,6 @@ package blobstore
 
 import (
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -10,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/consensus/util/waittest"
 	"github.com/atollregistry/atoll/proto"
@@ -53,7 +53,7 @@ func (c *testCluster) exposed(blobs ...*blob) string {
 // pushAnd stores a blob, and calls midway once its first extent has been begun.
 func (n *testNode) pushAnd(midway func()) *blob {
 	n.cluster.t.Helper()
-	content := randomBytes(250_000, 1)
+	content := filetest.Noise(250_000, 1)
 	_, extents, err := n.appendAll(Progress{UploadID: "upload"}, &gateReader{content: content, gate: 50_000, reached: midway})
 	if err != nil {
 		n.cluster.t.Fatal(err)
@@ -133,11 +133,8 @@ func TestReadsPreferTheirZone(t *testing.T) {
 
 // The manual's table of clusters is what the code does.
 func TestManualOfZones(t *testing.T) {
-	page, err := os.ReadFile("../docs/requirements.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	rows := regexp.MustCompile(`(?m)^\| (\d+(?:, \d+)*) \|.*$`).FindAllStringSubmatch(string(page), -1)
+	page := filetest.Read(t, "../docs/requirements.md")
+	rows := regexp.MustCompile(`(?m)^\| (\d+(?:, \d+)*) \|.*$`).FindAllStringSubmatch(page, -1)
 	if len(rows) == 0 {
 		t.Fatal("the page has no table of clusters")
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/consensus/internal/logstore"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 )
 
@@ -196,10 +197,7 @@ func TestRolledBackLogIsFound(t *testing.T) {
 	node.kill()
 	copied := make(map[string][]byte)
 	for _, file := range []string{logFile, journalFile} {
-		content, err := os.ReadFile(filepath.Join(dir, file))
-		if err != nil {
-			t.Fatal(err)
-		}
+		content := filetest.ReadBytes(t, filepath.Join(dir, file))
 		copied[file] = content
 	}
 	node = c.start("n1")
@@ -208,9 +206,7 @@ func TestRolledBackLogIsFound(t *testing.T) {
 	}
 	node.kill()
 	for file, content := range copied {
-		if err := os.WriteFile(filepath.Join(dir, file), content, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, filepath.Join(dir, file), content)
 	}
 	if _, err := c.open("n1"); !errors.Is(err, ErrLogLost) {
 		t.Fatalf("error is %v", err)
@@ -238,10 +234,7 @@ func testLostRootIsFound(t *testing.T) {
 	}
 	node.kill()
 	path := filepath.Join(c.dir, "n1", "raft", logFile)
-	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	content := filetest.ReadBytes(t, path)
 	// Two pages begin with a root each: a header of 16 bytes, then, at 48 bytes, the
 	// transaction's number and a checksum of 8 bytes each (bbolt, type common.Meta).
 	const root, number, checksum = 16, 48, 56
@@ -250,9 +243,7 @@ func testLostRootIsFound(t *testing.T) {
 		newer = 4096
 	}
 	content[newer+root+checksum] ^= 1
-	if err := os.WriteFile(path, content, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, path, content)
 	if _, err := c.open("n1"); !errors.Is(err, ErrLogLost) {
 		t.Fatalf("error is %v", err)
 	}

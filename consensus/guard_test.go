@@ -17,6 +17,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/internal/guard"
 	"github.com/atollregistry/atoll/consensus/internal/logstore"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/consensus/util/waittest"
 	"github.com/atollregistry/atoll/proto"
@@ -415,9 +416,7 @@ func testDamagedHistoryIsReplaced(t *testing.T) {
 	c := form(t, 3, nil)
 	c.write("acknowledged")
 	c.nodes["n2"].kill()
-	if err := os.WriteFile(filepath.Join(c.dir, "n2", "raft", guard.HistoryFile), []byte("damaged"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, filepath.Join(c.dir, "n2", "raft", guard.HistoryFile), "damaged")
 	c.start("n2")
 	c.awaitSound("acknowledged")
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/internal/guard"
 	"github.com/atollregistry/atoll/consensus/internal/life"
 	"github.com/atollregistry/atoll/consensus/internal/logstore"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/consensus/util/waittest"
 )
@@ -161,16 +162,12 @@ func TestCrashWhileInstalling(t *testing.T) {
 		crash func(t *testing.T, c *cluster, id string)
 	}{
 		{"while it comes in", func(t *testing.T, c *cluster, id string) {
-			if err := os.WriteFile(filepath.Join(c.dir, id, "raft", incomingFile), []byte("half a sta"), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			filetest.Write(t, filepath.Join(c.dir, id, "raft", incomingFile), "half a sta")
 		}},
 		{"after the state was swapped", func(t *testing.T, c *cluster, id string) { restore(t, c, id) }},
 		{"while the record is written", func(t *testing.T, c *cluster, id string) {
 			restore(t, c, id)
-			if err := os.WriteFile(filepath.Join(c.dir, id, "raft", recordTemp), []byte("half a rec"), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			filetest.Write(t, filepath.Join(c.dir, id, "raft", recordTemp), "half a rec")
 		}},
 		{"after the record was written", func(t *testing.T, c *cluster, id string) { commit(t, c, id, 0) }},
 		{"while the log is dropped", func(t *testing.T, c *cluster, id string) { commit(t, c, id, 3) }},

@@ -1,10 +1,10 @@
 package main
 
 import (
-	"os"
 	"path/filepath"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/jepsen/history"
 )
 
@@ -22,9 +22,7 @@ func TestLackOfSpaceIsJudged(t *testing.T) {
 		"other runs":   {status: 507, log: evicted},
 	} {
 		r := &run{dir: t.TempDir(), verdict: &Verdict{Filled: test.filled}}
-		if err := os.WriteFile(filepath.Join(r.dir, "n1.log"), []byte(test.log), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, filepath.Join(r.dir, "n1.log"), test.log)
 		r.judgeLogs(nil, nil)
 		r.judgeSpace([]history.Op{{Status: test.status}})
 		if got := r.verdict.Anomalies; len(got) != test.want || test.want > 0 && got[0].Kind != outOfSpace {

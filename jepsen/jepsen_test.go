@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/jepsen/cluster"
 	"github.com/atollregistry/atoll/jepsen/history"
@@ -141,9 +142,7 @@ func TestPanicsAreFound(t *testing.T) {
 		"{\"level\":\"error\",\"error\":\"panic: nil map\\ngoroutine 1\"}\n": true,
 	} {
 		r := testRun(t)
-		if err := os.WriteFile(filepath.Join(r.dir, "n1.log"), []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, filepath.Join(r.dir, "n1.log"), content)
 		r.judgeLogs(nil, nil)
 		if r.verdict.Valid() == bad {
 			t.Errorf("%q: %v", content, r.verdict.Anomalies)
@@ -184,9 +183,7 @@ func TestLogsAreJudged(t *testing.T) {
 	} {
 		r := testRun(t)
 		line := `{"level":"warn",` + test.fields + `"message":"` + test.message + `"}` + "\n"
-		if err := os.WriteFile(filepath.Join(r.dir, "n1.log"), []byte("{}\n"+line+"{}\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, filepath.Join(r.dir, "n1.log"), "{}\n"+line+"{}\n")
 		r.judgeLogs([]history.Fault{{Kind: test.fault, Target: test.target}}, map[string]string{"n1": "id1", "n2": "id2"})
 		got := ""
 		for _, anomaly := range r.verdict.Anomalies {
@@ -249,9 +246,7 @@ func TestDone(t *testing.T) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(dir, verdictFile), encoded, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, filepath.Join(dir, verdictFile), encoded)
 	if v := done(o, "hash"); v == nil || exitCode(v, nil) != exitInvalid {
 		t.Errorf("the verdict is %v", v)
 	}
@@ -271,9 +266,7 @@ func TestImages(t *testing.T) {
 	if err := os.Mkdir(left, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(left, imagesLock), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, filepath.Join(left, imagesLock), "")
 	inUse, err := newImages(o)
 	if err != nil {
 		t.Fatal(err)
@@ -326,9 +319,7 @@ func TestTable(t *testing.T) {
 			t.Fatal(err)
 		}
 		files = append(files, filepath.Join(dir, string(rune('a'+i))))
-		if err := os.WriteFile(files[i], encoded, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, files[i], encoded)
 	}
 	var records, out bytes.Buffer
 	if err := printRecords(&records, files); err != nil {
@@ -338,9 +329,7 @@ func TestTable(t *testing.T) {
 		t.Errorf("the records are\n%s", records.String())
 	}
 	file := filepath.Join(dir, "records")
-	if err := os.WriteFile(file, records.Bytes(), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, file, records.Bytes())
 	if err := table(&out, []string{file}); err != nil {
 		t.Fatal(err)
 	}

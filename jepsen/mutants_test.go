@@ -1,12 +1,12 @@
 package main
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/jepsen/mutant"
 	"github.com/atollregistry/atoll/jepsen/workload"
 )
@@ -21,10 +21,7 @@ func harnessSource(t *testing.T) string {
 			t.Fatal(err)
 		}
 		for _, file := range slices.DeleteFunc(files, func(file string) bool { return strings.HasSuffix(file, "_test.go") }) {
-			content, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
+			content := filetest.ReadBytes(t, file)
 			source.Write(content)
 		}
 	}

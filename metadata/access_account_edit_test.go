@@ -2,7 +2,6 @@ package metadata
 
 import (
 	"errors"
-	"fmt"
 	"testing"
 
 	"github.com/atollregistry/atoll/metadata/policy"
@@ -67,34 +66,4 @@ func TestEditAccountDecidesAgain(t *testing.T) {
 		t.Errorf("it may %v in c", rights)
 	}
 	checkInvariants(t, log.machine)
-}
-
-// What a request of a robot with rights of its own costs, and a change of the policy, does not depend on how many there are:
-//
-//	go test ./metadata -run '^$' -bench OwnRules
-func BenchmarkOwnRules(b *testing.B) {
-	for _, robots := range []int{1, 1000} {
-		s, _ := openEmptyStore(b, StoreConfig{})
-		raiseTo(b, s, ownRulesLevel)
-		for i := range robots {
-			if err := s.PutAccount(b.Context(), teamRobot(fmt.Sprint("robot-", i), "team/*"), nil); err != nil {
-				b.Fatal(err)
-			}
-		}
-		b.Run(fmt.Sprintf("request of one of %d", robots), func(b *testing.B) {
-			for b.Loop() {
-				robot, err := s.LocalAccount("robot-0")
-				if err != nil || s.LocalPolicy().Rights(SubjectOf(robot), "team/app") != policy.Pull|policy.Push {
-					b.Fatal(err)
-				}
-			}
-		})
-		b.Run(fmt.Sprintf("policy beside %d", robots), func(b *testing.B) {
-			for b.Loop() {
-				if err := s.PutPolicy(b.Context(), s.LocalPolicy().Revision(), immutablePolicy("v*")); err != nil {
-					b.Fatal(err)
-				}
-			}
-		})
-	}
 }

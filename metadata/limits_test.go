@@ -14,6 +14,7 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 )
 
@@ -216,11 +217,8 @@ func memoryInUse(b *testing.B) (heap, mapped int64) {
 	runtime.GC()
 	var stats runtime.MemStats
 	runtime.ReadMemStats(&stats)
-	status, err := os.ReadFile("/proc/self/status")
-	if err != nil {
-		b.Fatal(err)
-	}
-	_, rest, _ := strings.Cut(string(status), "RssFile:")
+	status := filetest.Read(b, "/proc/self/status")
+	_, rest, _ := strings.Cut(status, "RssFile:")
 	kibibytes, err := strconv.ParseInt(strings.Fields(rest)[0], 10, 64)
 	if err != nil {
 		b.Fatal(err)

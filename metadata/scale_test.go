@@ -177,30 +177,3 @@ func TestBlobInManyRepositories(t *testing.T) {
 		t.Errorf("left is\n%s", left)
 	}
 }
-
-// BenchmarkApply measures batches of tag writes on a state of 100,000 tags.
-func BenchmarkApply(b *testing.B) {
-	for _, size := range []int{1, 16, 64} {
-		b.Run(fmt.Sprintf("batch of %d", size), func(b *testing.B) {
-			s, log := openEmptyStore(b, StoreConfig{})
-			raiseTo(b, s, NewestLevel)
-			putTags(b, log, 0, 100_000)
-			n := 0
-			for b.Loop() {
-				var batch []consensus.Entry
-				for range size {
-					log.last++
-					n += 7919
-					batch = append(batch, entryOf(b, log.last, &proto.Command{
-						RequestId: requestID(log.last),
-						Body:      &proto.Command_PutManifest{PutManifest: putOf("app", "manifest 0", fmt.Sprintf("%06d", n%100_000))},
-					}))
-				}
-				if _, err := log.machine.Apply(batch); err != nil {
-					b.Fatal(err)
-				}
-			}
-			b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(b.N*size), "µs/command")
-		})
-	}
-}

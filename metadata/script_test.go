@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"flag"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -15,6 +14,7 @@ import (
 	pb "google.golang.org/protobuf/proto"
 
 	"github.com/atollregistry/atoll/consensus"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -39,22 +39,17 @@ func TestScripts(t *testing.T) {
 	}
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
-			content, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
+			content := filetest.Read(t, file)
 			s := &script{t: t, machine: openMachine(t, t.TempDir()), now: 1000, names: map[string]string{}}
-			actual := s.run(string(content))
+			actual := s.run(content)
 			checkInvariants(t, s.machine)
 			switch {
-			case actual == string(content):
+			case actual == content:
 			case *rewrite:
-				if err := os.WriteFile(file, []byte(actual), 0o600); err != nil {
-					t.Fatal(err)
-				}
+				filetest.Write(t, file, actual)
 			default:
 				t.Errorf("%s: output differs (go test -run TestScripts -rewrite, then look at the diff):\n%s",
-					file, firstDifference(string(content), actual))
+					file, firstDifference(content, actual))
 			}
 		})
 	}

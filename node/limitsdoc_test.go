@@ -2,10 +2,10 @@ package node
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/api/events"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/settings"
@@ -13,11 +13,8 @@ import (
 
 // TestLimitsOfNodes: the second table of docs/limits.md is what the code has.
 func TestLimitsOfNodes(t *testing.T) {
-	content, err := os.ReadFile("../docs/limits.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, rest, found := strings.Cut(string(content), "| at a time | at most | setting | beyond that |\n|-|-|-|-|\n")
+	content := filetest.Read(t, "../docs/limits.md")
+	_, rest, found := strings.Cut(content, "| at a time | at most | setting | beyond that |\n|-|-|-|-|\n")
 	if !found {
 		t.Fatal("docs/limits.md has no table of what there may be at a time")
 	}

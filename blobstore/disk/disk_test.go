@@ -2,7 +2,6 @@ package disk
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // testConfig is a configuration for tests: no reserve to speak of, small cells.
@@ -87,9 +87,7 @@ func TestOpenDiskDropsUnfinished(t *testing.T) {
 
 func TestOpenDiskRefuses(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, file, "")
 	cfg := testConfig(t.TempDir())
 	for dir, want := range map[string]error{file: ErrDisk, filepath.Join(file, "below"): ErrDisk, filepath.Join(t.TempDir(), "no", "parent"): ErrDisk} {
 		cfg.Dir = dir
@@ -133,9 +131,7 @@ func TestDiskLists(t *testing.T) {
 		want[s.ID()] = true
 	}
 	stray := filepath.Join(d.dir, "00", "README")
-	if err := os.WriteFile(stray, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, stray, "")
 	for folder := range ShardFolders {
 		err := d.List(byte(folder), func(ids []layout.ShardID) error {
 			for _, id := range ids {

@@ -5,7 +5,6 @@ package disk
 import (
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
@@ -215,12 +215,10 @@ func TestNoInodesNoRoom(t *testing.T) {
 	t.Cleanup(func() { _ = exec.Command("umount", "-l", mount).Run() })
 	for i := range 100 {
 		free, _, err := fileSystemSpace(mount)
-		if err != nil || (free == 0) != (i >= 99) {
+		if outOfInodes := i >= 99; errors.Is(err, layout.DiskOutOfInodes) != outOfInodes || (free == 0) != outOfInodes {
 			t.Fatalf("with %d files %d bytes are free: %v", i, free, err)
 		}
-		if err := os.WriteFile(filepath.Join(mount, fmt.Sprint(i)), nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, filepath.Join(mount, fmt.Sprint(i)), "")
 	}
 	err := openTestDisk(t, testConfig(mount)).RequireSpace(1)
 	if !errors.Is(err, layout.ErrNoSpace) || !strings.Contains(err.Error(), "out of inodes") {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/linux"
 )
 
@@ -85,9 +86,7 @@ func TestDebrisStopsNoStart(t *testing.T) {
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(path, nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, path, "")
 	}
 	disks := openFolders(t, first, second)
 	if err := shard.Check(disks, 0, 1); err != nil || len(disks.Serving()) != 2 {
@@ -97,9 +96,7 @@ func TestDebrisStopsNoStart(t *testing.T) {
 
 func TestUnknownDiskWithADamagedLabelIsNotTaken(t *testing.T) {
 	first, unknown := t.TempDir(), t.TempDir()
-	if err := os.WriteFile(filepath.Join(unknown, claimFile), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, filepath.Join(unknown, claimFile), "")
 	err := openFolders(t, first, unknown).All[1].Retired()
 	if files, _ := os.ReadDir(unknown); !errors.Is(err, errDamagedClaim) || len(files) != 1 {
 		t.Errorf("the disk has %d files, and is out of service because of: %v", len(files), err)

@@ -8,15 +8,13 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // rot flips a bit of a shard's first cell on the disk, beneath the file system: what is in memory stays as it was.
 func (f *fileSystem) rot(t *testing.T, s *disktest.Shard) {
 	t.Helper()
-	image, err := os.ReadFile(f.image)
-	if err != nil {
-		t.Fatal(err)
-	}
+	image := filetest.ReadBytes(t, f.image)
 	at := bytes.Index(image, s.Data[:512])
 	if at < 0 {
 		t.Fatal("the shard is not on the disk")

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -58,11 +59,8 @@ func TestShardFileGolden(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	want, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := hex.Dump(file); got != string(want) {
+	want := filetest.Read(t, path)
+	if got := hex.Dump(file); got != want {
 		t.Errorf("the format changed; a new version needs a new number, and the old must still be read:\n%s", got)
 	}
 	found, checksums, err := readFile(id, file)

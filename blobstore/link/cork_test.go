@@ -5,13 +5,14 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
 	"testing/iotest"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -37,15 +38,8 @@ func securedLinks(t *testing.T) (from, to *link, count *countingConn) {
 	authority := httptest.NewTLSServer(nil)
 	config := authority.TLS.Clone()
 	authority.Close()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	dialed, err := net.Dial("tcp", listener.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := nettest.Listen(t)
+	dialed := nettest.Dial(t, listener.Addr().String())
 	accepted, err := listener.Accept()
 	if err != nil {
 		t.Fatal(err)
@@ -71,7 +65,7 @@ func TestCorkedLink(t *testing.T) {
 		var pieces [][]byte
 		var want []byte
 		for i, size := range sizes {
-			pieces = append(pieces, randomBytes(size, uint64(i)))
+			pieces = append(pieces, filetest.Noise(size, uint64(i)))
 			want = append(want, pieces[i]...)
 		}
 		sent := make(chan error, 1)
@@ -102,18 +96,12 @@ func TestCorkedLinkBreaks(t *testing.T) {
 		count.writes.Store(0)
 		count.failAt = failAt + 1
 		go func() { _, _ = io.Copy(io.Discard, to.conn) }() // ends with the link
-		if err := from.send(nil, randomBytes(1<<20, 1)); !errors.Is(err, errCut) {
+		if err := from.send(nil, filetest.Noise(1<<20, 1)); !errors.Is(err, errCut) {
 			t.Errorf("write %d failed, and send returns %v", failAt, err)
 		}
 		from.abort()
 		to.abort()
 	}
-}
-
-func randomBytes(size int, seed uint64) []byte {
-	content := make([]byte, size)
-	_, _ = rand.NewChaCha8([32]byte{byte(seed)}).Read(content)
-	return content
 }
 
 // pendingConn has bytes that have all arrived.

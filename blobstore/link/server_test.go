@@ -284,11 +284,7 @@ func TestServerEndsNonsense(t *testing.T) {
 		"a call in a write":  append(slices.Clone(write), encode(&proto.ShardCall{NodeId: "abc"})...),
 	} {
 		t.Run(name, func(t *testing.T) {
-			conn, err := net.Dial("tcp", s.address)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer conn.Close()
+			conn := nettest.Dial(t, s.address)
 			_ = conn.SetDeadline(time.Now().Add(time.Minute))
 			if _, err := conn.Write(sent); err != nil {
 				t.Fatal(err)
@@ -601,45 +597,5 @@ func TestServerUnderLoad(t *testing.T) {
 	disktest.WaitFor(t, "the buffers to come back", func() bool { return s.server.buffers.Used.Load() == 0 })
 	if _, unfinished := disktest.Files(t, s.disk.Dir()); len(unfinished) > 0 {
 		t.Errorf("left behind: %v", unfinished)
-	}
-}
-
-// BenchmarkWriteShard measures a shard's way over a link, without TLS, to the disk.
-func BenchmarkWriteShard(b *testing.B) {
-	s := startTestServer(b, testConfig(b.TempDir()))
-	links := s.connect(b)
-	shard := disktest.NewShard(1, 256<<10, 64<<20)
-	b.SetBytes(int64(len(shard.Data)))
-	b.ReportAllocs()
-	for b.Loop() {
-		if _, err := send(b, links, testServerID, shard.Header, messagesOf(shard, 1<<20)...); err != nil {
-			b.Fatal(err)
-		}
-	}
-}
-
-// BenchmarkReadShard measures the way back.
-func BenchmarkReadShard(b *testing.B) {
-	s := startTestServer(b, testConfig(b.TempDir()))
-	links := s.connect(b)
-	shard := disktest.NewShard(1, 256<<10, 64<<20)
-	if _, err := disktest.Write(s.disk, shard); err != nil {
-		b.Fatal(err)
-	}
-	b.SetBytes(1 << 20)
-	b.ReportAllocs()
-	ctx := context.Background()
-	request := &proto.ReadShardRequest{ExtentId: shard.Header.GetExtentId(), ShardNumber: 1, Cells: 4}
-	buf := make([]byte, 1<<20)
-	for b.Loop() {
-		request.FirstCell = (request.GetFirstCell() + 4) % uint32(shard.Layout.Stripes())
-		call, err := links.call(ctx, testServerID, &proto.ShardCall{Read: request}, &Progress{})
-		if err == nil {
-			err = call.link.receiveBulk(buf)
-		}
-		if err != nil {
-			b.Fatal(err)
-		}
-		call.end()
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore/disk/disktest"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/upkeep/upkeeptest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/proto"
 	"github.com/atollregistry/atoll/proto/eras"
 )
@@ -265,9 +266,7 @@ func TestSweepGoesOnBehindABadFolder(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(b.disk.Dir(), "01")); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(b.disk.Dir(), "01"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, filepath.Join(b.disk.Dir(), "01"), "")
 	remove := b.disk.Calls.Remove
 	b.disk.Calls.Remove = func(path string) error {
 		if filepath.Base(filepath.Dir(path)) == "02" {

@@ -1,21 +1,19 @@
 package main
 
 import (
-	"os"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // Every command that docs/access.md shows is one, with those flags and as many
 // arguments.
 func TestAccessDocumentationShowsCommands(t *testing.T) {
-	page, err := os.ReadFile("../../docs/access.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	shown := regexp.MustCompile("`atoll ([^`\n|>]+)").FindAllStringSubmatch(string(page), -1)
-	blocks := strings.Join(fenced(string(page), "sh"), "\n")
+	page := filetest.Read(t, "../../docs/access.md")
+	shown := regexp.MustCompile("`atoll ([^`\n|>]+)").FindAllStringSubmatch(page, -1)
+	blocks := strings.Join(fenced(page, "sh"), "\n")
 	shown = append(shown, regexp.MustCompile(`(?m)^atoll ([^\n|>#]+)`).FindAllStringSubmatch(blocks, -1)...)
 	checked := 0
 	for _, match := range shown {

@@ -5,11 +5,11 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/signtest"
 	"github.com/atollregistry/atoll/node/nodetest"
 )
@@ -67,18 +67,13 @@ func TestAPlainlyAttachedSBOMIsExempt(t *testing.T) {
 	g := &gatedSite{site: startSite(t, 1), dir: t.TempDir()}
 	g.push("app", "v1")
 	for name, content := range map[string]string{"sbom": `{"spdxVersion": "SPDX-2.3"}`, "script": "#!/bin/sh"} {
-		if err := os.WriteFile(filepath.Join(g.dir, name), []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, filepath.Join(g.dir, name), content)
 		g.succeeds("oras", "attach", "--plain-http", "--artifact-type=application/spdx+json", "--export-manifest="+name+".json",
 			g.Members[0].Config.Registry.Listen+"/app:v1", name)
 	}
 	g.atoll("policy set --stop-images " + g.file("rules: []\n"+signedGate("**", "enforce")))
 	for name, status := range map[string]int{"sbom": 200, "script": 403} {
-		manifest, err := os.ReadFile(filepath.Join(g.dir, name+".json"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		manifest := filetest.ReadBytes(t, filepath.Join(g.dir, name+".json"))
 		g.http(status, "GET", "/v2/app/manifests/"+nodetest.Digest(manifest), "")
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/signtest"
 	"github.com/atollregistry/atoll/node"
@@ -41,9 +42,7 @@ func osvExport(t *testing.T, records ...string) string {
 	_ = archive.Close()
 	dir := t.TempDir()
 	_ = os.Mkdir(dir+"/Debian", 0o700)
-	if err := os.WriteFile(dir+"/Debian/all.zip", packed.Bytes(), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, dir+"/Debian/all.zip", packed.Bytes())
 	return dir
 }
 
@@ -167,9 +166,7 @@ func checkFeedIsSpared(s *advised) {
 
 func checkStatements(s *advised) {
 	key, file := signtest.NewKey(), filepath.Join(s.t.TempDir(), "key")
-	if err := os.WriteFile(file, []byte(key.PEM), 0o600); err != nil {
-		s.t.Fatal(err)
-	}
+	filetest.Write(s.t, file, key.PEM)
 	say := func(by *signtest.Key, day int, status, product string) {
 		document := fmt.Sprintf(`{"timestamp":"2026-01-%02dT00:00:00Z","statements":[{"vulnerability":{"name":"CVE-2026-0001"},"products":[%s],`+
 			`"status":%q,"justification":"vulnerable_code_not_present"}]}`, day, product, status)

@@ -2,12 +2,12 @@ package main
 
 import (
 	"bytes"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/api/gates"
 	"github.com/atollregistry/atoll/gateway/transfer"
 )
@@ -93,15 +93,10 @@ func TestFileFromTheFutureFreezesNothing(t *testing.T) {
 		folder := t.TempDir()
 		outer.pushOn("app", "latest", ahead.String())
 		outer.atoll("image export app --to " + folder)
-		index, err := os.ReadFile(folder + "/index.json")
-		if err != nil {
-			t.Fatal(err)
-		}
+		index := filetest.ReadBytes(t, folder+"/index.json")
 		wrong := time.Now().Add(ahead).UTC().Format(time.RFC3339)
 		index = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z`).ReplaceAll(index, []byte(wrong))
-		if err := os.WriteFile(folder+"/index.json", index, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, folder+"/index.json", index)
 		return folder
 	}
 	inner.refused("image import "+exportAhead(365*24*time.Hour), "is in the future")

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/node/nodetest"
 	"github.com/atollregistry/atoll/node/settings"
@@ -38,9 +39,7 @@ func folderOf(t *testing.T, pairs ...string) string {
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(path, []byte(pairs[i+1]), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, path, pairs[i+1])
 	}
 	return dir
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/nodetest"
@@ -88,9 +89,7 @@ func TestEncryptedBackups(t *testing.T) {
 		for path, content := range before {
 			if len(content) > layerBytes && strings.Contains(path, "/blobs/") {
 				content[len(content)/2] ^= 1
-				if err := os.WriteFile(path, content, 0o600); err != nil {
-					t.Fatal(err)
-				}
+				filetest.Write(t, path, content)
 			}
 		}
 		s.alone("backup check --from "+keyed, "confidential/app@"+nodetest.Digest(layer), "would leave out", "!would succeed")
@@ -114,9 +113,7 @@ func TestEncryptedBackups(t *testing.T) {
 
 	gone, credentials := httptest.NewServer(nil), filepath.Join(t.TempDir(), "credentials")
 	gone.Close()
-	if err := os.WriteFile(credentials, []byte("access_key = a\nsecret_key = b\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, credentials, "access_key = a\nsecret_key = b\n")
 	s.refused("backup --blobs --to s3://backups --s3-credentials-file "+credentials+" --s3-endpoint "+gone.URL, "that the server runs")
 }
 

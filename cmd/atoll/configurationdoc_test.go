@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/config"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -23,12 +24,9 @@ var settingsTable = regexp.MustCompile(`(?m)^(<!-- settings: (\S+) -->\n)(?:\|.*
 // TestConfigurationPage compares the tables of docs/configuration.md with the settings of the code.
 func TestConfigurationPage(t *testing.T) {
 	file := filepath.Join("..", "..", "docs", "configuration.md")
-	content, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	content := filetest.Read(t, file)
 	rows := settingRows()
-	page := settingsTable.ReplaceAllStringFunc(string(content), func(table string) string {
+	page := settingsTable.ReplaceAllStringFunc(content, func(table string) string {
 		match := settingsTable.FindStringSubmatch(table)
 		found := rows[match[2]]
 		delete(rows, match[2])
@@ -37,7 +35,7 @@ func TestConfigurationPage(t *testing.T) {
 	for group := range rows {
 		t.Errorf("docs/configuration.md needs a line <!-- settings: %s -->", group)
 	}
-	if page == string(content) {
+	if page == content {
 		return
 	}
 	if !*writeConfiguration {

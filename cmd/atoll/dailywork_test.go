@@ -3,12 +3,12 @@ package main
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/node/settings"
 )
@@ -180,9 +180,7 @@ func TestFilesPastTheirLimitGetThatLimit(t *testing.T) {
 		images.WriteString("reg.example/x" + strconv.Itoa(i) + ":1\n")
 	}
 	file := filepath.Join(t.TempDir(), "large")
-	if err := os.WriteFile(file, []byte(images.String()), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, file, images.String())
 	s.refused("running report big "+file, "at most 120000 different images")
 	s.refused("security signer add release --key "+file, "more than 131072 bytes")
 	for _, line := range []string{"policy set ", "project rules shop ", "repository describe shop/web --readme "} {

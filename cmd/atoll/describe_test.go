@@ -3,10 +3,11 @@ package main
 import (
 	"net/http"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 func TestRepositoriesAreDescribedAndFound(t *testing.T) {
@@ -25,9 +26,7 @@ func TestRepositoriesAreDescribedAndFound(t *testing.T) {
 	}
 
 	readme := filepath.Join(t.TempDir(), "README.md")
-	if err := os.WriteFile(readme, []byte("# Orders\n\n<script>alert(1)</script>\x1b[2J ![x](https://elsewhere.test/x.png)\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, readme, "# Orders\n\n<script>alert(1)</script>\x1b[2J ![x](https://elsewhere.test/x.png)\n")
 	s.refused("repository describe shop/api", "nothing to set")
 	s.refused("repository describe shop/api:latest text", "name only the repository")
 	s.refused("repository describe shop/none text", "shop/none")

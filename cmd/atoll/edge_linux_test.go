@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/api/edges"
 	"github.com/atollregistry/atoll/node/edge"
 	"github.com/atollregistry/atoll/node/nodetest"
@@ -265,9 +266,7 @@ func TestEdgeRenewsOldCredentials(t *testing.T) {
 	}
 	identity["certificate"] = old
 	content, _ = json.Marshal(identity)
-	if err := os.WriteFile(file, content, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, file, content)
 	e.start()
 	s.await("the edge has stored a new certificate", func() bool {
 		var stored struct{ Certificate []byte }

@@ -17,6 +17,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/consensus/util/durable"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 	"github.com/atollregistry/atoll/node/nodetest"
 )
 
@@ -97,11 +98,8 @@ func (e *testEdge) withMetrics() *testEdge {
 func (e *testEdge) awaitMetric(line string) {
 	e.s.t.Helper()
 	e.s.await(line, func() bool {
-		answer, err := http.Get("http://" + e.cfg.MetricsListen + "/metrics")
-		e.must(err)
-		defer answer.Body.Close()
-		metrics, err := io.ReadAll(answer.Body)
-		return err == nil && strings.Contains(string(metrics), "\n"+line+"\n")
+		metrics, err := requesttest.Read(http.Get("http://" + e.cfg.MetricsListen + "/metrics"))
+		return err == nil && strings.Contains(metrics.Text, "\n"+line+"\n")
 	})
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/node/edge"
 	"github.com/atollregistry/atoll/node/nodetest"
 	"github.com/atollregistry/atoll/node/settings"
@@ -118,7 +119,7 @@ type testEdge struct {
 	s       *edgeSite
 	cfg     edge.Config
 	address string
-	log     proctest.Output
+	log     filetest.Log
 	stop    func()
 	ended   chan struct{}
 	err     error

@@ -6,12 +6,12 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/node/nodetest"
 )
 
@@ -71,9 +71,7 @@ func TestAnUpstreamsPasswordEnds(t *testing.T) {
 		w.WriteHeader(http.StatusUnauthorized)
 		return true
 	})
-	if err := os.WriteFile(password, []byte("s3cret"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, password, "s3cret")
 	s.atoll("upstream add far --ttl 0 --repositories ** --user ann --password-file " + password + " " + address)
 	s.http(http.StatusOK, http.MethodGet, "/v2/far/app/manifests/v1", "")
 	s.http(http.StatusNotFound, http.MethodGet, "/v2/far/typo/manifests/v1", "")

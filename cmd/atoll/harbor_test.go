@@ -11,15 +11,14 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/internal/harbor/harbortest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // harborLogin returns the flags for reading a Harbor, with their files in a folder.
 func harborLogin(t *testing.T, h *harbortest.Server, folder string) string {
 	t.Helper()
 	for name, content := range map[string]string{"password": harbortest.Password, "ca": h.CA} {
-		if err := os.WriteFile(filepath.Join(folder, name), []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, filepath.Join(folder, name), content)
 	}
 	return "--harbor " + h.URL + " --user admin --password-file " + folder + "/password --ca " + folder + "/ca"
 }
@@ -50,9 +49,7 @@ func TestMoveFromHarbor(t *testing.T) {
 	files["first.yaml"] = atoll("image import --login-prefix sso: --no-webhooks " + from)
 	for name, content := range files {
 		_ = os.Mkdir(filepath.Join(folder, "secrets"), 0o700)
-		if err := os.WriteFile(filepath.Join(folder, name), []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, filepath.Join(folder, name), content)
 	}
 	atoll("retention pause")
 	atoll("cluster apply -f " + folder + "/first.yaml")

@@ -4,12 +4,12 @@ import (
 	"crypto/pbkdf2"
 	"crypto/sha256"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/settings"
 )
@@ -113,11 +113,8 @@ func TestWhoReliesOnStaleLogins(t *testing.T) {
 		status, _ := s.try("status")
 		return strings.Contains(status, `reports: clients whose login fails have pulled as anonymous: "ci" from`)
 	})
-	records, err := os.ReadFile(audit + s.Members[2].Config.Name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.has("the audit log", string(records), "taken for anonymous to pull base/app: the secret has expired", `"login":"ci"`, "!"+oldSecret)
+	records := filetest.Read(t, audit+s.Members[2].Config.Name)
+	s.has("the audit log", records, "taken for anonymous to pull base/app: the secret has expired", `"login":"ci"`, "!"+oldSecret)
 }
 
 func TestCallsOfHarborsAPI(t *testing.T) {

@@ -1,9 +1,7 @@
 package main
 
 import (
-	"archive/tar"
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -15,6 +13,7 @@ import (
 	"github.com/opencontainers/go-digest"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 	"github.com/atollregistry/atoll/node/nodetest"
 )
@@ -60,16 +59,13 @@ func (ask remoteLayer) readFile(toc digest.Digest, name string) ([]byte, error) 
 
 // lazyLayer returns an eStargz layer with files named 0, 1 and so on, and the digest of its table of contents.
 func lazyLayer(t *testing.T, files ...[]byte) ([]byte, digest.Digest) {
-	var plain, layer bytes.Buffer
-	archive := tar.NewWriter(&plain)
+	var pairs []string
 	for i, content := range files {
-		headerErr := archive.WriteHeader(&tar.Header{Name: fmt.Sprint(i), Mode: 0o644, Size: int64(len(content))})
-		if _, err := archive.Write(content); err != nil || headerErr != nil {
-			t.Fatal(headerErr, err)
-		}
+		pairs = append(pairs, fmt.Sprint(i), string(content))
 	}
+	var layer bytes.Buffer
 	writer := estargz.NewWriter(&layer)
-	appendErr := errors.Join(archive.Close(), writer.AppendTar(&plain))
+	appendErr := writer.AppendTar(bytes.NewReader(filetest.Tar(pairs...)))
 	toc, err := writer.Close()
 	if err != nil || appendErr != nil {
 		t.Fatal(appendErr, err)

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/api/mirrors"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
@@ -82,11 +83,8 @@ func TestMirrorsOfTheManual(t *testing.T) {
 	east := startSite(t, 1)
 	west, dir := east.another(enableLogins), t.TempDir()
 	west.beRobot("ci", "--push **")
-	page, err := os.ReadFile("../../docs/mirrors.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(page), -1)
+	page := filetest.Read(t, "../../docs/mirrors.md")
+	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(page, -1)
 	run := func(block int) {
 		for line := range strings.Lines(blocks[block][1]) {
 			line, _, _ = strings.Cut(line, "#")
@@ -98,9 +96,7 @@ func TestMirrorsOfTheManual(t *testing.T) {
 			at, line, _ := strings.Cut(line, "$ atoll ")
 			line, file, _ := strings.Cut(strings.TrimSpace(line), " > ")
 			if out := map[string]*site{"east": east, "west": west}[at].atoll(line); file != "" {
-				if err := os.WriteFile(filepath.Join(dir, file), []byte(out+"\r\n"), 0o600); err != nil {
-					t.Fatal(err)
-				}
+				filetest.Write(t, filepath.Join(dir, file), out+"\r\n")
 			}
 		}
 	}
@@ -301,13 +297,7 @@ func TestMirrorOfAnotherRegistry(t *testing.T) {
 	s.refused("mirror run m", "2 faults")
 	s.http(404, "GET", "/v2/app/blobs/"+private, "")
 
-	answer, err := http.Get("http://" + s.Members[0].Config.Operations.Listen + "/metrics")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer answer.Body.Close()
-	metrics, _ := io.ReadAll(answer.Body)
-	s.has("metrics", string(metrics), `atoll_mirror_deleted_tags_total{mirror="m"} 3`)
+	s.has("metrics", s.metrics(), `atoll_mirror_deleted_tags_total{mirror="m"} 3`)
 	s.has("the list", s.http(200, "GET", "/ui/mirrors", ""), "from "+source.URL)
 	s.has("the list", s.submit(200, "mirror?name=m", "do=remove"), "No mirrors")
 	s.atoll("mirror add self --repositories ** --prefix copy --from " + startFront(t, func(*http.Request) *site { return s }))

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/node/nodetest"
 	"github.com/atollregistry/atoll/node/settings"
@@ -36,10 +37,7 @@ func TestOllamaPullsThroughACache(t *testing.T) {
 	}))
 	secret := s.printed[access.AccountAnswer]("robot add ollama --pull hub/**").Secret
 	path := "/v2/hub/model/blobs/" + nodetest.Digest(model)
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.Members[0].URL()+path, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	request := requesttest.New(t, http.MethodGet, s.Members[0].URL()+path, nil)
 	request.Header = http.Header{"User-Agent": {"ollama/0.12.0 (amd64 linux) Go/go1.24.0"}, "Authorization": {basicLogin("ollama", secret)}}
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {

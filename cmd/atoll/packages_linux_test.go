@@ -1,9 +1,6 @@
 package main
 
 import (
-	"archive/tar"
-	"bytes"
-	"compress/gzip"
 	"flag"
 	"fmt"
 	"net/http"
@@ -16,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/atollregistry/atoll/cmd/atoll/serve"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/packages"
 	"github.com/atollregistry/atoll/node"
@@ -54,15 +52,7 @@ func (s *site) readLayers() (nodes []*node.Node) {
 
 // layerWith makes a layer of paths and contents in turn.
 func layerWith(pairs ...string) []byte {
-	var out bytes.Buffer
-	packer := gzip.NewWriter(&out)
-	w := tar.NewWriter(packer)
-	for i := 0; i < len(pairs); i += 2 {
-		_ = w.WriteHeader(&tar.Header{Name: pairs[i], Size: int64(len(pairs[i+1]))})
-		_, _ = w.Write([]byte(pairs[i+1]))
-	}
-	_, _ = w.Close(), packer.Close()
-	return out.Bytes()
+	return filetest.Gzip(filetest.Tar(pairs...))
 }
 
 // debianLayer has a version of openssl among other packages.

@@ -7,12 +7,13 @@ import (
 	"go/parser"
 	"go/token"
 	"io"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 const module = "github.com/atollregistry/atoll"
@@ -89,11 +90,8 @@ func TestFilesAreShort(t *testing.T) {
 			if strings.HasSuffix(name, ".pb.go") {
 				continue
 			}
-			content, err := os.ReadFile(filepath.Join(p.Dir, name))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if lines := strings.Count(string(content), "\n"); lines > maxFileLines {
+			content := filetest.Read(t, filepath.Join(p.Dir, name))
+			if lines := strings.Count(content, "\n"); lines > maxFileLines {
 				t.Errorf("%s/%s has %d lines, more than %d: split it by its jobs", p.ImportPath, name, lines, maxFileLines)
 			}
 		}

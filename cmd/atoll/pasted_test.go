@@ -2,10 +2,11 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 func TestTypedFilesAreExplainedAlike(t *testing.T) {
@@ -24,9 +25,7 @@ func TestTypedFilesAreExplainedAlike(t *testing.T) {
 			"curly quotes":  strings.ReplaceAll(right, `"`, "”"),
 			"code fence":    "```yaml\n" + right + "```\n",
 		} {
-			if err := os.WriteFile(file, []byte(wrong), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			filetest.Write(t, file, wrong)
 			s.refused(command+" "+file, cause)
 		}
 	}
@@ -37,9 +36,7 @@ func TestPastedValuesAndSecretsAreExplained(t *testing.T) {
 	folder := t.TempDir()
 	expand := strings.NewReplacer("pasted", folder+"/pasted", "hook.yaml", folder+"/hook.yaml", "NODE", "--data="+s.Members[0].Config.Home())
 	write := func(name, text string) {
-		if err := os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, filepath.Join(folder, name), text)
 	}
 	write("hook.yaml", "webhooks:\n  hook: {url: 'http://127.0.0.1:1', secret: {file: pasted}}\n")
 	const secret = "Zq7mT2xVb9LkP4wRs8NdY3hCf6JgA1uE"

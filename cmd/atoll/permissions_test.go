@@ -2,10 +2,11 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 const permissionsPolicy = `rules:
@@ -38,9 +39,7 @@ func TestWhoHasAccess(t *testing.T) {
 	setPolicy := func(text string, parts ...string) {
 		t.Helper()
 		file := filepath.Join(t.TempDir(), "policy.yaml")
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, file, text)
 		atoll("policy set "+file, parts...)
 	}
 	setPolicy(permissionsPolicy)

@@ -2,10 +2,11 @@ package main
 
 import (
 	"bytes"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // The log says what has changed. Owners see that for their own project, but not for an earlier one of its name.
@@ -31,9 +32,7 @@ func TestLogTellsWhatChanged(t *testing.T) {
 		return out
 	}
 	operator, lea, policy := " --data="+n.data, " --server=https://"+n.registry, filepath.Join(t.TempDir(), "policy.yaml")
-	if err := os.WriteFile(policy, []byte(`rules: [{repositories: ["**"], subjects: ["group:admins"], rights: [admin]}]`), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, policy, `rules: [{repositories: ["**"], subjects: ["group:admins"], rights: [admin]}]`)
 	must("", "policy set "+policy+operator)
 	password := must("", "user add lea --group=leads"+operator)
 	must("", "project add pay --owner=user:former"+operator)

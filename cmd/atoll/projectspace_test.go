@@ -2,15 +2,14 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cluster"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	clusterapi "github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
@@ -18,9 +17,7 @@ import (
 func (s *site) setProjectRules(project, text string, says ...string) {
 	s.t.Helper()
 	file := filepath.Join(s.t.TempDir(), "rules.yaml")
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		s.t.Fatal(err)
-	}
+	filetest.Write(s.t, file, text)
 	s.has("the rules of "+project, strings.ReplaceAll(s.atoll("project rules "+project+" "+file+" --json"), `\"`, `"`), says...)
 }
 
@@ -48,13 +45,7 @@ func TestTroublesOfProjects(t *testing.T) {
 	s.has("the problems", fmt.Sprint(status.Problems), "!secret")
 	s.atoll("project show secret-hook", "has refused 1 of its events")
 
-	response, err := http.Get("http://" + s.Members[0].Config.Operations.Listen + "/metrics")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer response.Body.Close()
-	metrics, _ := io.ReadAll(response.Body) // What is missing fails below.
-	s.has("the metrics", string(metrics), `atoll_projects{visibility="private"} 6`, `atoll_projects{visibility="internal"} 1`, "atoll_project_webhooks 1",
+	s.has("the metrics", s.metrics(), `atoll_projects{visibility="private"} 6`, `atoll_projects{visibility="internal"} 1`, "atoll_project_webhooks 1",
 		`atoll_projects_in_trouble{kind="quota"} 6`, `atoll_projects_in_trouble{kind="webhook"} 1`, "atoll_quota_warnings 0", "!secret-", "!atoll_webhook_")
 }
 

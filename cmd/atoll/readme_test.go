@@ -1,24 +1,19 @@
 package main
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // TestReadmeHasTheTestCommand: README.md tells people to run the tests as .ci/run does.
 func TestReadmeHasTheTestCommand(t *testing.T) {
-	readme, err := os.ReadFile(filepath.Join("..", "..", "README.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	script, err := os.ReadFile(filepath.Join("..", "..", ".ci", "run"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	readme := filetest.Read(t, filepath.Join("..", "..", "README.md"))
+	script := filetest.Read(t, filepath.Join("..", "..", ".ci", "run"))
 	const command = "go test ./..."
-	if !strings.Contains(string(readme), "\n"+command+"\n") || !strings.Contains(string(script), " "+command+"\n") {
+	if !strings.Contains(readme, "\n"+command+"\n") || !strings.Contains(script, " "+command+"\n") {
 		t.Errorf("README.md and .ci/run must both run %s", command)
 	}
 }

@@ -1,29 +1,22 @@
 package main
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
-	"errors"
 	"flag"
 	"fmt"
-	"math/big"
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/atollregistry/atoll/consensus/util/certtest"
 	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
@@ -142,7 +135,8 @@ func startDistribution(s *site) (address, ca string) {
 	}
 	host := listener.Addr().String()
 	_ = listener.Close()
-	cert, key := selfSigned(t, listener.Addr().(*net.TCPAddr).IP)
+	certificate := certtest.Issue(&x509.Certificate{IPAddresses: []net.IP{listener.Addr().(*net.TCPAddr).IP}}, nil)
+	cert, key := certtest.PEM(certificate), certtest.KeyPEM(certificate)
 	hash, err := bcrypt.GenerateFromPassword([]byte("s3cret"), bcrypt.MinCost)
 	if err != nil {
 		t.Fatal(err)
@@ -165,24 +159,6 @@ auth: {htpasswd: {realm: test, path: %s}}
 		return err
 	})
 	return "https://" + host, cert
-}
-
-func selfSigned(t *testing.T, address net.IP) (cert, key string) {
-	t.Helper()
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), IPAddresses: []net.IP{address}}
-	certDER, certErr := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
-	keyDER, keyErr := x509.MarshalPKCS8PrivateKey(private)
-	if err := errors.Join(certErr, keyErr); err != nil {
-		t.Fatal(err)
-	}
-	encode := func(kind string, der []byte) string {
-		return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
-	}
-	return encode("CERTIFICATE", certDER), encode("PRIVATE KEY", keyDER)
 }
 
 func TestRealRegistry(t *testing.T) {
@@ -247,9 +223,7 @@ func TestPasswordsThatAreRenewed(t *testing.T) {
 	other := registrytest.New(t, registrytest.Options{Profile: "ECR", User: "AWS", Password: "first"})
 	write := func(password string) {
 		t.Helper()
-		if err := os.WriteFile(filepath.Join(folder, "ecr"), []byte(password), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, filepath.Join(folder, "ecr"), password)
 	}
 	add := "upstream add ecr " + other.URL + " --ttl 0 --repositories ** --user AWS --node-password-file "
 	s.refused(add+"ecr", "node n1 can't read the password: its password-folder has no file ecr")

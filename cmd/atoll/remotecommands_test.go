@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/api/tasks"
 )
@@ -158,9 +159,7 @@ func TestCommandsWorkRemotely(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	policy := filepath.Join(t.TempDir(), "policy.yaml")
-	if err := os.WriteFile(policy, []byte(somePolicy), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, policy, somePolicy)
 	endpoint := httptest.NewServer(http.NotFoundHandler())
 	defer endpoint.Close()
 	values := []string{"{endpoint}", endpoint.URL, "{host}", n.registry, "{policy}", policy}
@@ -216,9 +215,7 @@ func kept(t *testing.T, what, out string) string {
 func withStdin(t *testing.T, text string) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "stdin")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, path, text)
 	file, err := os.Open(path)
 	if err != nil {
 		t.Fatal(err)

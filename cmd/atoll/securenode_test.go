@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -16,7 +15,9 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 	"github.com/atollregistry/atoll/node/cluster/identity"
 	"github.com/atollregistry/atoll/node/operator/socket"
 )
@@ -91,7 +92,7 @@ func (n *secureNode) dialSocket(ctx context.Context, _, _ string) (net.Conn, err
 func (n *secureNode) serve(t *testing.T, flags ...string) {
 	t.Helper()
 	ctx, stop := context.WithCancel(context.Background())
-	ended, log := make(chan error, 1), &proctest.Output{}
+	ended, log := make(chan error, 1), &filetest.Log{}
 	go func() { ended <- run(ctx, append([]string{"serve"}, flags...), log, log) }()
 	t.Cleanup(func() {
 		n.client.CloseIdleConnections()
@@ -120,21 +121,9 @@ func (n *secureNode) send(t *testing.T, method, path string, body []byte, want i
 
 func expectAnswer(t *testing.T, client *http.Client, method, url string, body []byte, want int) ([]byte, http.Header) {
 	t.Helper()
-	request, err := http.NewRequestWithContext(t.Context(), method, url, bytes.NewReader(body))
-	if err != nil {
-		t.Fatal(err)
+	answer := requesttest.Do(t, client, requesttest.New(t, method, url, bytes.NewReader(body)))
+	if answer.StatusCode != want {
+		t.Errorf("%s %s answers %s, want %d: %.1000s", method, url, answer.Status, want, answer.Text)
 	}
-	response, err := client.Do(request)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer response.Body.Close()
-	answer, err := io.ReadAll(response.Body)
-	if err != nil {
-		t.Fatalf("%s %s: read answer: %v", method, url, err)
-	}
-	if response.StatusCode != want {
-		t.Errorf("%s %s answers %s, want %d: %.1000s", method, url, response.Status, want, answer)
-	}
-	return answer, response.Header
+	return []byte(answer.Text), answer.Header
 }

@@ -56,12 +56,9 @@ func checkCommand(line string) error {
 // is one that this program takes.
 func TestSecurityCommands(t *testing.T) {
 	for page, least := range map[string]int{"docs/tls.md": 17, "docs/keys.md": 12, "docs/seal.md": 6, ".github/SECURITY.md": 1, "README.md": 4} {
-		content, err := os.ReadFile(filepath.Join("..", "..", page))
-		if err != nil {
-			t.Fatal(err)
-		}
+		content := filetest.Read(t, filepath.Join("..", "..", page))
 		checked := 0
-		for _, block := range fenced(string(content), "sh") {
+		for _, block := range fenced(content, "sh") {
 			for _, line := range commandLines(strings.ReplaceAll(block, " && ", "\n")) {
 				line, _, _ = strings.Cut(line, " #")
 				if !strings.HasPrefix(line, "atoll ") {
@@ -110,11 +107,8 @@ func TestSecuritySettings(t *testing.T) {
 
 // TestSetupsAreShort: nobody reads more than ten lines to get from nothing to a set-up.
 func TestSetupsAreShort(t *testing.T) {
-	content, err := os.ReadFile(filepath.Join("..", "..", "docs", "tls.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, section := range strings.Split(string(content), "\n## ")[1:] {
+	content := filetest.Read(t, filepath.Join("..", "..", "docs", "tls.md"))
+	for _, section := range strings.Split(content, "\n## ")[1:] {
 		title, _, _ := strings.Cut(section, "\n")
 		lines := 0
 		for _, block := range fenced(section, "sh") {
@@ -130,11 +124,8 @@ func TestSetupsAreShort(t *testing.T) {
 
 // TestStrictCheckAsksForThePagesSettings: the example of docs/security.md passes, and does not without any one of its lines.
 func TestStrictCheckAsksForThePagesSettings(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "security.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	example := fenced(string(page), "yaml")[0]
+	page := filetest.Read(t, filepath.Join("..", "..", "docs", "security.md"))
+	example := fenced(page, "yaml")[0]
 	shortfalls := func(text string) []error {
 		file := filepath.Join(t.TempDir(), "atoll.yaml")
 		flags := pflag.NewFlagSet("serve", pflag.ContinueOnError)

@@ -13,7 +13,9 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 )
 
 // Without systemd, both commands print how to run the node, and finish when they are repeated. cmd/release tests them with systemd.
@@ -36,9 +38,7 @@ func TestInitAndJoinWithoutSystemd(t *testing.T) {
 		return found
 	}
 	write := func(name, content string) {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, filepath.Join(dir, name), content)
 	}
 	var nodes sync.WaitGroup
 	t.Cleanup(nodes.Wait)
@@ -48,7 +48,7 @@ func TestInitAndJoinWithoutSystemd(t *testing.T) {
 		nodes.Go(func() { _ = run(t.Context(), printed, io.Discard, io.Discard) })
 		expect(fmt.Sprint("node health --wait ", time.Minute, " --config ", printed[2]), "^ok")
 	}
-	taken := proctest.ServeTCP(t, func(*net.TCPConn) {})
+	taken := nettest.Serve(t, nettest.Listen(t), func(net.Conn) {})
 
 	sealKey := filepath.Join(t.TempDir(), "seal.key")
 	expect("cluster seal keygen "+sealKey, "has the new key")

@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -146,10 +145,7 @@ func testNotation(s *signing) {
 	}
 	s.refused("security signer add vendor --identity O=Notary --ca "+certificates[0], "at least C, ST and O")
 	s.atoll("security signer add vendor --repositories notation --identity C=US,ST=WA,O=Notary --ca " + certificates[0])
-	text, err := os.ReadFile(certificates[0])
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	text := filetest.ReadBytes(s.t, certificates[0])
 	block, _ := pem.Decode(text)
 	shown := s.atoll("security signer show vendor")
 	s.atoll("security signer change vendor --ca " + s.write("binary.cer", string(block.Bytes)))

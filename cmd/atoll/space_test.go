@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cluster"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/api/access"
 	clusterapi "github.com/atollregistry/atoll/gateway/api/cluster"
@@ -88,9 +89,7 @@ func (s *site) printed[T any](line string) (answer T) {
 func (s *site) policy(text string, says ...string) {
 	s.t.Helper()
 	file := filepath.Join(s.t.TempDir(), "policy.yaml")
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		s.t.Fatal(err)
-	}
+	filetest.Write(s.t, file, text)
 	s.atoll("policy set "+file, says...)
 }
 

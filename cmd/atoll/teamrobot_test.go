@@ -3,11 +3,12 @@ package main
 import (
 	"bytes"
 	"encoding/json"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // TestTeamRobotByCommand has a user who administers a team's repositories, and nothing else, manage the team's robots from another machine.
@@ -28,9 +29,7 @@ func TestTeamRobotByCommand(t *testing.T) {
 		return out.String(), errs.String()
 	}
 	policy, server := filepath.Join(t.TempDir(), "policy.yaml"), "https://"+n.registry
-	if err := os.WriteFile(policy, []byte(`rules: [{repositories: ["team/**"], subjects: ["user:lea"], rights: [admin]}]`), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, policy, `rules: [{repositories: ["team/**"], subjects: ["user:lea"], rights: [admin]}]`)
 	command("", "policy", "set", policy, "--data="+n.data)
 	command("", "robot", "add", "mirror", "--data="+n.data)
 	password, _ := command("", "user", "add", "lea", "--data="+n.data)

@@ -22,6 +22,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
+	"github.com/atollregistry/atoll/consensus/util/certtest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
@@ -310,10 +311,7 @@ func (x *theft) useRegistryCA() keyUse {
 	x.must(err)
 	template := &x509.Certificate{NotBefore: ca.NotBefore, NotAfter: ca.NotAfter}
 	template.IPAddresses = append(template.IPAddresses, ca.PermittedIPRanges[0].IP)
-	signed, err := x509.CreateCertificate(rand.Reader, template, ca, x.newKey().Public(), key)
-	x.must(err)
-	leaf, err := x509.ParseCertificate(signed)
-	x.must(err)
+	leaf := certtest.Issue(template, &tls.Certificate{Leaf: ca, PrivateKey: key}).Leaf
 	return func(m *nodetest.Member) bool {
 		_, err := leaf.Verify(x509.VerifyOptions{DNSName: registryHost(m), Roots: x.clientRoots()})
 		return err == nil

@@ -19,7 +19,7 @@ import (
 	otlp "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/nodetest"
 	"github.com/atollregistry/atoll/node/settings"
@@ -84,7 +84,7 @@ func TestWatchedCluster(t *testing.T) {
 	spans := func() string { return strings.Join(traces.paths(), "\n") }
 	says("backups to "+to+" fail on n1, n2, n3: folder "+to+" does not exist", status)
 
-	n3, log := s.Members[2], &proctest.Output{}
+	n3, log := s.Members[2], &filetest.Log{}
 	n3.Stop()
 	n3.Log = log
 	n3.Start()

@@ -1,10 +1,11 @@
 package main
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // Each command that reads YAML names what was pasted with it. TestTypedFilesAreExplainedAlike has those that need a node.
@@ -15,9 +16,7 @@ func TestYAMLReadersNameTheCause(t *testing.T) {
 		"rules:\n\u00a0 - a: b\n":   "line 2 has an invisible character or a special space (U+00A0)",
 		"```yaml\nrules: []\n```\n": "line 1 is a code fence",
 	} {
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, file, text)
 		for _, args := range [][]string{
 			{"config", "check", file},
 			{"config", "show", "--auth-issuers=" + text},

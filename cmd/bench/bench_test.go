@@ -16,6 +16,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
@@ -324,9 +325,7 @@ func TestTimeAndTimeout(t *testing.T) {
 func TestServersAreMeasured(t *testing.T) {
 	_, urls := newFake(t, 1)
 	pidFile := filepath.Join(t.TempDir(), "pid")
-	if err := os.WriteFile(pidFile, fmt.Appendln(nil, os.Getpid()), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, pidFile, fmt.Appendln(nil, os.Getpid()))
 	config := testConfig("push-put", Registry{Name: "fake", URLs: urls, Processes: []string{pidFile}})
 	report := runBench(t, config)
 	for _, turn := range report.Registries[0].Turns {

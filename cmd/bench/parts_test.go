@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 func TestPercentiles(t *testing.T) {
@@ -80,9 +82,7 @@ func writeProc(t *testing.T, proc, pid string, ticks, kib int) {
 		"stat":   fmt.Sprintf("%s (x) S 1 2 3 4 5 6 7 8 9 10 %d 0 13 14", pid, ticks),
 		"status": fmt.Sprintf("VmHWM:\t%d kB\nVmRSS:\t%d kB\nRssAnon:\t%d kB\n", 2*kib, kib, kib/2),
 	} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, filepath.Join(dir, name), content)
 	}
 }
 

@@ -1,18 +1,17 @@
 package main
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"net"
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/util/certtest"
 )
 
 const (
@@ -31,10 +30,6 @@ type credentials struct {
 
 // newCredentials writes the certificate and its key into a folder.
 func newCredentials(folder string) (c credentials, err error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return c, fmt.Errorf("make the servers' key: %w", err)
-	}
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: domain}, DNSNames: []string{"*." + domain}, IPAddresses: []net.IP{net.ParseIP(loopback)},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(certificateLife),
@@ -43,17 +38,13 @@ func newCredentials(folder string) (c credentials, err error) {
 	for i := range fleetNodes { // Edges have nobody to resolve the names.
 		template.IPAddresses = append(template.IPAddresses, net.ParseIP(fmt.Sprint(subnet, i+1)))
 	}
-	certDER, certErr := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	keyDER, keyErr := x509.MarshalPKCS8PrivateKey(key)
-	if err := errors.Join(certErr, keyErr); err != nil {
-		return c, fmt.Errorf("make the servers' certificate: %w", err)
-	}
+	certificate := certtest.Issue(template, nil)
 	c = credentials{
 		certFile: filepath.Join(folder, "registry.crt"), keyFile: filepath.Join(folder, "registry.key"),
-		certPEM: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certDER}), password: rand.Text(),
+		certPEM: []byte(certtest.PEM(certificate)), password: rand.Text(),
 	}
 	return c, errors.Join(
 		os.WriteFile(c.certFile, c.certPEM, 0o600),
-		os.WriteFile(c.keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}), 0o600),
+		os.WriteFile(c.keyFile, []byte(certtest.KeyPEM(certificate)), 0o600),
 	)
 }

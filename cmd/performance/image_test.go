@@ -2,18 +2,17 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 func TestChooseFiles(t *testing.T) {
 	source := t.TempDir()
 	for name, size := range map[string]int{"a": 600, "b": 600, "c": 395, "d": 100, "e": 100} {
-		if err := os.WriteFile(filepath.Join(source, name), make([]byte, size), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, filepath.Join(source, name), make([]byte, size))
 	}
 	layers, err := chooseFiles(source, []int64{1000, 100})
 	if got := strings.ReplaceAll(fmt.Sprint(layers), source+"/", ""); err != nil || got != "[[a c] [d]]" {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/bench"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // testReport is that of a server with one turn, in which every metric that rows go by has a value in its unit.
@@ -146,11 +147,8 @@ func TestReplaceSection(t *testing.T) {
 
 // The page in docs has a place for results.
 func TestPageHasMarks(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join("..", "..", pageName))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := replaceSection(string(page), "new"); err != nil {
+	page := filetest.Read(t, filepath.Join("..", "..", pageName))
+	if _, err := replaceSection(page, "new"); err != nil {
 		t.Error(err)
 	}
 }

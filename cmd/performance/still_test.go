@@ -2,11 +2,11 @@ package main
 
 import (
 	"context"
-	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/bench"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // still is served, but runs nothing.
@@ -21,9 +21,7 @@ func newStill(t *testing.T) *still {
 	folder := t.TempDir()
 	s := &still{at: place{folder: folder, data: []string{filepath.Join(folder, "data")}, caches: []string{filepath.Join(folder, "cache")}}}
 	for _, name := range []string{"data", "cache", "kept"} {
-		if err := os.WriteFile(filepath.Join(folder, name), []byte(name), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, filepath.Join(folder, name), name)
 	}
 	return s
 }

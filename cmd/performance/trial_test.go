@@ -1,10 +1,11 @@
 package main
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 func TestBounds(t *testing.T) {
@@ -61,9 +62,7 @@ func TestNewElections(t *testing.T) {
 		want int
 	}{{"leadership won\nleadership lost\nleader", 1}, {"", 0}, {"ship won\nleadership won\n", 2}} {
 		log += step.more
-		if err := os.WriteFile(c.nodes[0].log, []byte(log), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, c.nodes[0].log, log)
 		if won, err := c.newElections(); err != nil || won != step.want {
 			t.Errorf("after %q: %d, %v, want %d", log, won, err, step.want)
 		}

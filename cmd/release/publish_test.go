@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
@@ -35,7 +35,7 @@ func newGatedRegistry(t *testing.T) shell {
 	sh.run(`mkdir bin github; cp $TOP/cmd/release/testdata/gh bin; tar -xf $DIST/*.tar.gz; mv atoll_*/atoll bin; rm -r atoll_*
 		atoll cluster certs --registry --dir tls 127.0.0.1`)
 
-	var log proctest.Output
+	var log filetest.Log
 	node := exec.CommandContext(t.Context(), sh.enter[0], append(sh.enter[1:], "bash", "-c", `exec atoll serve --bootstrap --name n1 \
 		--registry-listen $REGISTRY --cluster-listen $CLUSTER --operations-listen $OPERATIONS \
 		--registry-tls-cert tls/registry.crt --registry-tls-key tls/registry.key`)...)

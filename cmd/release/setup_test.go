@@ -2,11 +2,12 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // promptLine is a line of the README that begins with the machine on which it runs.
@@ -30,12 +31,9 @@ func TestReadme(t *testing.T) {
 	n1.refuse(`atoll init --host registry.example.net --address `+client.run(`getent hosts n1 | cut -d" " -f1`), "own address")
 	n1.run(`[ -z "$(dpkg --verify atoll; ls -A /var/lib/atoll)" ]; `+state, "ActiveState=inactive")
 
-	readme, err := os.ReadFile(filepath.Join(top, "README.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	readme := filetest.Read(t, filepath.Join(top, "README.md"))
 	var lines []step
-	for _, line := range promptLine.FindAllStringSubmatch(string(readme), -1) {
+	for _, line := range promptLine.FindAllStringSubmatch(readme, -1) {
 		lines = append(lines, step{[]string{line[1]}, line[2]})
 	}
 	s.follow(lines...)

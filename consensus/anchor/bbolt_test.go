@@ -2,12 +2,13 @@ package anchor
 
 import (
 	"encoding/binary"
-	"os"
 	"path/filepath"
 	"regexp"
 	"testing"
 
 	bolt "go.etcd.io/bbolt"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // provedVersion is the version of bbolt that this package is known to be right with.
@@ -22,10 +23,7 @@ Then lose power often, and set provedVersion:
   go run ./jepsen --nemesis power-all --time 10m`
 
 func TestBboltIsTheProvedVersion(t *testing.T) {
-	content, err := os.ReadFile(filepath.Join("..", "..", "go.mod"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	content := filetest.ReadBytes(t, filepath.Join("..", "..", "go.mod"))
 	used := regexp.MustCompile(`(?m)^\s*(?:require\s+)?go\.etcd\.io/bbolt\s+(v\S+)`).FindSubmatch(content)
 	if used == nil {
 		t.Fatal("go.mod does not say which version of bbolt is used")
@@ -58,10 +56,7 @@ func TestBboltsFormat(t *testing.T) {
 		}); err != nil {
 			t.Fatal(err)
 		}
-		content, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		content := filetest.ReadBytes(t, path)
 		root := content[transaction%rootSlots*PageBytes:][:rootBytes]
 		number := func(at int) uint64 { return binary.NativeEndian.Uint64(root[at:]) }
 		half := func(at int) uint32 { return binary.NativeEndian.Uint32(root[at:]) }

@@ -6,8 +6,6 @@ import (
 	"archive/zip"
 	"bytes"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/tls"
@@ -34,9 +32,11 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/blobstore/upkeep"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/certtest"
 	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/loop"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
@@ -80,18 +80,13 @@ func scrub(t *testing.T, m *nodetest.Member) {
 // authority returns a folder for 'atoll cluster certs' whose certificates end soon or late. Its key has the form that Helm writes.
 func authority(t *testing.T, name string, lifetime time.Duration) (dir string) {
 	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	check(t, err)
-	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-day), NotAfter: time.Now().Add(lifetime), IsCA: true, BasicConstraintsValid: true,
-	}
-	certificate, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	check(t, err)
-	private, err := x509.MarshalECPrivateKey(key)
-	check(t, err)
+	ca := certtest.Issue(&x509.Certificate{
+		Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true,
+		NotBefore: time.Now().Add(-day), NotAfter: time.Now().Add(lifetime),
+	}, nil)
 	dir = t.TempDir()
-	write(t, filepath.Join(dir, "ca.crt"), string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate})))
-	write(t, filepath.Join(dir, "ca.key"), string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: private})))
+	write(t, filepath.Join(dir, "ca.crt"), certtest.PEM(ca))
+	write(t, filepath.Join(dir, "ca.key"), certtest.KeyPEM(ca))
 	return dir
 }
 
@@ -145,7 +140,7 @@ func TestAlertsOfACluster(t *testing.T) {
 	}
 	p.expect("all is well")
 
-	p.targets[c.Leader().Config.Name] = proctest.ServeTCP(t, func(*net.TCPConn) {})
+	p.targets[c.Leader().Config.Name] = nettest.Serve(t, nettest.Listen(t), func(net.Conn) {})
 	p.expect("only Prometheus misses the leader", "AtollScrapeFailing")
 	clear(p.targets)
 	p.expect("Prometheus has no targets", "AtollNotScraped")

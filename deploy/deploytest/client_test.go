@@ -8,7 +8,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"io"
 	"net/http"
 	"path/filepath"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/util/filetest"
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 	"github.com/atollregistry/atoll/node/nodetest"
 )
 
@@ -47,17 +47,15 @@ func (c *client) do(method, path string, body []byte) ([]byte, error) {
 		return nil, err
 	}
 	request.SetBasicAuth("alice", c.password)
-	response, err := c.http.Do(request)
+	answer, err := requesttest.Read(c.http.Do(request))
 	if err != nil {
 		return nil, err
 	}
-	defer response.Body.Close()
-	c.header = response.Header
-	answer, err := io.ReadAll(response.Body)
-	if response.StatusCode > http.StatusCreated {
-		return nil, fmt.Errorf("%s %s: %s: %s", method, path, response.Status, strings.TrimSpace(string(answer)))
+	c.header = answer.Header
+	if answer.StatusCode > http.StatusCreated {
+		return nil, fmt.Errorf("%s %s: %s: %s", method, path, answer.Status, strings.TrimSpace(answer.Text))
 	}
-	return answer, err
+	return []byte(answer.Text), nil
 }
 
 // push pushes a new blob, and pulls the first.

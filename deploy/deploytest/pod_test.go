@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/jepsen/netlab"
 )
 
@@ -28,7 +28,7 @@ type pod struct {
 	volumes map[string]string // folders by name
 
 	process     *exec.Cmd
-	log         proctest.Output
+	log         filetest.Log
 	ended       chan struct{}
 	terminating atomic.Bool
 }

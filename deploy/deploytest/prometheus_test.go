@@ -5,7 +5,6 @@ package deploytest
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"os/exec"
 	"path/filepath"
@@ -17,6 +16,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/util/filetest"
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 	"github.com/atollregistry/atoll/node/nodetest"
 )
 
@@ -49,11 +49,9 @@ func (p *prometheus) scrape(metrics []string) map[string]float64 {
 	client := http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true, DisableCompression: true}}
 	for instance, address := range p.targets {
 		text := "up 0\n"
-		if response, err := client.Get("http://" + address + "/metrics"); err == nil {
-			if body, err := io.ReadAll(response.Body); err == nil && response.StatusCode == http.StatusOK {
-				text = "up 1\n" + string(body)
-			}
-			response.Body.Close()
+		page, err := requesttest.Read(client.Get("http://" + address + "/metrics"))
+		if err == nil && page.StatusCode == http.StatusOK {
+			text = "up 1\n" + page.Text
 		}
 		for line := range strings.Lines(text) {
 			series, number, _ := strings.CutLast(line, " ")

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/api/packages"
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 )
@@ -62,9 +63,8 @@ func checkExport(t *testing.T, folder string, cases []fixCase) map[string]bool {
 func TestMadeUpRecords(t *testing.T) {
 	export := t.TempDir()
 	for _, name := range Ecosystems() {
-		content, err := os.ReadFile(filepath.Join("testdata", "madeup", strings.ReplaceAll(name, " ", "")+".json"))
-		must(t, err)
-		archive, err := io.ReadAll(archiveOf(t, string(content)))
+		content := filetest.Read(t, filepath.Join("testdata", "madeup", strings.ReplaceAll(name, " ", "")+".json"))
+		archive, err := io.ReadAll(archiveOf(t, content))
 		must(t, err)
 		must(t, os.Mkdir(filepath.Join(export, name), 0o700))
 		must(t, os.WriteFile(filepath.Join(export, name, "all.zip"), archive, 0o600))

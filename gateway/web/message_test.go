@@ -1,9 +1,10 @@
 package web
 
 import (
-	"os"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 func TestRemediesNameTheirPages(t *testing.T) {
@@ -16,13 +17,10 @@ func TestRemediesNameTheirPages(t *testing.T) {
 			t.Errorf("%q: %s, want %s", message, got, want)
 		}
 	}
-	reference, err := os.ReadFile("../../docs/commands.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	reference := filetest.Read(t, "../../docs/commands.md")
 	for command, page := range pagesOfCommands {
 		name, _, _ := strings.Cut(command, " --")
-		if !strings.Contains(string(reference), "# atoll "+name+"\n") || page != "" && titleOf(page) == "" {
+		if !strings.Contains(reference, "# atoll "+name+"\n") || page != "" && titleOf(page) == "" {
 			t.Errorf("there is no command %q, or no page %q", name, page)
 		}
 	}

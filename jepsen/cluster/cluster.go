@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -86,7 +87,7 @@ type Cluster struct {
 	cfg   Config
 	probe *http.Client
 	// authority is nil without TLS.
-	authority *authority
+	authority *tls.Certificate
 	// floating is set by Float.
 	floating *floating
 	// client pushes and reads marks, and marks counts them.
@@ -105,9 +106,8 @@ type Cluster struct {
 // Start forms a cluster and waits until all nodes are ready. The caller must Close it, even after an error.
 func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	c := &Cluster{cfg: cfg}
-	var err error
 	if cfg.TLS {
-		c.authority, err = newAuthority()
+		c.authority = newAuthority()
 	}
 	c.client = c.NewClient()
 	c.probe = c.client.Newcomer().HTTP
@@ -115,9 +115,6 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	c.cloneHost = sync.OnceValues(func() (Host, error) { return cfg.Host(cloneHost) })
 	background, stop := context.WithCancel(context.Background())
 	c.stop = stop
-	if err != nil { // Only now can the cluster be closed.
-		return c, err
-	}
 	names := make([]string, cfg.Nodes+cfg.Spares)
 	if cfg.Witness {
 		names = append(names, "")

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
@@ -66,9 +67,7 @@ func TestDisk(t *testing.T) {
 // write writes a file, which is durable with its name if sync is set.
 func write(t *testing.T, path string, sync bool) {
 	t.Helper()
-	if err := os.WriteFile(path, []byte("content"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, path, "content")
 	if !sync {
 		return
 	}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // runLimit bounds what is done with a program once it is built, on a busy machine.
@@ -25,16 +27,9 @@ func main() { fmt.Println(greeting, number) }
 func tiny(t *testing.T, main string) (root string) {
 	t.Helper()
 	root = t.TempDir()
-	write(t, filepath.Join(root, "go.mod"), "module tiny\n\ngo 1.27\n")
-	write(t, filepath.Join(root, "cmd/atoll/main.go"), main)
+	filetest.Write(t, filepath.Join(root, "go.mod"), "module tiny\n\ngo 1.27\n")
+	filetest.Write(t, filepath.Join(root, "cmd/atoll/main.go"), main)
 	return root
-}
-
-func write(t *testing.T, path, content string) {
-	t.Helper()
-	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(content), 0o600)); err != nil {
-		t.Fatal(err)
-	}
 }
 
 func TestBuildPutsPatchesOverTheTree(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
@@ -80,8 +81,8 @@ func TestClockJumpsAndMonotonicTimeDoesNot(t *testing.T) {
 	ctx := limited(t)
 	server := httptest.NewTLSServer(nil) // whose certificate is good from 1970 to 2084
 	defer server.Close()
-	write(t, certificate, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
-	write(t, file, "876000h") // 100 years, which is there before main
+	filetest.Write(t, certificate, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
+	filetest.Write(t, file, "876000h") // 100 years, which is there before main
 	cmd := exec.CommandContext(ctx, program, file, certificate)
 	cmd.Env = append(os.Environ(), ClockVariable+"="+file)
 	out, err := cmd.CombinedOutput()
@@ -121,7 +122,7 @@ func TestAtollsClockJumps(t *testing.T) {
 		}
 		registry = line.Registry
 	}
-	write(t, file, "1000h")
+	filetest.Write(t, file, "1000h")
 	awaitDate(t, ctx, "http://"+registry+"/v2/", 1000*time.Hour)
 	if err := cmd.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)

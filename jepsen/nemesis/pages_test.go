@@ -5,10 +5,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/fnv"
-	"os"
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 const testPage = 4096
@@ -113,12 +114,12 @@ func TestRot(t *testing.T) {
 	var strewn, only int
 	for range 40 {
 		before := testTree()
-		writeFile(t, path, string(before))
+		filetest.Write(t, path, string(before))
 		words, err := f.rot(path)
 		if err != nil || words == "" {
 			t.Fatalf("%q, %v", words, err)
 		}
-		after := readFile(t, path)
+		after := filetest.Read(t, path)
 		bits := bitsBetween(string(before), after)
 		switch {
 		case bits > rotBits:
@@ -134,13 +135,11 @@ func TestRot(t *testing.T) {
 	if strewn == 0 || only == 0 {
 		t.Errorf("%d times anywhere, %d times only in pages in use", strewn, only)
 	}
-	writeFile(t, path, string(testTree()))
-	if words, err := f.cutTree(path); err != nil || words == "" || len(readFile(t, path)) > 7*testPage+pageHeader+108 {
+	filetest.Write(t, path, string(testTree()))
+	if words, err := f.cutTree(path); err != nil || words == "" || len(filetest.Read(t, path)) > 7*testPage+pageHeader+108 {
 		t.Errorf("%q, %v", words, err)
 	}
-	if err := os.WriteFile(path, []byte("no tree"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, path, "no tree")
 	if _, err := f.rot(path); !errors.Is(err, errNoTree) {
 		t.Errorf("a file without a tree: %v", err)
 	}

@@ -7,27 +7,12 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/jepsen/cluster"
 )
 
 func testField() *Field {
 	return &Field{Rand: rand.New(rand.NewPCG(1, 1)), Log: func(string, ...any) {}}
-}
-
-func readFile(t *testing.T, path string) string {
-	t.Helper()
-	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(content)
-}
-
-func writeFile(t *testing.T, path, content string) {
-	t.Helper()
-	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(content), 0o600)); err != nil {
-		t.Fatal(err)
-	}
 }
 
 func bitsBetween(a, b string) (bits int) {
@@ -43,17 +28,17 @@ func TestFlipAndCut(t *testing.T) {
 	f := testField()
 	path := filepath.Join(t.TempDir(), "a")
 	const before = "some bytes, of which one bit is to be another"
-	writeFile(t, path, before)
+	filetest.Write(t, path, before)
 	if err := f.flip(path, 1); err != nil {
 		t.Fatal(err)
 	}
-	if damaged := readFile(t, path); len(damaged) != len(before) || bitsBetween(before, damaged) != 1 {
+	if damaged := filetest.Read(t, path); len(damaged) != len(before) || bitsBetween(before, damaged) != 1 {
 		t.Errorf("%d bits of %d bytes are others", bitsBetween(before, damaged), len(damaged))
 	}
 	if err := f.cut(path); err != nil {
 		t.Fatal(err)
 	}
-	if len(readFile(t, path)) >= len(before) {
+	if len(filetest.Read(t, path)) >= len(before) {
 		t.Error("nothing was cut off")
 	}
 }
@@ -61,25 +46,25 @@ func TestFlipAndCut(t *testing.T) {
 func TestSwap(t *testing.T) {
 	dir := t.TempDir()
 	a, b, aside := filepath.Join(dir, "a"), filepath.Join(dir, "b"), filepath.Join(dir, "aside")
-	writeFile(t, a, "one")
-	writeFile(t, b, "two")
+	filetest.Write(t, a, "one")
+	filetest.Write(t, b, "two")
 	if err := swap(a, b, aside); err != nil {
 		t.Fatal(err)
 	}
-	if readFile(t, a) != "two" || readFile(t, b) != "one" {
+	if filetest.Read(t, a) != "two" || filetest.Read(t, b) != "one" {
 		t.Error("the files did not change places")
 	}
-	if err := swap(a, filepath.Join(dir, "none"), aside); !errors.Is(err, os.ErrNotExist) || readFile(t, a) != "two" {
+	if err := swap(a, filepath.Join(dir, "none"), aside); !errors.Is(err, os.ErrNotExist) || filetest.Read(t, a) != "two" {
 		t.Errorf("swapped with nothing: %v", err)
 	}
-	writeFile(t, filepath.Join(dir, "folder", "file"), "") // no file takes a folder's place
+	filetest.Write(t, filepath.Join(dir, "folder", "file"), "") // no file takes a folder's place
 	if err := swap(filepath.Join(dir, "folder"), a, aside); err != nil {
 		t.Fatal(err)
 	}
-	if err := swap(b, a, filepath.Join(dir, "none", "aside")); err == nil || readFile(t, b) != "one" {
+	if err := swap(b, a, filepath.Join(dir, "none", "aside")); err == nil || filetest.Read(t, b) != "one" {
 		t.Errorf("put aside nowhere: %v", err)
 	}
-	if err := swap(b, b, aside); !errors.Is(err, os.ErrNotExist) || readFile(t, b) != "one" {
+	if err := swap(b, b, aside); !errors.Is(err, os.ErrNotExist) || filetest.Read(t, b) != "one" {
 		t.Errorf("swapped with itself: %v", err)
 	}
 	if _, err := os.Stat(aside); !errors.Is(err, os.ErrNotExist) {
@@ -110,7 +95,7 @@ func TestRotShards(t *testing.T) {
 	for i := range count {
 		path := filepath.Join(n.Folders[i%2], "shards", "00", string(rune('A'+i)))
 		before[path] = "the content of " + path
-		writeFile(t, path, before[path])
+		filetest.Write(t, path, before[path])
 	}
 	files, err := n.ShardFiles()
 	if err != nil || len(files) != count {

@@ -9,11 +9,11 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 )
 
 // patience is how long a test waits for what has to come.
@@ -57,28 +57,7 @@ func serve(t testing.TB, h *Host, handle func(net.Conn)) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var work sync.WaitGroup
-	ctx, cancel := context.WithCancel(context.Background())
-	work.Go(func() {
-		for {
-			conn, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			stop := context.AfterFunc(ctx, func() { conn.Close() })
-			work.Go(func() {
-				defer stop()
-				defer conn.Close()
-				handle(conn)
-			})
-		}
-	})
-	t.Cleanup(func() {
-		cancel()
-		listener.Close()
-		work.Wait()
-	})
-	return listener.Addr().String()
+	return nettest.Serve(t, listener, handle)
 }
 
 func echo(conn net.Conn) { _, _ = io.Copy(conn, conn) }

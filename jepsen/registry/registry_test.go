@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/jepsen/history"
 )
 
@@ -74,36 +75,21 @@ func TestCutOff(t *testing.T) {
 // serveOnce answers one request on each connection, and closes the connection when the second comes.
 func serveOnce(t *testing.T, requests *atomic.Int64) string {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = listener.Close() })
-	go func() {
-		for {
-			conn, err := listener.Accept()
+	return "http://" + nettest.Serve(t, nettest.Listen(t), func(conn net.Conn) {
+		in := bufio.NewReader(conn)
+		for answer := true; ; answer = false {
+			request, err := http.ReadRequest(in)
 			if err != nil {
 				return
 			}
-			go func() {
-				defer conn.Close()
-				in := bufio.NewReader(conn)
-				for answer := true; ; answer = false {
-					request, err := http.ReadRequest(in)
-					if err != nil {
-						return
-					}
-					_, _ = io.Copy(io.Discard, request.Body)
-					requests.Add(1)
-					if !answer {
-						return
-					}
-					_, _ = io.WriteString(conn, "HTTP/1.1 201 Created\r\nContent-Length: 0\r\n\r\n")
-				}
-			}()
+			_, _ = io.Copy(io.Discard, request.Body)
+			requests.Add(1)
+			if !answer {
+				return
+			}
+			_, _ = io.WriteString(conn, "HTTP/1.1 201 Created\r\nContent-Length: 0\r\n\r\n")
 		}
-	}()
-	return "http://" + listener.Addr().String()
+	})
 }
 
 // What may have been done is never asked for again, also when a connection that was kept breaks.

@@ -1,10 +1,11 @@
 package policy
 
 import (
-	"os"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 var (
@@ -15,10 +16,7 @@ var (
 // The policies that docs/access.md shows are policies, and the first one gives what the
 // page says that it gives.
 func TestDocumentation(t *testing.T) {
-	page, err := os.ReadFile("../../docs/access.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := filetest.ReadBytes(t, "../../docs/access.md")
 	blocks := yamlBlock.FindAllSubmatch(page, -1)
 	if len(blocks) == 0 {
 		t.Fatal("the page shows no policy")

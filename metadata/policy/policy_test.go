@@ -259,15 +259,6 @@ func TestRightsAllocatesNothing(t *testing.T) {
 	}
 }
 
-func BenchmarkRights(b *testing.B) {
-	c := manyRules(b)
-	who := Subject{Kind: User, Name: "u", Groups: []string{"team-7", "team-999"}}
-	b.ReportAllocs()
-	for b.Loop() {
-		c.Rights(who, "team-999/a/b/app-1")
-	}
-}
-
 func TestDiff(t *testing.T) {
 	old := mustParse(t, teams)
 	reordered := pb.Clone(old).(*proto.Policy)

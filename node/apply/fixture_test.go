@@ -2,7 +2,6 @@ package apply
 
 import (
 	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
 	"strings"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/util/certtest"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
 	"github.com/atollregistry/atoll/gateway/mirror"
 	"github.com/atollregistry/atoll/gateway/transfer/outbound"
@@ -67,12 +67,10 @@ func newFixture(t *testing.T) *fixture {
 	key := ed25519.NewKeyFromSeed([]byte(testSecret))
 	publicKey, err := x509.MarshalPKIXPublicKey(key.Public())
 	f.must(err)
-	ca, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, key.Public(), key)
-	f.must(err)
 	f.values = map[string]string{
 		"env:SECRET": testSecret,
 		"env:KEY":    string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: publicKey})),
-		"env:CA":     string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: ca})),
+		"env:CA":     certtest.PEM(certtest.IssueFor(key, &x509.Certificate{}, nil)),
 	}
 	return f
 }

@@ -3,10 +3,11 @@ package backup
 import (
 	"bytes"
 	"encoding/json"
-	"os"
 	"reflect"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 var someSummary = BackupSummary{
@@ -43,10 +44,7 @@ func TestSummaryWithoutAChecksumOpens(t *testing.T) {
 
 // Go 1.26 has written this file. It escapes the character that replaces an invalid byte, which Go 1.27 writes as it is.
 func TestChecksumDoesNotDependOnTheGoThatReadsIt(t *testing.T) {
-	encoded, err := os.ReadFile("testdata/summary-0.7.0.json")
-	if err != nil {
-		t.Fatal(err)
-	}
+	encoded := filetest.ReadBytes(t, "testdata/summary-0.7.0.json")
 	want := someSummary
 	want.Faults = []string{"<é> \u2028 \ufffd", "gone"}
 	if got, err := decodeSummary(bytes.NewReader(encoded)); err != nil || !reflect.DeepEqual(got, want) {

@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -12,7 +11,9 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/acmetest"
 	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/node/settings"
@@ -21,40 +22,11 @@ import (
 // startRelay passes TCP connections on to addresses in turn.
 func startRelay(t *testing.T, targets func() []string) (port int) {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var relays sync.WaitGroup
+	listener := nettest.Listen(t)
 	var turn atomic.Int64
-	relays.Go(func() {
-		for {
-			client, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			relays.Go(func() {
-				defer client.Close()
-				addresses := targets()
-				server, err := net.Dial("tcp", addresses[int(turn.Add(1))%len(addresses)])
-				if err != nil {
-					return
-				}
-				defer server.Close()
-				var both sync.WaitGroup
-				for _, pair := range [][2]net.Conn{{client, server}, {server, client}} {
-					both.Go(func() {
-						_, _ = io.Copy(pair[0], pair[1])
-						_ = pair[0].(*net.TCPConn).CloseWrite()
-					})
-				}
-				both.Wait()
-			})
-		}
-	})
-	t.Cleanup(func() {
-		_ = listener.Close()
-		relays.Wait()
+	nettest.Serve(t, listener, func(client net.Conn) {
+		addresses := targets()
+		nettest.Relay(client, addresses[int(turn.Add(1))%len(addresses)])
 	})
 	return listener.Addr().(*net.TCPAddr).Port
 }
@@ -76,9 +48,7 @@ func TestClusterGetsItsCertificate(t *testing.T) {
 	_, sealKey := seal.NewKeyLine()
 	mustSucceed(t, errors.Join(os.WriteFile(binding, []byte(bindingKey+"\n"), 0o600), os.WriteFile(sealKeys, []byte(sealKey), 0o600)))
 	roots := filepath.Join(t.TempDir(), "authority.pem")
-	if err := os.WriteFile(roots, authority.ServerRootPEM, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, roots, authority.ServerRootPEM)
 	c := Start(t, 3, func(cfg *settings.Config) {
 		cfg.Registry.PlainHTTP = false
 		cfg.Registry.TLS.ACME = settings.ACMEConfig{Domains: []string{"registry.example"}, Directory: authority.Directory, CA: roots}

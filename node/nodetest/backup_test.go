@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/api"
@@ -131,9 +132,7 @@ func testRestoreOfARottenBackup(t *testing.T) {
 	digest := strings.TrimPrefix(Digest(content), "sha256:")
 	rotten := filepath.Join(to, "blobs", "sha256", digest[:2], digest)
 	content[5] ^= 1
-	if err := os.WriteFile(rotten, content, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, rotten, content)
 	restored := Start(t, 1)
 	summary, err := backupAt(to).Restore(t.Context(), restored.Members[0].Config.Home(), backup.RestoreOptions{})
 	// The layer, the manifest that names it, and its tag.
@@ -169,14 +168,9 @@ func testBackupThatWasCutOff(t *testing.T) {
 	if resumeErr == nil || !strings.Contains(resumeErr.Error(), "no complete backup found") {
 		t.Errorf("restore without a complete backup: %v", resumeErr)
 	}
-	content, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	content := filetest.ReadBytes(t, file)
 	for name, harmed := range map[string][]byte{"cut off": content[:len(content)-100], "rotten": append(slices.Clone(content[:len(content)-1]), content[len(content)-1]^1)} {
-		if err := os.WriteFile(file, harmed, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, file, harmed)
 		if _, err := backupAt(file).Restore(t.Context(), c.Members[0].Config.Home(), backup.RestoreOptions{Resume: true}); err == nil {
 			t.Errorf("restore of metadata that is %s: no error", name)
 		}
@@ -303,9 +297,7 @@ func testBackupLeavesItsNeighboursAlone(t *testing.T) {
 	if err := os.Mkdir(filepath.Dir(neighbour), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(neighbour, []byte("years"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, neighbour, "years")
 	home := c.Members[0].Config.Home()
 	if _, err := backupAt(filepath.Join(to, "state.atoll")).BackupMetadata(t.Context(), home); err != nil {
 		t.Fatal(err)

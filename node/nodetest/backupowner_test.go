@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/node/backup"
 )
@@ -21,11 +22,8 @@ func folderContent(t *testing.T, dir string) map[string]string {
 		t.Fatal(err)
 	}
 	for _, entry := range entries {
-		content, err := os.ReadFile(filepath.Join(dir, entry.Name()))
-		if err != nil {
-			t.Fatal(err)
-		}
-		files[entry.Name()] = string(content)
+		content := filetest.Read(t, filepath.Join(dir, entry.Name()))
+		files[entry.Name()] = content
 	}
 	return files
 }

@@ -2,7 +2,6 @@ package nodetest
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"net/url"
@@ -10,18 +9,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
-	"github.com/chromedp/cdproto/log"
-	"github.com/chromedp/cdproto/network"
-	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 
-	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/browsertest"
 )
 
@@ -33,77 +27,22 @@ var screenshots = flag.String("screenshots", "", "an existing folder for screens
 // pageTimeout bounds one step in the browser.
 const pageTimeout = 60 * time.Second
 
-// startBrowser starts a browser that ends with the test.
-func startBrowser(t *testing.T) context.Context {
-	t.Helper()
-	browser, stop, err := browsertest.Start(t.Context(), t.Logf)
-	if errors.Is(err, browsertest.ErrNoBrowser) {
-		needtest.Missing(t, err.Error())
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(stop)
-	return browser
-}
-
 // visitor is somebody who looks at the pages, with cookies of their own.
 type visitor struct {
+	*browsertest.Window
 	t    *testing.T
-	ctx  context.Context
 	base string
-
-	mu     sync.Mutex // guards faults
-	faults []string   // errors of scripts, breaches of the Content-Security-Policy, and requests to others
 }
 
 // newVisitor opens a window on the pages at an address.
 func newVisitor(t *testing.T, browser context.Context, base string) *visitor {
 	t.Helper()
-	v := &visitor{t: t, base: base}
-	ctx, cancel := chromedp.NewContext(browser, chromedp.WithNewBrowserContext(), chromedp.WithListener(v.watch))
-	t.Cleanup(cancel)
-	if err := chromedp.Do(ctx, chromedp.EmulateViewport(1280, 900)); err != nil { // the window lives as long as this first context
-		t.Fatal(err)
-	}
-	v.ctx = ctx
-	return v
-}
-
-// watch takes down what a page must not do.
-func (v *visitor) watch(event any) {
-	fault := ""
-	switch e := event.(type) {
-	case *runtime.EventExceptionThrown:
-		fault = e.ExceptionDetails.Text + " " + e.ExceptionDetails.Exception.Description
-	case *log.EventEntryAdded:
-		if e.Entry.Source != log.EntrySourceNetwork { // a page may well answer 404
-			fault = e.Entry.Text
-		}
-	case *network.EventRequestWillBeSent:
-		if !strings.HasPrefix(e.Request.URL, v.base) {
-			fault = "request to " + e.Request.URL
-		}
-	}
-	if fault != "" {
-		v.mu.Lock()
-		defer v.mu.Unlock()
-		v.faults = append(v.faults, fault)
-	}
-}
-
-// takeFaults returns what was taken down since the last time.
-func (v *visitor) takeFaults() []string {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	faults := v.faults
-	v.faults = nil
-	return faults
+	return &visitor{browsertest.Open(t, browser, base), t, base}
 }
 
 func (v *visitor) do(steps ...chromedp.Action[chromedp.Void]) {
 	v.t.Helper()
-	ctx, cancel := context.WithTimeout(v.ctx, pageTimeout)
+	ctx, cancel := context.WithTimeout(v.Context, pageTimeout)
 	defer cancel()
 	if err := chromedp.Do(ctx, steps...); err != nil {
 		v.t.Fatalf("%v; the page says:\n%s", err, v.text())
@@ -113,7 +52,7 @@ func (v *visitor) do(steps ...chromedp.Action[chromedp.Void]) {
 // follow does what leads to another page and waits for that. It returns the page's status.
 func (v *visitor) follow(steps ...chromedp.Action[chromedp.Void]) int64 {
 	v.t.Helper()
-	ctx, cancel := context.WithTimeout(v.ctx, pageTimeout)
+	ctx, cancel := context.WithTimeout(v.Context, pageTimeout)
 	defer cancel()
 	response, err := chromedp.RunResponse(ctx, steps...)
 	if err != nil {
@@ -178,7 +117,7 @@ func (v *visitor) fill(pairs ...string) {
 
 // text is what the page shows.
 func (v *visitor) text() string {
-	ctx, cancel := context.WithTimeout(v.ctx, pageTimeout)
+	ctx, cancel := context.WithTimeout(v.Context, pageTimeout)
 	defer cancel()
 	text, err := chromedp.Run(ctx, chromedp.Evaluate[string](`document.body.innerText`))
 	if err != nil {
@@ -203,7 +142,7 @@ func (v *visitor) want(status, got int64, texts ...string) {
 
 func (v *visitor) evaluate[T any](script string) T {
 	v.t.Helper()
-	ctx, cancel := context.WithTimeout(v.ctx, pageTimeout)
+	ctx, cancel := context.WithTimeout(v.Context, pageTimeout)
 	defer cancel()
 	value, err := chromedp.Run(ctx, chromedp.Evaluate[T](script))
 	if err != nil {
@@ -228,7 +167,7 @@ func (v *visitor) inspect(name string) {
 		width  int64
 	}{{"dark", 390}, {"light", 1280}} {
 		media := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: way.scheme}}}
-		if _, err := chromedp.Call[emulation.SetEmulatedMediaParams, cdp.Empty](v.ctx, emulation.SetEmulatedMedia, media); err != nil {
+		if _, err := chromedp.Call[emulation.SetEmulatedMediaParams, cdp.Empty](v.Context, emulation.SetEmulatedMedia, media); err != nil {
 			v.t.Fatal(err)
 		}
 		v.do(chromedp.EmulateViewport(way.width, 900))
@@ -236,7 +175,7 @@ func (v *visitor) inspect(name string) {
 			v.t.Errorf("%s, %s, %d pixels wide: %s", name, way.scheme, way.width, fault)
 		}
 		if *screenshots != "" {
-			picture, err := chromedp.Run(v.ctx, chromedp.FullScreenshot(100))
+			picture, err := chromedp.Run(v.Context, chromedp.FullScreenshot(100))
 			if err == nil {
 				err = os.WriteFile(filepath.Join(*screenshots, fmt.Sprintf("%s-%s.png", url.PathEscape(name), way.scheme)), picture, 0o644)
 			}
@@ -245,7 +184,7 @@ func (v *visitor) inspect(name string) {
 			}
 		}
 	}
-	for _, fault := range v.takeFaults() {
+	for _, fault := range v.TakeFaults() {
 		v.t.Errorf("%s: %s", name, fault)
 	}
 }

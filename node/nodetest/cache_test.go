@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/node/settings"
 )
@@ -88,14 +89,9 @@ func testHerd(t *testing.T) {
 
 	m.Stop()
 	path := m.kept(digest)
-	rotten, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	rotten := filetest.ReadBytes(t, path)
 	rotten[len(rotten)/3] ^= 1
-	if err := os.WriteFile(path, rotten, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, path, rotten)
 	m.Start()
 	m.WaitReady()
 	m.mustPull(digest, content)

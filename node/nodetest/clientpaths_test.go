@@ -2,14 +2,9 @@ package nodetest
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
@@ -20,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/certtest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/settings"
@@ -74,16 +71,9 @@ func (s *clientSide) firewall(m *Member) {
 
 // certify replaces a member's certificate for clients.
 func (m *Member) certify(name string, left time.Duration) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	m.cluster.must(err)
 	template := &x509.Certificate{DNSNames: []string{name}, NotBefore: time.Now().Add(-time.Minute), NotAfter: time.Now().Add(left)}
-	certificate, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	m.cluster.must(err)
-	private, err := x509.MarshalPKCS8PrivateKey(key)
-	m.cluster.must(err)
-	file := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate})
-	file = append(file, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})...)
-	m.cluster.must(os.WriteFile(m.Config.Registry.TLS.Cert, file, 0o600))
+	certificate := certtest.Issue(template, nil)
+	filetest.Write(m.cluster.t, m.Config.Registry.TLS.Cert, certtest.PEM(certificate)+certtest.KeyPEM(certificate))
 	if running := m.running(); running != nil {
 		running.Reload()
 	}
@@ -92,21 +82,16 @@ func (m *Member) certify(name string, left time.Duration) {
 // awaitPage waits until a page of the operations port has all of these texts, and returns it.
 func (m *Member) awaitPage(path string, texts ...string) (page string) {
 	m.cluster.t.Helper()
-	client := http.Client{Transport: m.transport()}
-	m.cluster.Eventually(noticedWithin, fmt.Sprintf("%s of %s has %q", path, m.Config.Name, texts), func() error {
-		response, err := client.Get("http://" + m.Config.Operations.Listen + path)
-		if err != nil {
+	m.cluster.Eventually(noticedWithin, fmt.Sprintf("%s of %s has %q", path, m.Config.Name, texts), func() (err error) {
+		if page, err = m.operationsPage(path); err != nil {
 			return err
 		}
-		defer response.Body.Close()
-		body, err := io.ReadAll(response.Body)
-		page = string(body)
 		for _, text := range texts {
 			if !strings.Contains(page, text) {
 				return errors.New("it lacks " + text)
 			}
 		}
-		return err
+		return nil
 	})
 	return page
 }

@@ -498,11 +498,7 @@ func TestPullIsLazy(t *testing.T) {
 	}
 	c.remember(Acked{Repository: "a", Digest: digest, Size: size})
 	before := c.links.received.Load()
-	conn, err := net.DialTimeout("tcp", m.Config.Registry.Listen, requestTimeout)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
+	conn := nettest.Dial(t, m.Config.Registry.Listen)
 	if err := conn.(*net.TCPConn).SetReadBuffer(64 << 10); err != nil {
 		t.Fatal(err)
 	}

@@ -1,10 +1,7 @@
 package nodetest
 
 import (
-	"cmp"
 	"crypto"
-	"crypto/ecdsa"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
@@ -20,25 +17,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/certtest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
 // certify returns a certificate from a CA, or a root if that is nil. Names that end with CA are those of authorities.
-func certify(t *testing.T, name string, serial int64, ca *tls.Certificate) *tls.Certificate {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	mustSucceed(t, err)
-	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, SerialNumber: big.NewInt(serial), NotAfter: time.Now().Add(time.Hour),
+func certify(name string, serial int64, ca *tls.Certificate) *tls.Certificate {
+	return certtest.Issue(&x509.Certificate{
+		Subject: pkix.Name{CommonName: name}, SerialNumber: big.NewInt(serial), CRLDistributionPoints: []string{"x:1"},
 		IsCA: strings.HasSuffix(name, "CA"), BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
-		CRLDistributionPoints: []string{"x:1"},
-	}
-	ca = cmp.Or(ca, &tls.Certificate{Leaf: template, PrivateKey: key})
-	der, err := x509.CreateCertificate(rand.Reader, template, ca.Leaf, key.Public(), ca.PrivateKey)
-	mustSucceed(t, err)
-	leaf, err := x509.ParseCertificate(der)
-	mustSucceed(t, err)
-	return &tls.Certificate{Certificate: append([][]byte{der}, ca.Certificate...), PrivateKey: key, Leaf: leaf}
+	}, ca)
 }
 
 // overdueList returns a revocation list in DER that should have been replaced.
@@ -55,20 +44,20 @@ func overdueList(t *testing.T, ca *tls.Certificate, revoked int64, extensions ..
 func TestRevocationListsAndOldestTLS(t *testing.T) { nettest.Run(t, testRevocationListsAndOldestTLS) }
 
 func testRevocationListsAndOldestTLS(t *testing.T) {
-	root := certify(t, "root CA", 1, nil)
-	staff, namesake := certify(t, "staff CA", 2, root), certify(t, "staff CA", 2, nil)
+	root := certify("root CA", 1, nil)
+	staff, namesake := certify("staff CA", 2, root), certify("staff CA", 2, nil)
 	list := func(ca *tls.Certificate, revoked int64, extensions ...pkix.Extension) string {
 		return string(pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: overdueList(t, ca, revoked, extensions...)}))
 	}
 	authorities, lists := filepath.Join(t.TempDir(), "ca"), filepath.Join(t.TempDir(), "crl")
-	mustSucceed(t, os.WriteFile(authorities, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Leaf.Raw}), 0o600))
+	mustSucceed(t, os.WriteFile(authorities, []byte(certtest.PEM(root)), 0o600))
 	mustSucceed(t, os.WriteFile(lists, []byte(list(staff, 9)+list(root, 9)), 0o600))
 	m := loggedIn(t, 1, issuing("registry.example"), func(cfg *settings.Config) {
 		cfg.Registry.TLS.ClientCA, cfg.Registry.TLS.ClientCRL, cfg.Registry.TLS.MinVersion = authorities, lists, "1.3"
 	}).Members[0]
 	transport := m.transport()
 	transport.DisableKeepAlives = false // A revocation must reach an open connection.
-	transport.TLSClientConfig.Certificates = []tls.Certificate{*certify(t, "root", 3, staff)}
+	transport.TLSClientConfig.Certificates = []tls.Certificate{*certify("root", 3, staff)}
 	defer transport.CloseIdleConnections()
 	ask := func(transport *http.Transport) string {
 		response, err := (&http.Client{Transport: transport}).Get(m.URL() + "/api/v1/me")

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
-	"github.com/atollregistry/atoll/gateway/gatewaytest"
 	"github.com/atollregistry/atoll/node/cluster/membership"
 	"github.com/atollregistry/atoll/node/cluster/peers"
 )
@@ -112,7 +112,7 @@ func TestRestoredNodeCatchesUp(t *testing.T) { nettest.Run(t, testRestoredNodeCa
 
 func testRestoredNodeCatchesUp(t *testing.T) {
 	c := Start(t, 3)
-	m, log := c.Members[1], &gatewaytest.Buffer{}
+	m, log := c.Members[1], &filetest.Log{}
 	snapshot := copyOf(t, m)
 	m.Start()
 	m.WaitReady()
@@ -158,7 +158,7 @@ func TestContinueWithoutALostVoter(t *testing.T) { nettest.Run(t, testContinueWi
 
 func testContinueWithoutALostVoter(t *testing.T) {
 	c := Start(t, 3)
-	n1, n2, n3, log := c.Members[0], c.Members[1], c.Members[2], &gatewaytest.Buffer{}
+	n1, n2, n3, log := c.Members[0], c.Members[1], c.Members[2], &filetest.Log{}
 	snapshot := copyOf(t, n2)
 	n2.Start()
 	n2.WaitReady()

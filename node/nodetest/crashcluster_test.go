@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -64,9 +65,7 @@ func startCrashCluster(t *testing.T) *crashCluster {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(n.file, content, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, n.file, content)
 		c.nodes = append(c.nodes, n)
 	}
 	t.Cleanup(c.killAll)

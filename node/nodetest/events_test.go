@@ -18,6 +18,8 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/browsertest"
 )
 
 // eventLine is what tests look at of the feed.
@@ -235,17 +237,11 @@ func TestFollowEvents(t *testing.T) {
 }
 
 // readers is how many requests for events a member serves, by its metrics.
-func (m *Member) readers(t *testing.T) (readers int) {
+func (m *Member) readers(t *testing.T) int {
 	t.Helper()
-	_, content, err := m.expect(http.StatusOK, http.MethodGet, "http://"+m.Config.Operations.Listen+"/metrics", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, value, found := strings.Cut(string(content), "\natoll_event_readers ")
-	if _, err := fmt.Sscan(value, &readers); err != nil || !found {
-		t.Fatal("no metric of readers", err)
-	}
-	return readers
+	metrics, err := m.operationsPage("/metrics")
+	mustSucceed(t, err)
+	return int(requesttest.Metric(t, metrics, "atoll_event_readers"))
 }
 
 // TestEventsOfACutOffNode: a follower there is not left in the belief that nothing happens.
@@ -284,7 +280,7 @@ func testEventsOfACutOffNode(t *testing.T) {
 func TestPagesHearOfEvents(t *testing.T) {
 	needtest.Slow(t, "takes a browser and a cluster")
 	t.Parallel()
-	browser := startBrowser(t)
+	browser := browsertest.StartFor(t)
 	c := StartWithTokens(t, 3, func(m *Member) { m.Config.Auth.Enabled, m.User = true, url.UserPassword("root", "password of root") })
 	c.addUser("root", "password of root", "admins")
 	c.addUser("dora", "password of dora", "developers")
@@ -319,7 +315,7 @@ func TestPagesHearOfEvents(t *testing.T) {
 	c.Members[at].Stop()
 	tags.push(t, "v2")
 	heard("v1 v2")
-	for _, fault := range v.takeFaults() {
+	for _, fault := range v.TakeFaults() {
 		t.Error(fault)
 	}
 }

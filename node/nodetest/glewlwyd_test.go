@@ -9,7 +9,6 @@ import (
 	"encoding/pem"
 	"flag"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/http/cookiejar"
@@ -23,9 +22,12 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/browsertest"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -127,13 +129,9 @@ func (g *glewlwyd) post(path string, body fields) {
 	if err != nil {
 		g.t.Fatal(err)
 	}
-	response, err := g.admin.Post(g.url+"/api/"+path+"/", "application/json", bytes.NewReader(encoded))
-	if err != nil {
-		g.t.Fatal(err)
-	}
-	defer response.Body.Close()
-	if answer, _ := io.ReadAll(response.Body); response.StatusCode != http.StatusOK {
-		g.t.Fatalf("%s: %s %s", path, response.Status, answer)
+	answer, err := requesttest.Read(g.admin.Post(g.url+"/api/"+path+"/", "application/json", bytes.NewReader(encoded)))
+	if err != nil || answer.StatusCode != http.StatusOK {
+		g.t.Fatalf("%s: %v %s", path, err, answer.Text)
 	}
 }
 
@@ -146,7 +144,7 @@ func (v *visitor) await(what, script string) {
 		}
 	}()
 	gatewaytest.Eventually(v.t, pageTimeout, func() bool {
-		done, err := chromedp.Run(v.ctx, chromedp.Evaluate[bool](script))
+		done, err := chromedp.Run(v.Context, chromedp.Evaluate[bool](script))
 		return err == nil && done // An error comes from a page that is being left.
 	})
 }
@@ -188,10 +186,8 @@ func TestLogInAtGlewlwyd(t *testing.T) {
 	if !*withGlewlwyd {
 		t.Skip("pass -glewlwyd")
 	}
-	browser, g, secret := startBrowser(t), startGlewlwyd(t), filepath.Join(t.TempDir(), "secret")
-	if err := os.WriteFile(secret, []byte("secret-of-atoll"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	browser, g, secret := browsertest.StartFor(t), startGlewlwyd(t), filepath.Join(t.TempDir(), "secret")
+	filetest.Write(t, secret, "secret-of-atoll")
 	scopes := []string{"openid", "registry"}
 	for name, groups := range map[string][]string{"ann": {"everybody", "staff"}, "bob": {"everybody"}} {
 		g.post("user", fields{"username": name, "password": "password of " + name, "scope": append(scopes, "g_profile"), "groups": groups})

@@ -7,12 +7,12 @@ import (
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/issuertest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/slapdtest"
@@ -193,9 +193,7 @@ func (m *Member) logInAt(issuer *issuertest.Issuer, told, asked map[string]any) 
 func TestManyGroupsOfAnIssuer(t *testing.T) {
 	t.Parallel()
 	issuer, secret := issuertest.Start(t), filepath.Join(t.TempDir(), "secret")
-	if err := os.WriteFile(secret, []byte(issuertest.ClientSecret), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, secret, issuertest.ClientSecret)
 	c := loggedIn(t, 1, func(cfg *settings.Config) {
 		cfg.Auth.Issuers = []settings.IssuerConfig{{
 			Issuer: issuer.URL, ClientID: issuertest.ClientID, ClientSecretFile: secret, UsernameClaim: "name", GroupsClaim: "realm_access.roles", Prefix: "sso:",

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"regexp"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/util/nettest"
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 	"github.com/atollregistry/atoll/gateway/api/cluster/entries"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
@@ -84,13 +84,9 @@ func (m *Member) refuseEntry(want, entry string, without ...string) {
 	body, _ := json.Marshal(entries.EntryToRefuse{Entry: entry, Without: without})
 	request, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://atoll/api/v1/refuse", bytes.NewReader(body))
 	request.Header.Set("Content-Type", "application/json")
-	response, err := socket.Do(m.Config.Home(), request)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer response.Body.Close()
-	if answer, _ := io.ReadAll(response.Body); !strings.Contains(string(answer), want) {
-		t.Fatalf("the answer is %s, want %s", answer, want)
+	answer, err := requesttest.Read(socket.Do(m.Config.Home(), request))
+	if err != nil || !strings.Contains(answer.Text, want) {
+		t.Fatalf("the answer is %s (%v), want %s", answer.Text, err, want)
 	}
 }
 

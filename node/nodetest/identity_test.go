@@ -24,11 +24,11 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/consensus/util/waittest"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
-	"github.com/atollregistry/atoll/gateway/gatewaytest"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/recovery"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -37,15 +37,12 @@ import (
 // certificateOf reads what a member keeps of its own.
 func (m *Member) certificateOf() (certificate tls.Certificate, content []byte) {
 	m.cluster.t.Helper()
-	content, err := os.ReadFile(filepath.Join(m.Config.Home(), "certificate.json"))
-	if err != nil {
-		m.cluster.t.Fatal(err)
-	}
+	content = filetest.ReadBytes(m.cluster.t, filepath.Join(m.Config.Home(), "certificate.json"))
 	var saved struct{ Certificate, Key string }
 	if err := json.Unmarshal(content, &saved); err != nil {
 		m.cluster.t.Fatal(err)
 	}
-	certificate, err = tls.X509KeyPair([]byte(saved.Certificate), []byte(saved.Key))
+	certificate, err := tls.X509KeyPair([]byte(saved.Certificate), []byte(saved.Key))
 	if err != nil {
 		m.cluster.t.Fatal(err)
 	}
@@ -200,9 +197,7 @@ func testClusterWithJoinTokens(t *testing.T) {
 	n3.Crash()
 	n3.Wipe()
 	n3.wantStartFault("is used up")
-	if err := os.WriteFile(filepath.Join(n3.Config.Home(), "certificate.json"), content, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, filepath.Join(n3.Config.Home(), "certificate.json"), content)
 	n3.wantStartFault("has the certificate of node n2")
 	n3.Wipe()
 	n3.Config.Token = ""
@@ -352,7 +347,7 @@ func testAuthorityRotation(t *testing.T) {
 	stranger := c.configure(3, 4, nil)[3]
 	stranger.Config.Cluster.CA, stranger.Config.Cluster.Cert, stranger.Config.Cluster.Key = "", "", ""
 	stranger.Config.Name, stranger.Config.Join, stranger.Config.Token = "n4", []string{c.Members[0].Config.Cluster.Address}, unused
-	log := &gatewaytest.Buffer{}
+	log := &filetest.Log{}
 	stranger.Log = log
 	stranger.Start()
 	waittest.For(t, FormTimeout, "the node with the old token says why it is not let in", func() bool {
@@ -375,7 +370,7 @@ func testAuthorityRotation(t *testing.T) {
 func TestAwayDuringRotation(t *testing.T) { nettest.Run(t, testAwayDuringRotation) }
 
 func testAwayDuringRotation(t *testing.T) {
-	log := &gatewaytest.Buffer{}
+	log := &filetest.Log{}
 	c := StartWithTokens(t, 3, func(m *Member) { m.Config.DownAfter = 15 * time.Second })
 	push(t, c, "app", "v1", 1, c.Members...)
 	away := c.Members[2]

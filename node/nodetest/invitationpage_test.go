@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/browsertest"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -13,7 +14,7 @@ import (
 func TestInvitationAndDeparturePages(t *testing.T) {
 	needtest.Slow(t, "takes a browser")
 	t.Parallel()
-	browser := startBrowser(t)
+	browser := browsertest.StartFor(t)
 	c := Start(t, 1, func(cfg *settings.Config) { cfg.Auth.Enabled = true })
 	c.addUser("root", "password of root", "admins")
 	base := fmt.Sprintf("http://127.0.0.1:%d", startRelay(t, func() []string { return []string{c.Members[0].Config.Registry.Listen} }))

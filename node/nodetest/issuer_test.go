@@ -6,16 +6,15 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 
-	"github.com/chromedp/chromedp"
-
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/browsertest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/issuertest"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/settings"
@@ -24,32 +23,16 @@ import (
 // newTab opens another tab in the visitor's window, with the same cookies.
 func (v *visitor) newTab() *visitor {
 	v.t.Helper()
-	tab := &visitor{t: v.t, base: v.base}
-	ctx, cancel := chromedp.NewContext(v.ctx, chromedp.WithListener(tab.watch))
-	v.t.Cleanup(cancel)
-	if err := chromedp.Do(ctx); err != nil {
-		v.t.Fatal(err)
-	}
-	tab.ctx = ctx
-	return tab
-}
-
-// allowRequestsTo takes out of the faults that the visitor has been at another address.
-func (v *visitor) allowRequestsTo(address string) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.faults = slices.DeleteFunc(v.faults, func(fault string) bool { return strings.HasPrefix(fault, "request to "+address) })
+	return &visitor{v.OpenTab(v.t), v.t, v.base}
 }
 
 // TestLogInAtIssuer has somebody log in at an issuer with a real browser, behind a balancer: every request may meet another node.
 func TestLogInAtIssuer(t *testing.T) {
 	t.Parallel()
 	needtest.Slow(t, "takes a browser and a cluster")
-	browser, issuer := startBrowser(t), issuertest.Start(t)
+	browser, issuer := browsertest.StartFor(t), issuertest.Start(t)
 	secret := filepath.Join(t.TempDir(), "secret")
-	if err := os.WriteFile(secret, []byte(issuertest.ClientSecret), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, secret, issuertest.ClientSecret)
 	var mu sync.Mutex // guards nodes
 	var nodes []string
 	base := fmt.Sprintf("http://127.0.0.1:%d", startRelay(t, func() []string {
@@ -103,7 +86,7 @@ func TestLogInAtIssuer(t *testing.T) {
 
 	// A code for a terminal is a session of its own.
 	v.want(200, v.open("code"), "Create code")
-	v.allowRequestsTo(issuer.URL)
+	v.AllowRequestsTo(issuer.URL)
 	v.inspect("code")
 	v.want(200, v.press("main button"), "shown only once")
 	v.inspect("code-made")
@@ -129,8 +112,8 @@ func TestLogInAtIssuer(t *testing.T) {
 	v.press("main a.button")
 	v.want(200, v.press("[value=yes]"), "Your account", "ann")
 	for _, who := range []*visitor{v, other, operator} {
-		who.allowRequestsTo(issuer.URL)
-		for _, fault := range who.takeFaults() {
+		who.AllowRequestsTo(issuer.URL)
+		for _, fault := range who.TakeFaults() {
 			t.Error(fault)
 		}
 	}

@@ -100,13 +100,8 @@ func testPastTheLimits(t *testing.T) {
 
 // wantMetric says whether the node's metrics have this line.
 func (m *Member) wantMetric(line string) error {
-	response, err := m.httpGet("http://" + m.Config.Operations.Listen + "/metrics")
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	metrics, err := io.ReadAll(response.Body)
-	if err == nil && !slices.Contains(strings.Split(string(metrics), "\n"), line) {
+	metrics, err := m.operationsPage("/metrics")
+	if err == nil && !strings.Contains(metrics, "\n"+line+"\n") {
 		err = fmt.Errorf("metric %s is not there", line)
 	}
 	return err

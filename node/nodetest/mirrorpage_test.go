@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/browsertest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/settings"
@@ -13,7 +14,7 @@ import (
 func TestPagesOfMirrorsAndCopies(t *testing.T) {
 	needtest.Slow(t, "takes a browser")
 	t.Parallel()
-	browser := startBrowser(t)
+	browser := browsertest.StartFor(t)
 	c := Start(t, 1, func(cfg *settings.Config) { cfg.Auth.EverybodyOperates = true })
 	m, source := c.Members[0], registrytest.New(t, registrytest.Options{})
 	source.Image("app", "v1", []byte("layer"))

@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
-	"github.com/atollregistry/atoll/gateway/gatewaytest"
 )
 
 // Nodes come back at other addresses. They are known by their ids, and nobody but they have to be told.
@@ -120,10 +120,10 @@ func testNodeMovesBackAfterACrash(t *testing.T) {
 func TestJoiningFromNowhere(t *testing.T) { nettest.Run(t, testJoiningFromNowhere) }
 
 func testJoiningFromNowhere(t *testing.T) {
-	first := &gatewaytest.Buffer{}
+	first := &filetest.Log{}
 	c := StartWithTokens(t, 1, func(m *Member) { m.Log = first })
 	addresses := freeAddresses(t, clusterHost(), 4)
-	joining, log := &Member{cluster: c, Config: c.Members[0].Config}, &gatewaytest.Buffer{}
+	joining, log := &Member{cluster: c, Config: c.Members[0].Config}, &filetest.Log{}
 	joining.Log = log
 	cfg := &joining.Config
 	cfg.Name, cfg.Data, cfg.Token, cfg.Bootstrap = "n2", []string{t.TempDir()}, c.Token(1), false

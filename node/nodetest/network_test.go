@@ -3,6 +3,8 @@ package nodetest
 import (
 	"net"
 	"net/http"
+
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 )
 
 // dial connects a client to one of the cluster's ports.
@@ -14,4 +16,10 @@ func (c *Cluster) dial(address string) (net.Conn, error) {
 func (m *Member) httpGet(url string) (*http.Response, error) {
 	client := http.Client{Transport: m.transport()}
 	return client.Get(url)
+}
+
+// operationsPage returns a page of the member's operations port.
+func (m *Member) operationsPage(path string) (string, error) {
+	page, err := requesttest.Read(m.httpGet("http://" + m.Config.Operations.Listen + path))
+	return page.Text, err
 }

@@ -13,11 +13,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
-	"github.com/atollregistry/atoll/gateway/gatewaytest"
 	"github.com/atollregistry/atoll/node/cluster/identity"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/settings"
@@ -295,7 +295,7 @@ func testEmptyFolderIsNoReplacement(t *testing.T) {
 			return m.wantMetric(fmt.Sprintf(`atoll_node_state{name=%q,state="unreachable"} 1`, away.Config.Name))
 		})
 	}
-	log := &gatewaytest.Buffer{}
+	log := &filetest.Log{}
 	empty.Log = log
 	empty.Start()
 	c.Eventually(settleTimeout, "the node on the empty folder is refused", func() error {

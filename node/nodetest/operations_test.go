@@ -1,7 +1,6 @@
 package nodetest
 
 import (
-	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -25,16 +24,11 @@ func TestMetricsNameNobody(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	response, err := m.httpGet("http://" + m.Config.Operations.Listen + "/metrics")
+	content, err := m.operationsPage("/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer response.Body.Close()
-	content, err := io.ReadAll(response.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := strings.ToLower(string(content))
+	text := strings.ToLower(content)
 	if !strings.Contains(text, "atoll_gateway_requests_total") {
 		t.Fatal("there are no metrics of requests: the test shows nothing")
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node"
 	"github.com/atollregistry/atoll/node/backup"
@@ -158,6 +159,10 @@ func testRestoreWaitsForTheUpgrade(t *testing.T) {
 
 	c := startOutdated(t)
 	target := c.Members[0]
+	_, err := location.Restore(t.Context(), target.Config.Home(), backup.RestoreOptions{})
+	if err == nil || strings.Contains(err.Error(), "'atoll upgrade finish'") {
+		t.Errorf("a restore into a cluster that does not serve: %v", err)
+	}
 	target.wantAtSocket(http.StatusOK, http.MethodPost, "/upgrade/resume")
 	for _, m := range c.Members {
 		m.WaitReady()
@@ -182,10 +187,7 @@ func testRestoreWaitsForTheUpgrade(t *testing.T) {
 func (m *Member) wantAtSocket(status int, method, path string) {
 	t := m.cluster.t
 	t.Helper()
-	request, err := http.NewRequestWithContext(t.Context(), method, "http://node/api/v1"+path, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	request := requesttest.New(t, method, "http://node/api/v1"+path, nil)
 	transport := m.operator()
 	defer transport.CloseIdleConnections()
 	response, err := transport.RoundTrip(request)

@@ -37,7 +37,7 @@ func testLive(v *visitor, c *Cluster) {
 	push("four")
 	v.do(v.click("td summary"))
 	wait("four")
-	for _, fault := range v.takeFaults() {
+	for _, fault := range v.TakeFaults() {
 		v.t.Error(fault)
 	}
 }

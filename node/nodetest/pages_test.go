@@ -17,6 +17,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/browsertest"
 )
 
 // hostile is a text that must stay one: markup, the end of an attribute and of a script, and a mark that turns what follows around.
@@ -60,7 +61,7 @@ func (c *Cluster) pushDescribed(t *testing.T, repository, tag, text string) {
 func TestPages(t *testing.T) {
 	needtest.Slow(t, "takes a browser and a cluster")
 	t.Parallel()
-	browser := startBrowser(t)
+	browser := browsertest.StartFor(t)
 	c := StartWithTokens(t, 3, func(m *Member) { m.Config.Auth.Enabled, m.User = true, url.UserPassword("root", "password of root") })
 	c.addUser("root", "password of root", "admins")
 	c.addUser("dora", "password of dora", "developers")
@@ -232,7 +233,7 @@ func testOperator(v *visitor) {
 
 	v.open("repository?name=team/app")
 	v.want(200, v.press("dialog:has([name=tag][value='1.0']) .danger"), "Tag deleted")
-	for _, fault := range v.takeFaults() {
+	for _, fault := range v.TakeFaults() {
 		v.t.Error(fault)
 	}
 }
@@ -275,9 +276,9 @@ func testHostileText(v *visitor) {
 		v.t.Error("a search takes a text for markup")
 	}
 	// The watch would see it if a script got through.
-	v.takeFaults()
+	v.TakeFaults()
 	v.do(chromedp.Evaluate[chromedp.Void](`{const e = document.createElement("script"); e.textContent = "document.title = 'taken'"; document.body.append(e)}`))
-	if faults := v.takeFaults(); len(faults) == 0 || v.evaluate[bool](`document.title === "taken"`) {
+	if faults := v.TakeFaults(); len(faults) == 0 || v.evaluate[bool](`document.title === "taken"`) {
 		v.t.Error("a script of a page's own text runs, or is not noticed")
 	}
 }
@@ -313,7 +314,7 @@ func testKeyboard(v *visitor) {
 
 // testNoScripts does without scripts what others do with them.
 func testNoScripts(v *visitor) {
-	if _, err := chromedp.Call[emulation.SetScriptExecutionDisabledParams, cdp.Empty](v.ctx, emulation.SetScriptExecutionDisabled, emulation.SetScriptExecutionDisabledParams{Value: true}); err != nil {
+	if _, err := chromedp.Call[emulation.SetScriptExecutionDisabledParams, cdp.Empty](v.Context, emulation.SetScriptExecutionDisabled, emulation.SetScriptExecutionDisabledParams{Value: true}); err != nil {
 		v.t.Fatal(err)
 	}
 	v.logIn("root")

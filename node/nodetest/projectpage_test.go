@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/browsertest"
 )
 
 // projectPages is a cluster in which a team gets the project payments.
@@ -24,7 +25,7 @@ type projectPages struct {
 func TestPagesOfProjects(t *testing.T) {
 	needtest.Slow(t, "takes a browser")
 	t.Parallel()
-	browser := startBrowser(t)
+	browser := browsertest.StartFor(t)
 	c := loggedIn(t, 1)
 	c.addUser("lea", "password of lea")
 	c.addUser("dan", "password of dan")

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 	"github.com/atollregistry/atoll/metadata"
 )
 
@@ -101,10 +102,7 @@ func triesVisibility(s *projectSite) {
 
 // triesStream changes who may pull while a reader follows the events.
 func triesStream(s *projectSite) {
-	request, err := http.NewRequestWithContext(s.t.Context(), http.MethodGet, s.node.URL()+"/api/v1/events?after=now&follow=true&action=tag_moved", nil)
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	request := requesttest.New(s.t, http.MethodGet, s.node.URL()+"/api/v1/events?after=now&follow=true&action=tag_moved", nil)
 	request.Header = s.logins["ann"].Clone()
 	response, err := (&http.Client{Timeout: 5 * requestTimeout, Transport: &http.Transport{DisableKeepAlives: true}}).Do(request)
 	if err != nil {

@@ -2,7 +2,6 @@ package nodetest
 
 import (
 	"encoding/json"
-	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/web"
@@ -95,10 +95,7 @@ func startRoles(t *testing.T, configure ...func(*settings.Config)) *roleTest {
 // ask puts a request, and returns the answer's status and body.
 func (x *roleTest) ask(method, path, body string, header http.Header) (int, string) {
 	x.t.Helper()
-	request, err := http.NewRequestWithContext(x.t.Context(), method, x.node.URL()+x.values.Replace(path), strings.NewReader(x.values.Replace(body)))
-	if err != nil {
-		x.t.Fatal(err)
-	}
+	request := requesttest.New(x.t, method, x.node.URL()+x.values.Replace(path), strings.NewReader(x.values.Replace(body)))
 	request.Header = header.Clone()
 	switch {
 	case strings.HasPrefix(path, "/api/") && body != "":
@@ -106,17 +103,9 @@ func (x *roleTest) ask(method, path, body string, header http.Header) (int, stri
 	case strings.HasPrefix(path, "/ui/"):
 		request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}
-	response, err := x.client.Do(request)
-	if err != nil {
-		x.t.Fatal(err)
-	}
-	defer response.Body.Close()
-	content, err := io.ReadAll(response.Body)
-	if err != nil {
-		x.t.Fatal(err)
-	}
+	answer := requesttest.Do(x.t, x.client, request)
 	x.asked++
-	return response.StatusCode, string(content)
+	return answer.StatusCode, answer.Text
 }
 
 // made has the API make a secret or a session, and returns it.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/node/datafolder"
 )
@@ -25,17 +26,12 @@ func testRottenKeyIsNoticedAtTheStart(t *testing.T) {
 	c.checkState() // it has applied the push
 	victim.Stop()
 	file := filepath.Join(victim.Config.Home(), "state", "state.db")
-	content, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	content := filetest.ReadBytes(t, file)
 	key, rotten := []byte("app\x00v1"), []byte("app\x00v3")
 	if !bytes.Contains(content, key) {
 		t.Fatal("the state has no such key")
 	}
-	if err := os.WriteFile(file, bytes.ReplaceAll(content, key, rotten), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, file, bytes.ReplaceAll(content, key, rotten))
 	shards := victim.ShardFiles()
 	c.Members[0].Stop()
 	victim.wantStartFault("no other node has confirmed that the cluster works")

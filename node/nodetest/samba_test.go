@@ -4,7 +4,6 @@ import (
 	"flag"
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"github.com/rs/zerolog"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/slapdtest"
 	"github.com/atollregistry/atoll/node/settings"
 )
@@ -50,10 +50,7 @@ func sambaEntries() string {
 // activeDirectoryOfTheManual returns the settings that docs/login.md gives for Active Directory, with Samba as the server.
 func activeDirectoryOfTheManual(t *testing.T, samba *slapdtest.Samba) settings.LDAPConfig {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/login.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := filetest.ReadBytes(t, "../../docs/login.md")
 	block := regexp.MustCompile("(?s)\nActive Directory[^\n]*\n\n```yaml\n(.*?)```").FindSubmatch(page)
 	var manual struct{ Auth struct{ LDAP map[string]any } }
 	if block == nil || yaml.Unmarshal(block[1], &manual) != nil {
@@ -61,9 +58,7 @@ func activeDirectoryOfTheManual(t *testing.T, samba *slapdtest.Samba) settings.L
 	}
 	setting := func(name string) string { return fmt.Sprint(manual.Auth.LDAP[name]) }
 	password := filepath.Join(t.TempDir(), "password")
-	if err := os.WriteFile(password, []byte("Password of atoll!\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, password, "Password of atoll!\n")
 	return settings.LDAPConfig{
 		URL: []string{"ldaps://" + samba.Host}, CA: samba.CA, BindDN: setting("bind-dn"), BindPasswordFile: password, Prefix: setting("prefix"),
 		UserBase: setting("user-base"), UserAttribute: setting("user-attribute"), UserFilter: setting("user-filter"),

@@ -14,6 +14,7 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/metadata"
@@ -140,9 +141,8 @@ func TestFirstJoinWithAWrongSealKeyCanBeRepeated(t *testing.T) {
 		late.giveKeys(wrongKey)
 		refusesToStart(t, late, "node n2 lacks the key "+id)
 		credentials := func() string {
-			content, err := os.ReadFile(filepath.Join(late.Config.Home(), "certificate.json"))
-			mustSucceed(t, err)
-			return string(content)
+			content := filetest.Read(t, filepath.Join(late.Config.Home(), "certificate.json"))
+			return content
 		}
 		before := credentials()
 		late.giveKeys(key)

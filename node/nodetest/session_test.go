@@ -16,6 +16,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/access"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/browsertest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/issuertest"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/settings"
@@ -94,7 +95,7 @@ func TestPasswordRules(t *testing.T) {
 func TestBannerLogoutAndIdleTimeInABrowser(t *testing.T) {
 	t.Parallel()
 	needtest.Slow(t, "takes a browser, and waits for a session to end")
-	browser, issuer := startBrowser(t), issuertest.Start(t)
+	browser, issuer := browsertest.StartFor(t), issuertest.Start(t)
 	secret := filepath.Join(t.TempDir(), "secret")
 	mustSucceed(t, os.WriteFile(secret, []byte(issuertest.ClientSecret), 0o600))
 	const banner = "For <b>authorised</b> use only.\nAll use is recorded."
@@ -110,7 +111,7 @@ func TestBannerLogoutAndIdleTimeInABrowser(t *testing.T) {
 	awaitText := func(words string) {
 		t.Helper()
 		c.Eventually(FormTimeout, "the page says "+words, func() error {
-			text, err := chromedp.Run(v.ctx, chromedp.Evaluate[string](`document.body.innerText`))
+			text, err := chromedp.Run(v.Context, chromedp.Evaluate[string](`document.body.innerText`))
 			if !strings.Contains(text, words) {
 				return errors.Join(err, errors.New(text))
 			}
@@ -120,7 +121,7 @@ func TestBannerLogoutAndIdleTimeInABrowser(t *testing.T) {
 	v.want(http.StatusOK, v.open("login"), banner)
 	v.inspect("login-banner")
 	v.press("main a.button")
-	if query, err := chromedp.Run(v.ctx, chromedp.Evaluate[string](`location.search`)); !strings.Contains(query, "prompt=login") {
+	if query, err := chromedp.Run(v.Context, chromedp.Evaluate[string](`location.search`)); !strings.Contains(query, "prompt=login") {
 		t.Errorf("the issuer is asked with %s: %v", query, err)
 	}
 	v.want(http.StatusOK, v.press("[value=yes]"), "Log out")
@@ -131,5 +132,5 @@ func TestBannerLogoutAndIdleTimeInABrowser(t *testing.T) {
 	v.want(http.StatusOK, v.open("cluster"), "Nodes") // This page loads itself again and again.
 	awaitText(banner)
 	v.want(http.StatusUnauthorized, v.open("me"), "Log in")
-	v.allowRequestsTo(issuer.URL)
+	v.AllowRequestsTo(issuer.URL)
 }

@@ -2,7 +2,6 @@ package nodetest
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -36,14 +35,9 @@ func (m *Member) waitSurvives(text string) *cluster.Status {
 func (m *Member) wantSamples(samples ...string) {
 	t := m.cluster.t
 	t.Helper()
-	response, err := m.httpGet("http://" + m.Config.Operations.Listen + "/metrics")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer response.Body.Close()
-	text, err := io.ReadAll(response.Body)
+	text, err := m.operationsPage("/metrics")
 	for _, sample := range samples {
-		if !strings.Contains(string(text), "\n"+sample+"\n") {
+		if !strings.Contains(text, "\n"+sample+"\n") {
 			t.Errorf("the metrics of %s lack %s (%v)", m.Config.Name, sample, err)
 		}
 	}

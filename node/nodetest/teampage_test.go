@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/browsertest"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/settings"
 )
@@ -27,7 +28,7 @@ func (c *Cluster) setPolicy(text string) {
 func TestPageOfRobots(t *testing.T) {
 	needtest.Slow(t, "takes a browser")
 	t.Parallel()
-	browser := startBrowser(t)
+	browser := browsertest.StartFor(t)
 	c := Start(t, 1, func(cfg *settings.Config) { cfg.Auth.Enabled = true })
 	c.addUser("lea", "password of lea")
 	c.setPolicy(`rules: [{repositories: ["team/**"], subjects: ["user:lea"], rights: [admin]}]`)

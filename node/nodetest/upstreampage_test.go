@@ -3,11 +3,13 @@ package nodetest
 import (
 	"fmt"
 	"testing"
+
+	"github.com/atollregistry/atoll/gateway/gatewaytest/browsertest"
 )
 
 func managesUpstreamsOnPage(t *testing.T, r cachedRegistry) {
 	relay := startRelay(t, func() []string { return []string{r.m.Config.Registry.Listen} })
-	v := newVisitor(t, startBrowser(t), fmt.Sprintf("http://127.0.0.1:%d", relay))
+	v := newVisitor(t, browsertest.StartFor(t), fmt.Sprintf("http://127.0.0.1:%d", relay))
 	v.logIn("lea")
 	v.want(200, v.open("upstreams"), "docker.io")
 	v.fill("#add [name=name]", "library", "#add [name=url]", r.URL)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/gateway/gatewaytest/browsertest"
 	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/settings"
@@ -113,7 +114,7 @@ func TestWebhookAfterRestore(t *testing.T) {
 func TestPageOfWebhooks(t *testing.T) {
 	needtest.Slow(t, "takes a browser")
 	t.Parallel()
-	browser := startBrowser(t)
+	browser := browsertest.StartFor(t)
 	c := Start(t, 1, func(cfg *settings.Config) { cfg.Auth.Enabled = true })
 	m := c.Members[0]
 	c.addUser("lea", "password of lea")

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
-	"github.com/atollregistry/atoll/gateway/gatewaytest"
 	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
 )
@@ -222,7 +222,7 @@ func testWitnessInTheZoneOfADataNode(t *testing.T) {
 	first.Config.Bootstrap = true
 	first.Start()
 	first.WaitReady()
-	var log gatewaytest.Buffer
+	var log filetest.Log
 	witness.Config.Zone, witness.Log = "a", &log
 	witness.Start()
 	witness.WaitReady()

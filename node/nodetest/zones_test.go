@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/blobstore"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
-	"github.com/atollregistry/atoll/gateway/gatewaytest"
 	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -181,7 +181,7 @@ func TestNoShardIsSweptWhileWritesAreLost(t *testing.T) {
 }
 
 func testNoShardIsSweptWhileWritesAreLost(t *testing.T) {
-	var log gatewaytest.Buffer
+	var log filetest.Log
 	c := StartWithTokens(t, 3, func(m *Member) {
 		m.Tune = func(cfg *blobstore.Config) { cfg.SweepInterval, cfg.SweepGrace = checkSweepInterval, 0 }
 		if m.Config.Bootstrap {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/access/audit"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
@@ -52,10 +53,7 @@ func TestOperatorIsAudited(t *testing.T) {
 	ask(http.MethodPost, api.Prefix+"/keys/rotate")
 	ask(http.MethodGet, "/backup")
 	ask(http.MethodPost, api.Prefix+"/remove?node=n7&force=true")
-	written, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	written := filetest.ReadBytes(t, file)
 	for _, event := range []string{"keys rotate", "backup", "node remove"} {
 		if strings.Count(string(written), `"event":"`+event+`"`) != 1 {
 			t.Errorf("%q is not written down once: %s", event, written)

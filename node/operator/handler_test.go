@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -12,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 	"github.com/atollregistry/atoll/gateway/access/audit"
 	"github.com/atollregistry/atoll/node/nodetest"
 	"github.com/atollregistry/atoll/node/operator/socket"
@@ -21,10 +22,7 @@ import (
 func TestSocket(t *testing.T) {
 	audit := filepath.Join(t.TempDir(), "audit.log")
 	m := nodetest.StartWithTokens(t, 1, func(m *nodetest.Member) { m.Config.Audit.File = audit }).Members[0]
-	table, err := os.ReadFile("testdata/socket.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
+	table := filetest.ReadBytes(t, "testdata/socket.txt")
 	table = regexp.MustCompile(`(?m)^(#.*)?\n`).ReplaceAll(table, nil)
 	rows := strings.Split("\n"+string(table), "\n> ")[1:]
 	if len(rows) < 50 {
@@ -62,35 +60,24 @@ func askSocket(t *testing.T, dataDir, request string) string {
 	method, rest, _ := strings.Cut(request, " ")
 	path, body, _ := strings.Cut(rest, " ")
 	body = strings.ReplaceAll(body, "MEBIBYTE", strings.Repeat("x", 1<<20))
-	r, err := http.NewRequestWithContext(t.Context(), method, "http://admin"+path, strings.NewReader(body))
-	if err != nil {
-		t.Fatal(err)
-	}
+	r := requesttest.New(t, method, "http://admin"+path, strings.NewReader(body))
 	r.Header.Set("Content-Type", "application/json")
-	response, err := socket.Do(dataDir, r)
+	answer, err := requesttest.Read(socket.Do(dataDir, r))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer response.Body.Close()
-	content, err := io.ReadAll(response.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	kind, _, _ := strings.Cut(response.Header.Get("Content-Type"), ";")
+	kind, _, _ := strings.Cut(answer.Header.Get("Content-Type"), ";")
 	if kind == "application/vnd.atoll.state-slices" {
-		content = nil
+		answer.Text = ""
 	}
-	return strings.TrimSpace(fmt.Sprint(response.StatusCode, " ", kind, " ", strings.ReplaceAll(string(content), "\n", " ")))
+	return strings.TrimSpace(fmt.Sprint(answer.StatusCode, " ", kind, " ", strings.ReplaceAll(answer.Text, "\n", " ")))
 }
 
 // followAudit returns a function that returns the records which an audit log has gained, in the table's form.
 func followAudit(t *testing.T, file string) func() string {
 	seen := 0
 	return func() (added string) {
-		content, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		content := filetest.ReadBytes(t, file)
 		for line := range bytes.Lines(content[seen:]) {
 			var r audit.AuditRecord
 			if err := json.Unmarshal(line, &r); err != nil {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/node/cluster/identity"
 	"github.com/atollregistry/atoll/node/datafolder"
 )
@@ -31,16 +33,10 @@ func checkedConfig(t *testing.T) Config {
 }
 
 func TestConfigCheck(t *testing.T) {
-	taken, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer taken.Close()
+	taken := nettest.Listen(t)
 	file := func(content string) string {
 		path := filepath.Join(t.TempDir(), "file")
-		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, path, content)
 		return path
 	}
 	for name, test := range map[string]struct {
@@ -128,17 +124,13 @@ func TestJoinTokenFileForms(t *testing.T) {
 		"as it is": text + "\n", "byte-order mark": "\ufeff" + text + "\r\n",
 		"UTF-16": "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00",
 	} {
-		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, file, content)
 		got, err := (&Config{TokenFile: file}).JoinToken()
 		if err != nil || got.Encode() != text {
 			t.Errorf("%s: %v, %v", name, got, err)
 		}
 	}
-	if err := os.WriteFile(file, []byte(text[:len(text)-3]), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, file, text[:len(text)-3])
 	if _, err := (&Config{TokenFile: file}).JoinToken(); err == nil || !strings.Contains(err.Error(), file) || !strings.Contains(err.Error(), "is incomplete") || strings.Contains(err.Error(), text[20:40]) {
 		t.Errorf("a token that was cut: %v", err)
 	}

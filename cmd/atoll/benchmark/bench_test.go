@@ -16,6 +16,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/bench"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
@@ -56,9 +57,7 @@ func benchArgs(args ...string) []string {
 
 func TestBenchFaults(t *testing.T) {
 	bad := filepath.Join(t.TempDir(), "bad.yaml")
-	if err := os.WriteFile(bad, []byte("- name: a\n  ulrs: [http://x]\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, bad, "- name: a\n  ulrs: [http://x]\n")
 	const url = "--url=http://127.0.0.1:1"
 	for _, test := range []struct {
 		args []string
@@ -111,9 +110,7 @@ func TestBenchCompareFile(t *testing.T) {
   password-file: %[5]s
 `, staticFile(t, 0), os.Getpid(), staticFile(t, 0), filepath.Join(dir, "mark"), password)
 	for path, content := range map[string]string{file: text, password: "secret\n"} {
-		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, path, content)
 	}
 	registries, err := benchRegistries(nil, nil, file)
 	if err != nil || len(registries) != 2 || registries[1].User != "alice" || registries[1].Password != "secret" {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -23,9 +24,7 @@ func parse(t *testing.T, content string, environ, args []string) (settings.Confi
 	t.Helper()
 	if content != "" {
 		path := filepath.Join(t.TempDir(), "atoll.yaml")
-		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, path, content)
 		environ = append(environ, Variable+"="+path)
 	}
 	flags := pflag.NewFlagSet("serve", pflag.ContinueOnError)

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"os"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -69,9 +69,7 @@ func TestLastLineWins(t *testing.T) {
 func TestShow(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "atoll.yaml")
 	text := "name: a\nzone: a\nparity: 1\n---\nparity: 0\ntoken: hunter2\nregistry.headers: [\"X-Key: hunter2\"]\ntracing.endpoint: https://me:hunter2@c.example/x?key=hunter2\n"
-	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, file, text)
 	got := map[string]string{}
 	for _, s := range Show(load(t, []string{"ATOLL_NAME=b", "ATOLL_ZONE=b"}, "--config="+file, "--name=c")) {
 		got[s.Key] = s.Value + " from " + strings.TrimPrefix(s.Source, file+": ")

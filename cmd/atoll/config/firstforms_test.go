@@ -2,11 +2,11 @@ package config
 
 import (
 	"fmt"
-	"os"
 	"reflect"
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -59,9 +59,7 @@ func TestFormsOfFirstRelease(t *testing.T) {
 				}
 			}
 			identity := fmt.Sprintf(`{"format": 1, "id": "0b0e7a52-6a3c-4f0e-9d5e-3f1f5f0a7c11", "name": %q}`, row.recorded)
-			if err := os.WriteFile(folder+"/node.json", []byte(identity), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			filetest.Write(t, folder+"/node.json", identity)
 			cfg, err := load()
 			if err != nil {
 				t.Fatalf("the node does not start: %v", err)

@@ -1,13 +1,13 @@
 package config
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // Settings are read as people write them, whatever they are written in.
@@ -36,9 +36,7 @@ func TestPlainSettings(t *testing.T) {
 	}
 	file := filepath.Join(t.TempDir(), "atoll.yaml")
 	for _, origins := range []string{"*", "[*]", "\n    - *"} {
-		if err := os.WriteFile(file, []byte("registry:\n  cors-origins: "+origins+"\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, file, "registry:\n  cors-origins: "+origins+"\n")
 		if _, _, err := readConfigFile(file); err == nil || !strings.Contains(err.Error(), `* needs quotes: "*"`) {
 			t.Errorf("%q: %v", origins, err)
 		}

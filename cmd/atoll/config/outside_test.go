@@ -1,7 +1,6 @@
 package config
 
 import (
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/atollregistry/atoll/cmd/atoll/input"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/node/settings"
 )
 
@@ -19,14 +19,11 @@ var namesNothing = strings.Fields(`name token zone registry.trusted-proxies regi
 	registry.tls.min-version registry.tls.acme.eab-key-id auth.banner`)
 
 func TestAllThatIsOutsideIsListed(t *testing.T) {
-	design, err := os.ReadFile("../../../node/DESIGN.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	design := filetest.Read(t, "../../../node/DESIGN.md")
 	for _, setting := range Settings() {
 		isPath := setting.Kind == input.File || setting.Kind == input.Folders
 		mayBeAddress := (setting.Kind == input.Text || setting.Kind == input.List) && !slices.Contains(namesNothing, setting.Key)
-		if (isPath || mayBeAddress) && !strings.Contains(string(design), "`"+setting.Key+"`") {
+		if (isPath || mayBeAddress) && !strings.Contains(design, "`"+setting.Key+"`") {
 			t.Errorf("say in node/DESIGN.md how a node does without %s, or add it to namesNothing", setting.Key)
 		}
 		if !isPath {

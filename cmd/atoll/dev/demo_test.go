@@ -1,18 +1,17 @@
 package dev
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 func TestDemoKeepsItsZones(t *testing.T) {
 	filled := t.TempDir()
-	if err := os.WriteFile(filepath.Join(filled, demoKeyFile), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, filepath.Join(filled, demoKeyFile), "")
 	for _, c := range []struct {
 		given options
 		zones bool
@@ -41,9 +40,7 @@ func TestDemoFillsOnlyANewCluster(t *testing.T) {
 	if _, err := (options{data: dir, demo: true}).plan(); err == nil || !strings.Contains(err.Error(), "only a new one") {
 		t.Errorf("in the folder of another cluster: %v", err)
 	}
-	if err := os.WriteFile(filepath.Join(dir, demoKeyFile), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, filepath.Join(dir, demoKeyFile), "")
 	if plan, err := (options{data: dir, demo: true}).plan(); err != nil || plan.auth {
 		t.Errorf("a demo without logins does not start again as it was: %v", err)
 	}

@@ -6,13 +6,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 func TestNodeLogRotates(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
-	if err := os.WriteFile(path, bytes.Repeat([]byte("old\n"), maxNodeLogBytes/4-1), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, path, bytes.Repeat([]byte("old\n"), maxNodeLogBytes/4-1))
 	shown := 0
 	log, err := openNodeLog(path, func([]byte) { shown++ }, func(err error) { t.Errorf("log is broken: %v", err) })
 	if err != nil {

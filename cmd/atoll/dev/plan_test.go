@@ -18,6 +18,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/node/cluster/identity"
 )
 
@@ -140,9 +141,7 @@ func TestDevKeepsItsNodesAndPorts(t *testing.T) {
 			t.Errorf("%+v: error is %v, want %q", test.cfg, err, test.want)
 		}
 	}
-	if err := os.WriteFile(filepath.Join(dir, FileName), []byte("{"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, filepath.Join(dir, FileName), "{")
 	if _, err := (options{data: dir}).plan(); err == nil || !strings.Contains(err.Error(), FileName) {
 		t.Errorf("a damaged dev.json: %v", err)
 	}
@@ -169,10 +168,7 @@ func TestDevFile(t *testing.T) {
 	if err := file.write(dir); err != nil {
 		t.Fatal(err)
 	}
-	content, err := os.ReadFile(filepath.Join(dir, "dev.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	content := filetest.ReadBytes(t, filepath.Join(dir, "dev.json"))
 	var got, want any
 	form := `{"registry":"http://127.0.0.1:5000","nodes":[{"id":"n1","pid":123,"registry":"http://127.0.0.1:5001",
 		"cluster":"127.0.0.1:5101","operations":"http://127.0.0.1:5201","data":"/data/n1","argv":["atoll","serve"]}]}`

@@ -3,7 +3,6 @@ package proctest
 
 import (
 	"errors"
-	"io"
 	"net/http"
 	"os"
 	"strconv"
@@ -11,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 	"github.com/atollregistry/atoll/consensus/util/waittest"
 )
 
@@ -54,13 +54,9 @@ const (
 func HTTPStatus(t *testing.T, url string) int {
 	t.Helper()
 	client := http.Client{Timeout: 5 * time.Second}
-	response, err := client.Get(url)
+	answer, err := requesttest.Read(client.Get(url))
 	if err != nil {
 		return 0
 	}
-	defer response.Body.Close()
-	if _, err := io.Copy(io.Discard, response.Body); err != nil {
-		return 0
-	}
-	return response.StatusCode
+	return answer.StatusCode
 }

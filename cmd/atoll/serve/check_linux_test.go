@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/atollregistry/atoll/cmd/atoll/config"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/outside"
 )
 
@@ -17,9 +18,7 @@ import (
 func TestOnlyAStartWaitsForItsConfigurationFile(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "atoll.yaml")
-	if err := os.WriteFile(path, []byte("name: late\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, path, "name: late\n")
 	holder, err := os.Open(path)
 	if err != nil {
 		t.Fatal(err)

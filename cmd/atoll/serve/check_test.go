@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // runCommand runs the program with this package's commands.
@@ -31,9 +32,7 @@ func TestConfigCheckCommand(t *testing.T) {
 	file := filepath.Join(dir, "atoll.yaml")
 	write := func(text string) {
 		t.Helper()
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, file, text)
 	}
 	args := []string{"config", "check", file, "--name=n1", "--bootstrap", "--cluster-address=127.0.0.1:5100",
 		"--registry-listen=127.0.0.1:0", "--cluster-listen=127.0.0.1:0"}

@@ -2,10 +2,11 @@ package serve
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 func TestRescueAsksForTheNodesSettings(t *testing.T) {
@@ -14,9 +15,7 @@ func TestRescueAsksForTheNodesSettings(t *testing.T) {
 		t.Errorf("with only a data folder: %v", err)
 	}
 	file := filepath.Join(dir, "atoll.yaml")
-	if err := os.WriteFile(file, []byte("name: n1\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, file, "name: n1\n")
 	if _, err := runCommand(t, "rescue", "--data", dir, "--config", file); err == nil || !strings.Contains(err.Error(), "registry.tls") {
 		t.Errorf("with a file that lacks settings: %v", err)
 	}

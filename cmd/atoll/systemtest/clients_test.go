@@ -3,7 +3,6 @@ package systemtest
 import (
 	"encoding/json"
 	"net/http"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
@@ -153,9 +153,7 @@ func containersTool(t *testing.T, name string) (run func(args ...string) string)
 	dir := t.TempDir()
 	config := filepath.Join(dir, "containers.conf")
 	// Not the locks in shared memory, which all processes of the machine have.
-	if err := os.WriteFile(config, []byte("[engine]\nlock_type = \"file\"\nevents_logger = \"none\"\ncgroup_manager = \"cgroupfs\"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, config, "[engine]\nlock_type = \"file\"\nevents_logger = \"none\"\ncgroup_manager = \"cgroupfs\"\n")
 	argv := []string{"env", "CONTAINERS_CONF=" + config, "XDG_RUNTIME_DIR=" + dir, "BUILDAH_ISOLATION=chroot",
 		name, "--storage-driver=vfs", "--root=" + filepath.Join(dir, "root"), "--runroot=" + filepath.Join(dir, "run")}
 	if name == "podman" {
@@ -199,9 +197,7 @@ func clientBuildah(t *testing.T, host string) {
 	from := "scratch"
 	for i, size := range clientLayers()[:2] {
 		file := filepath.Join(dir, "file"+string(rune('a'+i)))
-		if err := os.WriteFile(file, randomBytes(size), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, file, randomBytes(size))
 		container := buildah("from", from)
 		buildah("copy", "--quiet", container, file, "/")
 		buildah("commit", "--quiet", "--rm", container, name)

@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 )
 
 // composeProject keeps the test's containers apart from others.
@@ -33,10 +35,7 @@ func startCompose(t *testing.T) *compose {
 	t.Helper()
 	c := &compose{t: t, dir: t.TempDir(), host: "127.0.0.1:" + strconv.Itoa(proctest.FreePort(t))}
 	top := filepath.Join("..", "..", "..")
-	content, err := os.ReadFile(filepath.Join(top, "docker-compose.yaml"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	content := filetest.ReadBytes(t, filepath.Join(top, "docker-compose.yaml"))
 	if err := os.WriteFile(filepath.Join(c.dir, "docker-compose.yaml"), content, 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -45,10 +44,7 @@ func startCompose(t *testing.T) *compose {
 		t.Fatal(err)
 	}
 	// As the first lines of the file say for a machine that can't pull golang. It may be there already, and old.
-	binary, err := os.ReadFile(program(t, "atoll"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	binary := filetest.ReadBytes(t, program(t, "atoll"))
 	if err := os.RemoveAll(filepath.Join(deploy, "atoll")); err != nil {
 		t.Fatal(err)
 	}
@@ -123,10 +119,7 @@ func makeHAProxyImage(t *testing.T, name string) {
 	}
 	root := t.TempDir()
 	for _, path := range files {
-		content, err := os.ReadFile(path) // through links: the copy needs none
-		if err != nil {
-			t.Fatal(err)
-		}
+		content := filetest.ReadBytes(t, path) // through links: the copy needs none
 		target := filepath.Join(root, path)
 		if err := os.MkdirAll(filepath.Dir(target), 0o755); err != nil {
 			t.Fatal(err)
@@ -224,10 +217,7 @@ func (c *compose) wantNoRedirect(image pushed) {
 	for _, digest := range image.layers(c.t, c.host) {
 		repository, _, _ := strings.Cut(image.name, ":")
 		for range 3 { // whoever's turn it is
-			request, err := http.NewRequestWithContext(c.t.Context(), http.MethodGet, "http://"+c.host+"/v2/"+repository+"/blobs/"+digest, nil)
-			if err != nil {
-				c.t.Fatal(err)
-			}
+			request := requesttest.New(c.t, http.MethodGet, "http://"+c.host+"/v2/"+repository+"/blobs/"+digest, nil)
 			response, err := http.DefaultTransport.RoundTrip(request)
 			if err != nil {
 				c.t.Fatal(err)

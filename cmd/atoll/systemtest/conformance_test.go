@@ -1,12 +1,13 @@
 package systemtest
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // conformance is the program by which registries show that they keep to the OCI distribution specification. It has no
@@ -44,10 +45,7 @@ func TestSystemConformance(t *testing.T) {
 // program ends well without any when it can't begin.
 func notTested(t *testing.T, path string) (parts []string) {
 	t.Helper()
-	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	content := filetest.ReadBytes(t, path)
 	var results struct{ APIs, Data map[string]string }
 	if err := yaml.Unmarshal(content, &results); err != nil {
 		t.Fatal(err)

@@ -13,10 +13,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // onTerminal starts a command of atoll on a terminal. It returns the command, its keyboard, and what it writes.
-func onTerminal(t *testing.T, args ...string) (*exec.Cmd, io.Writer, *proctest.Output) {
+func onTerminal(t *testing.T, args ...string) (*exec.Cmd, io.Writer, *filetest.Log) {
 	t.Helper()
 	outer, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	must(t, err)
@@ -27,7 +28,7 @@ func onTerminal(t *testing.T, args ...string) (*exec.Cmd, io.Writer, *proctest.O
 	inner, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	must(t, err)
 	defer inner.Close()
-	cmd, screen := exec.CommandContext(t.Context(), program(t, "atoll"), args...), &proctest.Output{}
+	cmd, screen := exec.CommandContext(t.Context(), program(t, "atoll"), args...), &filetest.Log{}
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = inner, inner, inner, &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	must(t, cmd.Start())
 	go func() { _, _ = io.Copy(screen, outer) }() // ends with the command
@@ -49,7 +50,7 @@ func TestCountdownBeforeForever(t *testing.T) {
 			t.Errorf("%s:v1 answers %d, want %d", repository, got, status)
 		}
 	}
-	shows := func(screen *proctest.Output, words string) {
+	shows := func(screen *filetest.Log, words string) {
 		t.Helper()
 		proctest.Eventually(t, proctest.CommandTimeout, "the terminal shows "+words, func() bool { return strings.Contains(screen.String(), words) })
 	}

@@ -5,9 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"html"
-	"io/fs"
 	"net/url"
-	"os"
 	"path/filepath"
 	"regexp"
 	"runtime"
@@ -196,16 +194,8 @@ func (d *demo) pullAll(t *testing.T, name string) []string {
 func digestsBelow(t *testing.T, dir string) map[string]bool {
 	t.Helper()
 	digests := map[string]bool{}
-	err := fs.WalkDir(os.DirFS(dir), ".", func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
-			return err
-		}
-		content, err := os.ReadFile(filepath.Join(dir, path))
-		digests[digest.FromBytes(content).String()] = true
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
+	for _, content := range filetest.Tree(t, dir) {
+		digests[digest.FromString(content).String()] = true
 	}
 	return digests
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/dev"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/node/cluster/identity"
 )
@@ -279,9 +280,7 @@ func TestServeRefuses(t *testing.T) {
 	refused("damaged certificate", "cluster.cert", replaceFlag(argv, "--cluster-cert", "/dev/null"))
 	other := startDev(t, otherDir, "--nodes=1")
 	refused("another cluster's data", "belongs to cluster", replaceFlag(argv, "--join", other.node("n1").Cluster))
-	if err := os.WriteFile(filepath.Join(dir, "n1", "node.json"), []byte("{"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, filepath.Join(dir, "n1", "node.json"), "{")
 	refused("damaged folder", "node.json", argv)
 }
 
@@ -338,10 +337,7 @@ func TestStopFinishesTransfers(t *testing.T) {
 func (c *devCluster) hasStoppedNodes() bool {
 	c.t.Helper()
 	return slices.ContainsFunc(c.file().Nodes, func(n dev.Node) bool {
-		log, err := os.ReadFile(filepath.Join(n.Data, "log"))
-		if err != nil {
-			c.t.Fatal(err)
-		}
-		return strings.Contains(string(log), `"message":"stopping"`)
+		log := filetest.Read(c.t, filepath.Join(n.Data, "log"))
+		return strings.Contains(log, `"message":"stopping"`)
 	})
 }

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -18,6 +17,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
@@ -91,13 +91,10 @@ func TestDifferences(t *testing.T) {
 // above it has no reason.
 func listedDifferences(t *testing.T) map[difference]bool {
 	t.Helper()
-	content, err := os.ReadFile(differencesFile)
-	if err != nil {
-		t.Fatal(err)
-	}
+	content := filetest.Read(t, differencesFile)
 	listed := map[difference]bool{}
 	reason := ""
-	for number, line := range strings.Split(string(content), "\n") {
+	for number, line := range strings.Split(content, "\n") {
 		switch {
 		case strings.HasPrefix(line, "## "):
 			reason = ""
@@ -166,12 +163,10 @@ http:
   headers: {X-Content-Type-Options: [nosniff]}
 `, filepath.Join(dir, "data"), address) + strings.Join(settings, "\n")
 	file := filepath.Join(dir, "config.yml")
-	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, file, config)
 	cmd := exec.Command("docker-registry", "serve", file)
 	cmd.Env = append(environ(t), "OTEL_TRACES_EXPORTER=none")
-	out := &proctest.Output{}
+	out := &filetest.Log{}
 	cmd.Stdout, cmd.Stderr = out, out
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/slapdtest"
 )
 
@@ -25,10 +26,7 @@ func loginAtoll(t *testing.T, c *loginCluster) {
 	}
 	begin := func(authorize func(*http.Request)) string {
 		t.Helper()
-		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, registry+"/api/v1/me/sessions", bytes.NewReader([]byte(`{"client": "a test"}`)))
-		if err != nil {
-			t.Fatal(err)
-		}
+		r := requesttest.New(t, http.MethodPost, registry+"/api/v1/me/sessions", bytes.NewReader([]byte(`{"client": "a test"}`)))
 		r.Header.Set("Content-Type", "application/json")
 		authorize(r)
 		response, err := c.transport.RoundTrip(r)

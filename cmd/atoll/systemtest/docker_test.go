@@ -1,11 +1,11 @@
 package systemtest
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
@@ -28,16 +28,10 @@ func dockerImage(t *testing.T, name string, size int) (id string) {
 	base := name + "-base"
 	command(t, "docker", "import", root, base)
 	removeImage(t, base)
-	if err := os.WriteFile(filepath.Join(dir, "payload"), randomBytes(size), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, filepath.Join(dir, "payload"), randomBytes(size))
 	dockerfile := "FROM " + base + "\nCOPY payload /payload\nCOPY Dockerfile /Dockerfile\nCMD [\"/payload\"]\n"
-	if err := os.WriteFile(filepath.Join(dir, "Dockerfile"), []byte(dockerfile), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, ".dockerignore"), []byte("root.tar\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, filepath.Join(dir, "Dockerfile"), dockerfile)
+	filetest.Write(t, filepath.Join(dir, ".dockerignore"), "root.tar\n")
 	build(t, "docker", "build", "--quiet", "--tag", name, dir)
 	removeImage(t, name)
 	return imageID(t, name)

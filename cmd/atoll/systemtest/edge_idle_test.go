@@ -22,6 +22,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 var idleEdges = flag.Int("idle-edges", 0, "have TestIdleEdges measure what so many edges cost one node")
@@ -61,12 +62,9 @@ func (e *idleEdge) report(ctx context.Context) error {
 // costOfProcess returns a process's time on the processors, and its resident memory.
 func costOfProcess(t *testing.T, pid int) (busy time.Duration, mebibytes int) {
 	t.Helper()
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		t.Fatal(err)
-	}
+	stat := filetest.Read(t, fmt.Sprintf("/proc/%d/stat", pid))
 	var user, system, pages int
-	fields := strings.Fields(string(stat))
+	fields := strings.Fields(stat)
 	if _, err := fmt.Sscan(fields[13]+" "+fields[14]+" "+fields[23], &user, &system, &pages); err != nil {
 		t.Fatal(err)
 	}

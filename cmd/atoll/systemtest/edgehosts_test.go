@@ -8,9 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -22,6 +20,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/dev"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
@@ -46,7 +45,7 @@ disabled_plugins = ["io.containerd.internal.v1.opt", "io.containerd.nri.v1.nri",
 // startUntilTheEnd runs a process until the test ends.
 func startUntilTheEnd(t *testing.T, env []string, argv ...string) *os.Process {
 	t.Helper()
-	cmd, log := exec.CommandContext(t.Context(), argv[0], argv[1:]...), &proctest.Output{}
+	cmd, log := exec.CommandContext(t.Context(), argv[0], argv[1:]...), &filetest.Log{}
 	cmd.Env, cmd.Stdout, cmd.Stderr = append([]string{"PATH=" + os.Getenv("PATH")}, env...), log, log
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -67,9 +66,7 @@ func startContainerd(t *testing.T, moreSettings ...string) (cri.ImageServiceClie
 	needtest.Root(t)
 	dir := t.TempDir()
 	settings := filepath.Join(dir, "config.toml")
-	if err := os.WriteFile(settings, []byte(strings.ReplaceAll(containerdSettings, "DIR", dir)+strings.Join(moreSettings, "")), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, settings, strings.ReplaceAll(containerdSettings, "DIR", dir)+strings.Join(moreSettings, ""))
 	startUntilTheEnd(t, nil, "containerd", "--config", settings)
 	conn, err := grpc.NewClient("unix://"+dir+"/socket", grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
@@ -86,12 +83,7 @@ func startContainerd(t *testing.T, moreSettings ...string) (cri.ImageServiceClie
 
 func servedByEdge(t *testing.T, e dev.Edge) int {
 	t.Helper()
-	_, metrics := request(t, http.MethodGet, e.Operations+"/metrics", nil)
-	served, err := strconv.ParseFloat(regexp.MustCompile(`(?s).*\natoll_edge_served_bytes_total (\S+).*`).ReplaceAllString(string(metrics), "$1"), 64)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return int(served)
+	return int(metricAt(t, e.Operations, "atoll_edge_served_bytes_total"))
 }
 
 func signalEdge(t *testing.T, pid int, s syscall.Signal) {
@@ -200,9 +192,7 @@ func TestDevEdgesAndPull(t *testing.T) {
 	c, atoll := startDev(t, t.TempDir(), "--nodes=1", "--edges=2", "--demo"), program(t, "atoll")
 	edges, authority := c.file().Edges, filepath.Join(c.dir, "registry", "trust", "ca.crt")
 	password := filepath.Join(t.TempDir(), "password")
-	if err := os.WriteFile(password, []byte(shownPassword.FindStringSubmatch(c.out.String())[1]), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, password, shownPassword.FindStringSubmatch(c.out.String())[1])
 	setenv(t, "XDG_CONFIG_HOME", t.TempDir())
 	const model = "private/model:7"
 	command(t, atoll, "image", "copy", "ml/support-assistant:q4", model, "--data", c.dir)

@@ -10,12 +10,13 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // eventFollower is a running 'atoll repository events --follow'.
 type eventFollower struct {
 	cmd        *exec.Cmd
-	out, notes proctest.Output
+	out, notes filetest.Log
 }
 
 func followEvents(t *testing.T, args ...string) *eventFollower {

@@ -18,7 +18,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 )
 
 // randomBytes can't be compressed, so that a layer is as large on the wire.
@@ -117,10 +118,7 @@ func digestOf(content []byte) string {
 // digest's content.
 func verifySkopeoDir(t *testing.T, dir, manifestDigest string) {
 	t.Helper()
-	manifest, err := os.ReadFile(filepath.Join(dir, "manifest.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	manifest := filetest.ReadBytes(t, filepath.Join(dir, "manifest.json"))
 	if got := digestOf(manifest); got != manifestDigest {
 		t.Errorf("skopeo got manifest %s, want %s", got, manifestDigest)
 	}
@@ -133,10 +131,7 @@ func verifySkopeoDir(t *testing.T, dir, manifestDigest string) {
 		if len(entry.Name()) != 64 {
 			continue
 		}
-		content, err := os.ReadFile(filepath.Join(dir, entry.Name()))
-		if err != nil {
-			t.Fatal(err)
-		}
+		content := filetest.ReadBytes(t, filepath.Join(dir, entry.Name()))
 		if got := digestOf(content); got != "sha256:"+entry.Name() {
 			t.Errorf("skopeo got %s as blob sha256:%s", got, entry.Name())
 		}
@@ -179,7 +174,8 @@ func startPacedProxy(t *testing.T, target string) *pacedProxy {
 			}
 		}
 	}
-	p.address = proctest.ServeTCP(t, func(client *net.TCPConn) {
+	p.address = nettest.Serve(t, nettest.Listen(t), func(conn net.Conn) {
+		client := conn.(*net.TCPConn)
 		upstream, err := net.DialTimeout("tcp", target, 5*time.Second)
 		if err != nil {
 			reset(client)

@@ -1,7 +1,6 @@
 package systemtest
 
 import (
-	"io"
 	"net/http"
 	"path/filepath"
 	"regexp"
@@ -9,6 +8,7 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 )
 
 // killAt is how many bytes have passed when a node is killed, in transfers of
@@ -128,13 +128,8 @@ func (c *devCluster) findBusy(limit string) string {
 	c.t.Helper()
 	inUse := regexp.MustCompile(`(?m)^atoll_gateway_limit_in_use\{limit="` + limit + `"\} ([1-9])`)
 	for _, n := range c.file().Nodes {
-		response, err := http.Get(n.Operations + "/metrics")
-		if err != nil {
-			continue
-		}
-		content, err := io.ReadAll(response.Body)
-		response.Body.Close()
-		if err == nil && inUse.Match(content) {
+		metrics, err := requesttest.Read(http.Get(n.Operations + "/metrics"))
+		if err == nil && inUse.MatchString(metrics.Text) {
 			return n.ID
 		}
 	}

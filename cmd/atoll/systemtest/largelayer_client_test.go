@@ -10,8 +10,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"path/filepath"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // weightsPeriod is a prime, so that misplaced cells, pieces and chunks show.
@@ -49,8 +50,7 @@ type modelClient struct {
 }
 
 func newModelClient(c *devCluster) *modelClient {
-	authority, err := os.ReadFile(filepath.Join(c.dir, "registry", "trust", "ca.crt"))
-	must(c.t, err)
+	authority := filetest.ReadBytes(c.t, filepath.Join(c.dir, "registry", "trust", "ca.crt"))
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(authority)
 	m := &modelClient{devCluster: c, urls: []string{c.node("n1").Registry, c.node("n2").Registry, c.node("n3").Registry}}

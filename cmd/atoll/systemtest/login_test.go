@@ -23,6 +23,7 @@ import (
 	"oras.land/oras-go/v2/content/memory"
 	"oras.land/oras-go/v2/registry/remote/auth"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
@@ -65,9 +66,7 @@ func startLogin(t *testing.T, audit string, settings ...string) *loginCluster {
 func (c *loginCluster) setPolicy(text string) {
 	c.t.Helper()
 	policy := filepath.Join(c.t.TempDir(), "policy.yaml")
-	if err := os.WriteFile(policy, []byte(text), 0o600); err != nil {
-		c.t.Fatal(err)
-	}
+	filetest.Write(c.t, policy, text)
 	c.operate("policy", "set", policy, "--force") // These policies leave out the admin of dev.
 }
 
@@ -98,15 +97,12 @@ func TestLogin(t *testing.T) {
 	if t.Failed() {
 		return
 	}
-	content, err := os.ReadFile(audit)
-	if err != nil {
-		t.Fatal(err)
-	}
+	content := filetest.Read(t, audit)
 	for _, want := range []string{
 		`"event":"login","result":"ok","subject":"user:alice"`, `"event":"login","result":"denied","login":"alice"`, `"event":"push","result":"ok","subject":"robot:ci"`,
 		`"event":"user add"`, `"event":"policy set"`,
 	} {
-		if !strings.Contains(string(content), want) {
+		if !strings.Contains(content, want) {
 			t.Errorf("the audit log has no %s", want)
 		}
 	}
@@ -175,9 +171,7 @@ func loginPodman(t *testing.T, c *loginCluster) {
 	}
 	podman("rmi", "--all", "--force")
 	podman("pull", "--quiet", "--authfile="+auth, own)
-	if err := os.WriteFile(auth, []byte("{}"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, auth, "{}")
 	podman("pull", "--quiet", "--authfile="+auth, public)
 	if got := podman("image", "inspect", "--format=sha256:{{.Id}}", public); got != id {
 		t.Errorf("podman has pulled %s, want %s", got, id)

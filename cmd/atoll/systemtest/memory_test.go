@@ -21,28 +21,18 @@ func (c *devCluster) capMemory(bytes int) {
 		c.startByHand(n.ID, c.cappingWrapper(bytes)...)
 		c.t.Cleanup(func() { c.kill(n.ID) })
 		c.waitBack(n.ID)
-		if limit := c.heapLimit(n.Operations); limit <= 0 || limit >= float64(bytes) {
+		if limit := metricAt(c.t, n.Operations, "go_gc_gomemlimit_bytes"); limit <= 0 || limit >= float64(bytes) {
 			c.t.Fatalf("under a cap of %d bytes, node %s limits its heap to %g", bytes, n.ID, limit)
 		}
 	}
 }
 
-func (c *devCluster) heapLimit(operations string) (bytes float64) {
-	metrics, err := tryCommand(c.t, "curl", "--silent", operations+"/metrics")
-	_, line, _ := strings.Cut(metrics, "\ngo_gc_gomemlimit_bytes ")
-	if _, scanErr := fmt.Sscan(line, &bytes); scanErr != nil {
-		c.t.Fatalf("%s has no limit of the heap: %v", operations, errors.Join(err, scanErr))
-	}
-	return bytes
-}
-
 // cappingWrapper returns a command that runs its arguments under a memory limit, without swap. With cgroups of version 1, it makes one
 // below that of the test. With version 2, a cgroup that has processes can't limit others below it, so the new one is at the top.
 func (c *devCluster) cappingWrapper(bytes int) []string {
-	own, err := os.ReadFile("/proc/self/cgroup")
-	must(c.t, err)
+	own := filetest.Read(c.t, "/proc/self/cgroup")
 	parent, limit, swap := "/sys/fs/cgroup", "memory.max", "memory.swap.max"
-	if _, path, isVersion1 := strings.Cut(string(own), ":memory:"); isVersion1 {
+	if _, path, isVersion1 := strings.Cut(own, ":memory:"); isVersion1 {
 		path, _, _ = strings.Cut(path, "\n")
 		parent, limit, swap = filepath.Join(parent, "memory", path), "memory.limit_in_bytes", "memory.swappiness"
 	}

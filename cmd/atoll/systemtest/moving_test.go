@@ -1,7 +1,6 @@
 package systemtest
 
 import (
-	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -38,12 +37,9 @@ func TestMovingPage(t *testing.T) {
 	promoted := cranePush(t, here.host(""), "dev/app:1", makeImage(t, 10))
 	removeImage(t, "team/app:1.0")
 	removeImage(t, "team/db:16")
-	page, err := os.ReadFile("../../../docs/moving.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := filetest.Read(t, "../../../docs/moving.md")
 	local := strings.NewReplacer("/var/lib", dir, "/etc", dir, "/mnt", dir, "https://old.example.net", "http://"+old, "release-", dir+"/release-")
-	for _, line := range regexp.MustCompile(`(?m)^(atoll|docker|podman|skopeo) [^#\n]*`).FindAllString(string(page), -1) {
+	for _, line := range regexp.MustCompile(`(?m)^(atoll|docker|podman|skopeo) [^#\n]*`).FindAllString(page, -1) {
 		if strings.Contains(line, "/mnt/backup") {
 			command(t, atoll, "backup", "--blobs", "--to="+dir+"/backup", "--data="+here.dir)
 		}

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/cluster/identity"
@@ -73,8 +74,7 @@ func certify(t *testing.T) (flags func(*releasedNode) []string, roots *x509.Cert
 	t.Helper()
 	made, err := identity.MakeRegistryCertificate(t.TempDir(), []string{"127.0.0.1"})
 	must(t, err)
-	ca, err := os.ReadFile(made.CA)
-	must(t, err)
+	ca := filetest.ReadBytes(t, made.CA)
 	roots = x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca)
 	return func(n *releasedNode) []string {
@@ -86,12 +86,11 @@ func fillShare(t *testing.T, share string) {
 	t.Helper()
 	made, err := identity.MakeRegistryCertificate(t.TempDir(), []string{"localhost"})
 	must(t, err)
-	ca, err := os.ReadFile(made.CA)
-	must(t, err)
+	ca := filetest.Read(t, made.CA)
 	hash, err := bcrypt.GenerateFromPassword([]byte("old password"), bcrypt.MinCost)
 	must(t, err)
 	credentials := "[default]\naws_access_key_id=atoll\naws_secret_access_key=secret\n"
-	for name, content := range map[string]string{"ca.pem": string(ca), "secret": "secret", "htpasswd": "ann:" + string(hash), "credentials": credentials} {
+	for name, content := range map[string]string{"ca.pem": ca, "secret": "secret", "htpasswd": "ann:" + string(hash), "credentials": credentials} {
 		must(t, os.WriteFile(filepath.Join(share, name), []byte(content), 0o600))
 	}
 	must(t, errors.Join(os.Mkdir(filepath.Join(share, "passwords"), 0o700), os.Mkdir(filepath.Join(share, "backups"), 0o700)))

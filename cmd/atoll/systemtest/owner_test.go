@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/linux"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
@@ -37,7 +38,7 @@ func TestRootLeavesFilesThatTheNodeCanUse(t *testing.T) {
 	command := func(args ...string) *exec.Cmd { return exec.Command(atoll, append(args, settings...)...) }
 	serveAndKill := func(serve *exec.Cmd) {
 		t.Helper()
-		var out proctest.Output
+		var out filetest.Log
 		serve.Stderr = &out
 		if err := serve.Start(); err != nil {
 			t.Fatal(err)

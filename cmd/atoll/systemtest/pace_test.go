@@ -3,7 +3,6 @@ package systemtest
 import (
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -23,12 +22,9 @@ import (
 func pullOnce(t *testing.T, host, repository, tag string) {
 	t.Helper()
 	get := func(path string) []byte {
-		response, err := http.Get("http://" + host + "/v2/" + repository + path)
-		must(t, err)
-		defer response.Body.Close()
-		body, err := io.ReadAll(response.Body)
-		if err != nil || response.StatusCode != http.StatusOK {
-			t.Fatalf("%s of %s: %s, %v: %s", path, repository, response.Status, err, body)
+		response, body := request(t, http.MethodGet, "http://"+host+"/v2/"+repository+path, nil)
+		if response.StatusCode != http.StatusOK {
+			t.Fatalf("%s of %s: %s: %s", path, repository, response.Status, body)
 		}
 		return body
 	}

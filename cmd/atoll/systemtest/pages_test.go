@@ -2,7 +2,6 @@ package systemtest
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -12,21 +11,13 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
-	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/browsertest"
 )
 
 // TestPagesOutliveNodes looks at the pages by the balancer of 'atoll dev' while each node is killed in turn.
 func TestPagesOutliveNodes(t *testing.T) {
 	alone(t) // Chromium gives up its page whenever another test makes a network for its containers.
-	browser, stop, err := browsertest.Start(t.Context(), t.Logf)
-	if errors.Is(err, browsertest.ErrNoBrowser) {
-		needtest.Missing(t, err.Error())
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(stop)
+	browser := browsertest.StartFor(t)
 	c := startDev(t, filepath.Join(t.TempDir(), "data"))
 	image := makeImage(t, 1<<20)
 	cranePush(t, c.host(""), "team/app:v0", image)

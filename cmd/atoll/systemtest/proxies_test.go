@@ -16,7 +16,9 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/cluster/identity"
 	"github.com/atollregistry/atoll/node/operator/remote"
@@ -96,22 +98,14 @@ func (c *proxiedCluster) run(t *testing.T, p proxyRun) (host string) {
 	host = net.JoinHostPort("127.0.0.1", strconv.Itoa(proctest.FreePort(t)))
 	_, registry, _ := net.SplitHostPort(c.nodes[0].registry)
 	_, operations, _ := net.SplitHostPort(c.nodes[0].operations)
-	certificate, err := os.ReadFile(c.certificate.Cert)
-	if err != nil {
-		t.Fatal(err)
-	}
-	key, err := os.ReadFile(c.certificate.Key)
-	if err != nil {
-		t.Fatal(err)
-	}
+	certificate := filetest.Read(t, c.certificate.Cert)
+	key := filetest.Read(t, c.certificate.Key)
 	write := func(name, content string) {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, filepath.Join(dir, name), content)
 	}
-	write("registry.pem", string(certificate)+string(key))
-	write("registry.crt", string(certificate))
-	write("registry.key", string(key))
+	write("registry.pem", certificate+key)
+	write("registry.crt", certificate)
+	write("registry.key", key)
 	here := strings.NewReplacer(
 		"n1.example.net", "127.0.0.11", "n2.example.net", "127.0.0.12", "n3.example.net", "127.0.0.13", ":5000", ":"+registry, "5200", operations,
 		"bind :443", "bind "+host, "listen 443", "listen "+host, `":443"`, strconv.Quote(host), "https://registry.example.com", "https://"+host,
@@ -120,17 +114,15 @@ func (c *proxiedCluster) run(t *testing.T, p proxyRun) (host string) {
 		"\nhttp {", "\nhttp {\n"+strings.ReplaceAll("client_body_temp_path T; proxy_temp_path T; fastcgi_temp_path T; uwsgi_temp_path T; scgi_temp_path T;", "T", dir),
 	)
 	for _, name := range append([]string{p.file}, p.more...) {
-		content, err := os.ReadFile(filepath.Join("..", "..", "..", "deploy", name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		text := string(content)
+		content := filetest.Read(t, filepath.Join("..", "..", "..", "deploy", name))
+		text := content
 		if name == p.file {
 			text = p.settings + strings.Replace(text, p.without, "", 1)
 		}
 		write(name, here.Replace(text))
 	}
-	cmd, log := exec.Command(p.program), &proctest.Output{}
+	cmd, log := exec.Command(p.program), &filetest.Log{}
+	var err error
 	if cmd.Path, err = findProxy(p.program); err != nil {
 		t.Fatal(err)
 	}
@@ -168,10 +160,7 @@ func (c *proxiedCluster) ask(t *testing.T, host, password string) int {
 		DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
 		DialContext: dialer.DialContext,
 	}}
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+host+"/v2/", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	request := requesttest.New(t, http.MethodGet, "https://"+host+"/v2/", nil)
 	if password != "" {
 		request.SetBasicAuth("alice", password)
 	}

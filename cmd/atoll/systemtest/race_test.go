@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
@@ -29,8 +30,7 @@ func startDevWithRaceDetector(t *testing.T) *devCluster {
 		files, err := filepath.Glob(reports + ".*") // Each process appends its id to the name.
 		must(t, err)
 		for _, file := range files {
-			report, err := os.ReadFile(file)
-			must(t, err)
+			report := filetest.ReadBytes(t, file)
 			t.Errorf("a node has a data race:\n%s", report)
 		}
 	})

@@ -1,11 +1,12 @@
 package systemtest
 
 import (
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // TestReadmeInOrder runs the commands of the README one after the other. TestCompose runs that of Compose, TestReadme in cmd/release those
@@ -13,13 +14,12 @@ import (
 func TestReadmeInOrder(t *testing.T) {
 	besideOthers(t)
 	requireDocker(t)
-	readme, err := os.ReadFile(filepath.Join("..", "..", "..", "README.md"))
-	must(t, err)
+	readme := filetest.Read(t, filepath.Join("..", "..", "..", "README.md"))
 	runElsewhere := regexp.MustCompile(`^(go test |\w+\$ |.* docker compose up )`)
 	dir, base := t.TempDir(), "atolltest-readme"
 	var here *strings.Replacer
 	var said strings.Builder
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)\n```").FindAllStringSubmatch(string(readme), -1) {
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)\n```").FindAllStringSubmatch(readme, -1) {
 		for line := range strings.SplitSeq(block[1], "\n") {
 			switch {
 			case runElsewhere.MatchString(line):

@@ -11,20 +11,21 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/node/cluster/identity"
 )
 
 // servedNode is a process of atoll serve that is a cluster of its own.
 type servedNode struct {
 	cmd  *exec.Cmd
-	log  *proctest.Output
+	log  *filetest.Log
 	port int
 }
 
 // serveNode starts a node with a configuration file, and waits until it is ready.
 func serveNode(t *testing.T, config string, prepare func(*exec.Cmd)) *servedNode {
 	t.Helper()
-	n := &servedNode{log: &proctest.Output{}, port: proctest.FreePort(t)}
+	n := &servedNode{log: &filetest.Log{}, port: proctest.FreePort(t)}
 	address := func(offset int) string { return fmt.Sprintf("127.0.0.1:%d", n.port+offset) }
 	n.cmd = exec.Command(program(t, "atoll"), "serve", "--config="+config, "--name=n1", "--bootstrap",
 		"--registry-listen="+address(0), "--cluster-listen="+address(100), "--cluster-address="+address(100), "--operations-listen="+address(200))
@@ -82,9 +83,7 @@ func TestServeReloads(t *testing.T) {
 	write := func(rest string) {
 		t.Helper()
 		text := fmt.Sprintf("data: %s/data\naudit: {file: %s}\nregistry: {tls: {cert: %s, key: %s}}\n%s", dir, audit, certificate.Cert, certificate.Key, rest)
-		if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, config, text)
 	}
 	write("log: {level: warn}\n")
 	n := serveNode(t, config, nil)
@@ -117,9 +116,7 @@ func TestServeReloads(t *testing.T) {
 	if _, err := status(); err != nil {
 		t.Errorf("status --check says %v of a good one", err)
 	}
-	if err := os.WriteFile(certificate.Cert, []byte("nothing"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, certificate.Cert, "nothing")
 	n.reload(t, syscall.SIGHUP, "cannot use new certificate; keeping the old one")
 	out, err := status()
 	if err == nil || !strings.Contains(out, "can't use the file of registry.tls.cert") || !strings.Contains(err.Error(), "exit status 1") {
@@ -132,9 +129,7 @@ func TestServeOutlivesLogReader(t *testing.T) {
 	besideOthers(t)
 	dir := t.TempDir()
 	config := filepath.Join(dir, "atoll.yaml")
-	if err := os.WriteFile(config, []byte("data: "+dir+"/data\nregistry: {plain-http: true}\nlog: {level: debug}\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, config, "data: "+dir+"/data\nregistry: {plain-http: true}\nlog: {level: debug}\n")
 	reader, writer, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/consensus/util/waittest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/issuertest"
@@ -202,11 +203,8 @@ func TestSecurityReview(t *testing.T) {
 func (s *reviewSite) loseTheKey(all []string) {
 	const configured = "atoll cluster dump | sed '/^webhooks:/,/^$/d; /password/d'"
 	before := s.sh(configured)
-	page, err := os.ReadFile("../../../docs/seal.md")
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(page), "## If the key is lost")
+	page := filetest.Read(s.t, "../../../docs/seal.md")
+	_, section, _ := strings.Cut(page, "## If the key is lost")
 	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, 3)
 
 	s.kill("n3")

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // docker search and podman search find what their users may pull, with and without a login.
@@ -52,9 +54,7 @@ func TestClientsSearch(t *testing.T) {
 	})
 	t.Run("podman", func(t *testing.T) {
 		folder := t.TempDir()
-		if err := os.WriteFile(filepath.Join(folder, "config.json"), []byte("{}"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, filepath.Join(folder, "config.json"), "{}")
 		setenv(t, "DOCKER_CONFIG", folder)
 		podman := containersTool(t, "podman")
 		want(t, "without a login", podman("search", "--format={{.Name}}", host+"/app"), "open/app")

@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -24,6 +23,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
@@ -97,22 +97,17 @@ func (c *devCluster) terminate(id string) time.Duration {
 // startHAProxy runs HAProxy as deploy/haproxy.cfg has it, but for the addresses, and returns its own.
 func (c *devCluster) startHAProxy() (host string) {
 	c.t.Helper()
-	content, err := os.ReadFile("../../../deploy/haproxy.cfg")
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	content := filetest.Read(c.t, "../../../deploy/haproxy.cfg")
 	host = net.JoinHostPort("127.0.0.1", strconv.Itoa(proctest.FreePort(c.t)))
-	config := strings.Replace(string(content), "bind :5000", "bind "+host, 1)
+	config := strings.Replace(content, "bind :5000", "bind "+host, 1)
 	config = regexp.MustCompile(`(?m)^    server (n\d) .*$`).ReplaceAllStringFunc(config, func(line string) string {
 		id := strings.Fields(line)[1]
 		_, port, _ := net.SplitHostPort(withoutScheme(c.node(id).Operations))
 		return "    server " + id + " " + c.host(id) + " check port " + port
 	})
 	path := filepath.Join(c.t.TempDir(), "haproxy.cfg")
-	if err := os.WriteFile(path, []byte(config), 0o600); err != nil {
-		c.t.Fatal(err)
-	}
-	cmd, log := exec.Command("/usr/sbin/haproxy", "-db", "-f", path), &proctest.Output{}
+	filetest.Write(c.t, path, config)
+	cmd, log := exec.Command("/usr/sbin/haproxy", "-db", "-f", path), &filetest.Log{}
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {
 		c.t.Fatal(err)

@@ -22,7 +22,9 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/dev"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
@@ -152,7 +154,7 @@ func tryCommand(t *testing.T, argv ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Env = environ(t)
 	var out bytes.Buffer
-	all := &proctest.Output{}
+	all := &filetest.Log{}
 	cmd.Stdout = io.MultiWriter(&out, all)
 	cmd.Stderr = all
 	began := time.Now()
@@ -168,7 +170,7 @@ type devCluster struct {
 	dir    string
 	port   int
 	cmd    *exec.Cmd
-	out    *proctest.Output
+	out    *filetest.Log
 	done   chan struct{}
 	byHand map[string]handStarted
 }
@@ -182,7 +184,7 @@ func startDev(t *testing.T, dir string, args ...string) *devCluster {
 // startDevOf is startDev with another build of atoll, and the environment for its nodes.
 func startDevOf(t *testing.T, program string, env []string, dir string, args ...string) *devCluster {
 	t.Helper()
-	c := &devCluster{t: t, dir: dir, port: devPort(t, dir), out: &proctest.Output{}, done: make(chan struct{}), byHand: map[string]handStarted{}}
+	c := &devCluster{t: t, dir: dir, port: devPort(t, dir), out: &filetest.Log{}, done: make(chan struct{}), byHand: map[string]handStarted{}}
 	args = append([]string{"dev", "--data=" + dir, "--listen=127.0.0.1:" + strconv.Itoa(c.port)}, args...)
 	c.cmd = exec.Command(program, args...)
 	c.cmd.Env = env
@@ -302,10 +304,7 @@ func (c *devCluster) stop() {
 // file reads dev.json.
 func (c *devCluster) file() dev.File {
 	c.t.Helper()
-	content, err := os.ReadFile(filepath.Join(c.dir, dev.FileName))
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	content := filetest.ReadBytes(c.t, filepath.Join(c.dir, dev.FileName))
 	var file dev.File
 	if err := json.Unmarshal(content, &file); err != nil {
 		c.t.Fatalf("dev.json: %v: %s", err, content)
@@ -372,14 +371,14 @@ func (c *devCluster) restartAll() {
 // handStarted is a node that the test has started by its argv.
 type handStarted struct {
 	cmd *exec.Cmd
-	log *proctest.Output
+	log *filetest.Log
 }
 
 // startByHand runs a node's argv, through a wrapper that becomes the node, if one is given.
 func (c *devCluster) startByHand(id string, wrapper ...string) {
 	c.t.Helper()
 	argv := slices.Concat(wrapper, c.node(id).Argv)
-	h := handStarted{cmd: exec.Command(argv[0], argv[1:]...), log: &proctest.Output{}}
+	h := handStarted{cmd: exec.Command(argv[0], argv[1:]...), log: &filetest.Log{}}
 	h.cmd.Env = c.cmd.Env
 	h.cmd.Stdout, h.cmd.Stderr = h.log, h.log
 	if err := h.cmd.Start(); err != nil {
@@ -446,23 +445,9 @@ func (c *devCluster) waitHealthy() {
 // request does one HTTP request and returns the answer with its body read.
 func request(t *testing.T, method, url string, body []byte) (*http.Response, []byte) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), proctest.CommandTimeout)
-	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
-	if err != nil {
-		t.Fatal(err)
-	}
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	response, err := client.Do(r)
-	if err != nil {
-		t.Fatalf("%s %s: %v", method, url, err)
-	}
-	defer response.Body.Close()
-	answer, err := io.ReadAll(response.Body)
-	if err != nil {
-		t.Fatalf("%s %s: read answer: %v", method, url, err)
-	}
-	return response, answer
+	client := &http.Client{Timeout: proctest.CommandTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
+	answer := requesttest.Do(t, client, requesttest.New(t, method, url, bytes.NewReader(body)))
+	return answer.Response, []byte(answer.Text)
 }
 
 // removeBuiltPrograms ends what program began.

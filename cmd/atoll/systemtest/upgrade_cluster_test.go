@@ -18,6 +18,8 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/dev/balancer"
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
@@ -47,7 +49,7 @@ type releasedNode struct {
 	// program runs it, or ran it last.
 	program string
 	cmd     *exec.Cmd
-	log     *proctest.Output
+	log     *filetest.Log
 	// stderr takes the place of log, unless it is nil.
 	stderr *os.File
 	// ended is closed when the process is gone.
@@ -72,7 +74,7 @@ func planCluster(t *testing.T, nodes int) *releasedCluster {
 	for i := 1; i <= nodes; i++ {
 		name := fmt.Sprintf("n%d", i)
 		c.spare = append(c.spare, &releasedNode{
-			name: name, data: filepath.Join(dir, name), registry: address(i), cluster: address(100 + i), operations: address(200 + i), log: &proctest.Output{},
+			name: name, data: filepath.Join(dir, name), registry: address(i), cluster: address(100 + i), operations: address(200 + i), log: &filetest.Log{},
 		})
 	}
 	t.Cleanup(c.end)
@@ -93,9 +95,7 @@ func (c *releasedCluster) found(program string, nodes int) {
 // makeToken makes the join token for the nodes that come later.
 func (c *releasedCluster) makeToken() {
 	c.t.Helper()
-	if err := os.WriteFile(c.tokenFile, []byte(c.operate("node", "token", "create", "--uses=9")), 0o600); err != nil {
-		c.t.Fatal(err)
-	}
+	filetest.Write(c.t, c.tokenFile, c.operate("node", "token", "create", "--uses=9"))
 }
 
 // balance starts a balancer in front of the nodes that there are.
@@ -118,10 +118,7 @@ func (c *releasedCluster) balance() {
 	proctest.Eventually(c.t, proctest.ReadyTimeout, "the balancer knows that all nodes are ready", func() bool {
 		return !slices.ContainsFunc(targets, func(t *balancer.Target) bool { return t.Get() != balancer.Ready })
 	})
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	listener := nettest.Listen(c.t)
 	c.registry = listener.Addr().String()
 	ended := make(chan error, 1)
 	go func() { ended <- balancer.New(targets).Run(ctx, listener) }()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 )
 
@@ -123,8 +124,7 @@ func unpackRelease(t *testing.T, version string) (*releasedCluster, *releasedCon
 	c.nodes, c.spare = c.spare, nil
 	dir := filepath.Dir(c.nodes[0].data)
 	unpack(t, archiveOf(version), dir)
-	text, err := os.ReadFile(filepath.Join(dir, storedFile))
-	must(t, err)
+	text := filetest.ReadBytes(t, filepath.Join(dir, storedFile))
 	var stored storedContent
 	must(t, json.Unmarshal(text, &stored))
 
@@ -146,8 +146,7 @@ func unpackRelease(t *testing.T, version string) (*releasedCluster, *releasedCon
 
 func unpack(t *testing.T, path, dir string) {
 	t.Helper()
-	packed, err := os.ReadFile(path)
-	must(t, err)
+	packed := filetest.ReadBytes(t, path)
 	decompressor, err := zstd.NewReader(bytes.NewReader(packed))
 	must(t, err)
 	defer decompressor.Close()

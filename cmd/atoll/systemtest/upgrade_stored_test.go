@@ -3,12 +3,12 @@ package systemtest
 import (
 	"bytes"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // lastingViews are those of upgradedViews that show the same however long ago a release was stored.
@@ -39,8 +39,7 @@ func openStoredRelease(t *testing.T, version string, level uint32) {
 	present := program(t, "atoll")
 	c, content, unapplied := unpackRelease(t, version)
 	for _, n := range c.nodes {
-		state, err := os.ReadFile(filepath.Join(n.data, "state", "state.db"))
-		must(t, err)
+		state := filetest.ReadBytes(t, filepath.Join(n.data, "state", "state.db"))
 		if !bytes.Contains(state, []byte(releasedRepository)) || bytes.Contains(state, []byte(unappliedTag)) {
 			t.Fatalf("the state of node %s should have all but the last push", n.name)
 		}

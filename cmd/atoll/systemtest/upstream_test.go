@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 )
@@ -39,7 +40,7 @@ func sealedOff(t *testing.T) bool {
 // startDaemon runs a program until the test ends, and waits until a command succeeds.
 func startDaemon(t *testing.T, ready []string, argv ...string) {
 	t.Helper()
-	cmd, out := exec.Command(argv[0], argv[1:]...), &proctest.Output{}
+	cmd, out := exec.Command(argv[0], argv[1:]...), &filetest.Log{}
 	cmd.Env, cmd.Stdout, cmd.Stderr = environ(t), out, out
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -71,17 +72,14 @@ func TestUpstreamsOfTheManual(t *testing.T) {
 	dir := t.TempDir()
 	c := startDev(t, filepath.Join(dir, "atoll-data"), "--nodes=1", "--auth")
 	setenv(t, "SSL_CERT_FILE", filepath.Join(c.dir, "registry", "trust", "ca.crt"))
-	page, err := os.ReadFile("../../../docs/upstreams.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := filetest.Read(t, "../../../docs/upstreams.md")
 	// Unlike Docker Hub, this one has no public images, so its repositories must be named.
 	here := strings.NewReplacer("https://registry-1.docker.io", hub.URL+" --repositories '**'", "registry.example.net", c.host(""))
 	const prefixInURL = `[host."https://registry.example.net/v2/docker.io"]
 		capabilities = ["pull", "resolve"]
 		override_path = true`
 	blocks := map[string][]string{}
-	for _, block := range regexp.MustCompile("(?s)```(\\w+)\n(.*?)```").FindAllStringSubmatch(here.Replace(string(page)), -1) {
+	for _, block := range regexp.MustCompile("(?s)```(\\w+)\n(.*?)```").FindAllStringSubmatch(here.Replace(page), -1) {
 		blocks[block[1]] = append(blocks[block[1]], block[2])
 	}
 	for name, content := range map[string]string{
@@ -91,9 +89,7 @@ func TestUpstreamsOfTheManual(t *testing.T) {
 		"login/config.json": `{"auths": {"https://index.docker.io/v1/": {"auth": "Ym9iOmF0IHRoZSBodWI="}}}`, // bob:at the hub
 	} {
 		command(t, "mkdir", "-p", filepath.Dir(filepath.Join(dir, name)))
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, filepath.Join(dir, name), content)
 	}
 	startDaemon(t, []string{"test", "-S", "/run/containerd/containerd.sock"}, "containerd", "--config="+dir+"/containerd.toml", "--root=/run/containerd-data")
 	startDaemon(t, []string{"docker", "version"}, "dockerd", "--config-file="+dir+"/daemon.json", "--data-root=/run/docker-data",

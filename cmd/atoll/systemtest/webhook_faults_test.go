@@ -8,9 +8,7 @@ import (
 	"io"
 	"net/http"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,6 +16,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 )
 
 var webhookTime = flag.Duration("webhook-time", 0, "how long tests of webhooks push, instead of some seconds; they then check times and memory, too")
@@ -174,16 +173,14 @@ func percentile(times []time.Duration, p int) time.Duration {
 // metric returns a node's value of a series.
 func (c *devCluster) metric(id, series string) float64 {
 	c.t.Helper()
-	_, all := request(c.t, http.MethodGet, c.node(id).Operations+"/metrics", nil)
-	found := regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(series) + ` (.*)$`).FindSubmatch(all)
-	if found == nil {
-		c.t.Fatalf("node %s has no metric %s", id, series)
-	}
-	value, err := strconv.ParseFloat(string(found[1]), 64)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	return value
+	return metricAt(c.t, c.node(id).Operations, series)
+}
+
+// metricAt returns the value of a series at the operations port of a node or an edge.
+func metricAt(t *testing.T, operations, series string) float64 {
+	t.Helper()
+	_, page := request(t, http.MethodGet, operations+"/metrics", nil)
+	return requesttest.Metric(t, string(page), series)
 }
 
 // TestWebhookDeadEndpoint has an endpoint that never answers beside one that does. Pushes are compared with those to a second

@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
@@ -89,13 +90,10 @@ func TestWebhookLikeDockerRegistry(t *testing.T) {
 func TestReceiverOfTheManual(t *testing.T) {
 	besideOthers(t)
 	needtest.Programs(t, "python3")
-	page, err := os.ReadFile("../../../docs/webhooks.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := filetest.Read(t, "../../../docs/webhooks.md")
 	port, secret := proctest.FreePort(t), filepath.Join(t.TempDir(), "secret")
-	script := regexp.MustCompile("(?s)```python\n(.*?)```").FindStringSubmatch(string(page))[1]
-	receiver, out := exec.CommandContext(t.Context(), "python3", "-c", strings.Replace(script, `"", 8080`, fmt.Sprint(`"127.0.0.1", `, port), 1)), &proctest.Output{}
+	script := regexp.MustCompile("(?s)```python\n(.*?)```").FindStringSubmatch(page)[1]
+	receiver, out := exec.CommandContext(t.Context(), "python3", "-c", strings.Replace(script, `"", 8080`, fmt.Sprint(`"127.0.0.1", `, port), 1)), &filetest.Log{}
 	receiver.Env, receiver.Stdout = append(os.Environ(), "SECRET=s3cret"), out
 	if err := errors.Join(os.WriteFile(secret, []byte("s3cret\r\n"), 0o600), receiver.Start()); err != nil {
 		t.Fatal(err)

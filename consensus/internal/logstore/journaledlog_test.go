@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
@@ -264,10 +265,7 @@ func TestTornAppend(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	content, err := os.ReadFile(filepath.Join(d.dir, journalFile))
-	if err != nil {
-		t.Fatal(err)
-	}
+	content := filetest.ReadBytes(t, filepath.Join(d.dir, journalFile))
 	begin := d.log.journal.at(d.log.journal.area) + d.log.journal.offset
 	if err := d.log.StoreLogs(torn); err != nil {
 		t.Fatal(err)
@@ -350,10 +348,7 @@ func testDamagedJournal(t *testing.T, d *diskOfLog, step int64) {
 	last := end - roundUp(recordBytes(entries(count, count, 1)), recordAlign)
 	for offset := int64(0); offset < last; offset += step {
 		dir := d.crash(t)
-		content, err := os.ReadFile(filepath.Join(dir, journalFile))
-		if err != nil {
-			t.Fatal(err)
-		}
+		content := filetest.ReadBytes(t, filepath.Join(dir, journalFile))
 		damageJournal(t, dir, area+offset, []byte{content[area+offset] ^ 1})
 		log, err := openJournaledLog(dir)
 		if err == nil {
@@ -441,14 +436,8 @@ func TestNothingIsWrittenAfterAFailure(t *testing.T) {
 	}
 	_ = d.log.Close()
 	for _, file := range []string{journalFile, logFile} {
-		was, err := os.ReadFile(filepath.Join(dir, file))
-		if err != nil {
-			t.Fatal(err)
-		}
-		is, err := os.ReadFile(filepath.Join(d.dir, file))
-		if err != nil {
-			t.Fatal(err)
-		}
+		was := filetest.ReadBytes(t, filepath.Join(dir, file))
+		is := filetest.ReadBytes(t, filepath.Join(d.dir, file))
 		if !bytes.Equal(was, is) {
 			t.Errorf("%s was written to", file)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 )
 
@@ -44,10 +45,7 @@ func writtenLog(t *testing.T) []byte {
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
-	content, err := os.ReadFile(filepath.Join(dir, logFile))
-	if err != nil {
-		t.Fatal(err)
-	}
+	content := filetest.ReadBytes(t, filepath.Join(dir, logFile))
 	return content
 }
 
@@ -80,9 +78,7 @@ func TestDamagedLogDoesNotCrash(t *testing.T) {
 	const rounds = 60
 	content := writtenLog(t)
 	sound := filepath.Join(t.TempDir(), logFile)
-	if err := os.WriteFile(sound, content, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, sound, content)
 	pages := pagesInUse(t, sound)
 	refused := 0
 	for seed := range uint64(rounds) {
@@ -94,9 +90,7 @@ func TestDamagedLogDoesNotCrash(t *testing.T) {
 			damaged[at] ^= 1 << random.IntN(8)
 		}
 		dir := t.TempDir()
-		if err := os.WriteFile(filepath.Join(dir, logFile), damaged, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, filepath.Join(dir, logFile), damaged)
 		db, err := openLog(dir)
 		if err != nil {
 			refused++
@@ -147,9 +141,7 @@ func TestPagesThatLeadAstray(t *testing.T) {
 
 func TestEmptyLogIsLost(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, logFile), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, filepath.Join(dir, logFile), "")
 	if _, err := openLog(dir); !errors.Is(err, ErrLogLost) {
 		t.Errorf("error is %v", err)
 	}

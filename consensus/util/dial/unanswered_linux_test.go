@@ -1,18 +1,15 @@
 package dial
 
 import (
-	"net"
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 )
 
 func TestEveryConnectionNoticesASilentPeer(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
+	listener := nettest.Listen(t)
 	conn, err := Within(0)(t.Context(), "tcp", listener.Addr().String())
 	if err != nil {
 		t.Fatal(err)

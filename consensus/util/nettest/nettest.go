@@ -2,6 +2,8 @@
 //
 // The clock of a testing/synctest bubble advances when all of its goroutines wait for each other or for time. A goroutine that
 // waits for a real socket or for a sync.Mutex stops the clock, and so does one that never waits. Files can stay real.
+//
+// loopback.go has real ports and connections, for tests that run in real time.
 package nettest
 
 import (

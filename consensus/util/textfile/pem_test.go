@@ -2,9 +2,7 @@ package textfile
 
 import (
 	"bytes"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -14,42 +12,22 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/atollregistry/atoll/consensus/util/certtest"
 )
 
 // chain is a server's certificate, its issuer's, and a root, in PEM.
 type chain struct{ leaf, middle, root, key string }
 
-func newChain(t *testing.T) chain {
-	t.Helper()
-	var c chain
-	var issuer *x509.Certificate
-	var issuerKey *ecdsa.PrivateKey
-	for i, into := range []*string{&c.root, &c.middle, &c.leaf} {
-		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-		if err != nil {
-			t.Fatal(err)
-		}
-		template := &x509.Certificate{
-			SerialNumber: big.NewInt(int64(i + 1)), Subject: pkix.Name{CommonName: []string{"root", "middle", "leaf"}[i]},
-			NotAfter: time.Now().Add(time.Hour), IsCA: i < 2, BasicConstraintsValid: true,
-		}
-		if issuer == nil {
-			issuer, issuerKey = template, key
-		}
-		der, err := x509.CreateCertificate(rand.Reader, template, issuer, key.Public(), issuerKey)
-		if err != nil {
-			t.Fatal(err)
-		}
-		*into = string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
-		issuer, issuerKey = template, key
-		keyDER, err := x509.MarshalPKCS8PrivateKey(key)
-		if err != nil {
-			t.Fatal(err)
-		}
-		c.key = string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))
+func newChain() chain {
+	issue := func(name string, issuer *tls.Certificate) *tls.Certificate {
+		template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, IsCA: name != "leaf", BasicConstraintsValid: true}
+		return certtest.Issue(template, issuer)
 	}
-	return c
+	root := issue("root", nil)
+	middle := issue("middle", root)
+	leaf := issue("leaf", middle)
+	return chain{root: certtest.PEM(root), middle: certtest.PEM(middle), leaf: certtest.PEM(leaf), key: certtest.KeyPEM(leaf)}
 }
 
 func derOf(text string) string {
@@ -59,7 +37,7 @@ func derOf(text string) string {
 
 // However the files were saved, clients get the whole chain.
 func TestKeyPair(t *testing.T) {
-	c := newChain(t)
+	c := newChain()
 	whole := c.leaf + c.middle + c.root
 	want := [][]byte{[]byte(derOf(c.leaf)), []byte(derOf(c.middle)), []byte(derOf(c.root))}
 	certificates := saved(t, whole)
@@ -87,7 +65,7 @@ func TestKeyPair(t *testing.T) {
 }
 
 func TestKeyPairFaults(t *testing.T) {
-	c, other := newChain(t), newChain(t)
+	c, other := newChain(), newChain()
 	cut := c.middle[:len(c.middle)/2] + "\n"
 	legacy := pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Headers: map[string]string{"Proc-Type": "4,ENCRYPTED", "DEK-Info": "AES-256-CBC,00"}, Bytes: []byte("secret")})
 	for name, test := range map[string]struct{ certificates, key, want string }{
@@ -122,7 +100,7 @@ func withoutThirdLine(text string) string {
 }
 
 func TestKeyInThePlaceOfItsFileIsNotShown(t *testing.T) {
-	for _, key := range []string{newChain(t).key, "AGE-SECRET-KEY-1PGZ9"} {
+	for _, key := range []string{newChain().key, "AGE-SECRET-KEY-1PGZ9"} {
 		if _, err := Read(key); !errors.Is(err, ErrKeyAsName) || strings.Contains(err.Error(), key) {
 			t.Errorf("the error is %v", err)
 		}

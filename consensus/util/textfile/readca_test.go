@@ -1,17 +1,16 @@
 package textfile
 
 import (
-	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 func TestReadCALeavesKeysBehind(t *testing.T) {
-	c := newChain(t)
+	c := newChain()
 	file := filepath.Join(t.TempDir(), "both.pem")
-	if err := os.WriteFile(file, []byte(c.key+c.root), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, file, c.key+c.root)
 	if got, err := ReadCA(file); err != nil || got != c.root {
 		t.Errorf("got %q, %v", got, err)
 	}

@@ -2,13 +2,14 @@ package textfile
 
 import (
 	"maps"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/unicode"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // saved returns a text as different programs save it.
@@ -72,9 +73,7 @@ func TestReadSecret(t *testing.T) {
 		"spaces": {" \n", ""}, "no line end": {"secret", "secret"}, "as Windows has it": {"\ufeffsecret\r\n", "secret"},
 		"empty": {"", ""}, "an empty line": {"\n", ""}, "two lines": {"one\ntwo\n", ""},
 	} {
-		if err := os.WriteFile(file, []byte(c.content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, file, c.content)
 		if got, err := ReadSecret(file); got != c.want || (err == nil) != (c.want != "") {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 )
 
@@ -71,18 +72,18 @@ func TestAuditLogIsRotated(t *testing.T) {
 
 // hungDisk blocks each write until hung has a value.
 type hungDisk struct {
-	gatewaytest.Buffer
+	filetest.Log
 	hung chan struct{}
 }
 
 func (d *hungDisk) Write(p []byte) (int, error) {
 	<-d.hung
-	return d.Buffer.Write(p)
+	return d.Log.Write(p)
 }
 
 // TestAuditLogHangs: one write waits for a hanging disk for a while, others fail at once, and the log recovers.
 func TestAuditLogHangs(t *testing.T) {
-	var log gatewaytest.Buffer
+	var log filetest.Log
 	disk := &hungDisk{hung: make(chan struct{})}
 	audit := New(disk, "n1", zerolog.New(&log))
 	audit.disk.Patience = 50 * time.Millisecond
@@ -117,10 +118,7 @@ func TestAuditLogHangs(t *testing.T) {
 // recordsOf reads the records of an audit log.
 func recordsOf(t *testing.T, file string) (records []AuditRecord) {
 	t.Helper()
-	content, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	content := filetest.ReadBytes(t, file)
 	for decoder := json.NewDecoder(bytes.NewReader(content)); ; {
 		var record AuditRecord
 		if err := decoder.Decode(&record); errors.Is(err, io.EOF) {

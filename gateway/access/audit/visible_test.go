@@ -2,12 +2,13 @@ package audit
 
 import (
 	"encoding/json"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/rs/zerolog"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // TestAuditLogIsVisible: a hostile login name is escaped so that no terminal takes it for a command, and decodes to
@@ -25,10 +26,7 @@ func TestAuditLogIsVisible(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	content, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	content := filetest.ReadBytes(t, path)
 	lines := strings.Split(strings.TrimSuffix(string(content), "\n"), "\n")
 	if len(lines) != len(names) {
 		t.Fatalf("%d lines for %d names: %q", len(lines), len(names), content)

@@ -4,13 +4,12 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"io"
 	"net"
 	"net/http/httptest"
 	"strings"
-	"sync"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/slapdtest"
 )
 
@@ -20,34 +19,9 @@ func terminateTLS(t *testing.T, slapd *slapdtest.Directory, secure *tls.Config) 
 	donor := httptest.NewTLSServer(nil) // Its certificate has an RSA key, which old ciphers need.
 	donor.Close()
 	secure.Certificates = donor.TLS.Certificates
-	listener, err := tls.Listen("tcp", "127.0.0.1:0", secure)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var running sync.WaitGroup
-	t.Cleanup(func() { listener.Close(); running.Wait() })
-	pass := func(to, from net.Conn) {
-		_, _ = io.Copy(to, from)
-		to.Close()
-		from.Close()
-	}
-	running.Go(func() {
-		for {
-			client, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			server, err := net.Dial("tcp", slapd.Plain)
-			if err != nil {
-				t.Error(err)
-				client.Close()
-				return
-			}
-			running.Go(func() { pass(server, client) })
-			running.Go(func() { pass(client, server) })
-		}
-	})
-	cfg := of(t, slapd, "ldaps://"+listener.Addr().String())
+	listener := tls.NewListener(nettest.Listen(t), secure)
+	address := nettest.Serve(t, listener, func(client net.Conn) { nettest.Relay(client, slapd.Plain) })
+	cfg := of(t, slapd, "ldaps://"+address)
 	cfg.Roots = x509.NewCertPool()
 	cfg.Roots.AddCert(donor.Certificate())
 	return cfg

@@ -3,7 +3,6 @@ package directory
 import (
 	"crypto/x509"
 	"errors"
-	"net"
 	"os"
 	"slices"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 	"go.uber.org/goleak"
 
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/slapdtest"
 )
 
@@ -98,10 +98,7 @@ func TestLogIn(t *testing.T) {
 // TestServersInOrder tries servers that don't answer, and says what is wrong.
 func TestServersInOrder(t *testing.T) {
 	slapd := slapdtest.Start(t)
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := nettest.Listen(t)
 	dead := listener.Addr().String()
 	listener.Close()
 

@@ -2,12 +2,10 @@ package login
 
 import (
 	"errors"
-	"io"
 	"net/http"
 	"net/http/cookiejar"
 	"net/http/httptest"
 	"net/url"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,7 +16,8 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/gateway/gatewaytest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/issuertest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
@@ -44,16 +43,14 @@ type office struct {
 	skew   atomic.Int64
 	nodes  []*Browsers
 	// log is what the nodes say.
-	log gatewaytest.Buffer
+	log filetest.Log
 }
 
 func openOffice(t *testing.T) *office {
 	t.Helper()
 	o := &office{t: t, issuer: issuertest.Start(t)}
 	secret := filepath.Join(t.TempDir(), "secret")
-	if err := os.WriteFile(secret, []byte(issuertest.ClientSecret+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, secret, issuertest.ClientSecret+"\n")
 	accounts := keysOnly{testKeys: newTestKeys()}
 	var nodes []*Browsers
 	for range 2 {
@@ -135,15 +132,11 @@ func (v *officeVisitor) get(address string) (status int, text, next string) {
 
 func (v *officeVisitor) read(response *http.Response, err error) (status int, text, next string) {
 	v.o.t.Helper()
+	page, err := requesttest.Read(response, err)
 	if err != nil {
 		v.o.t.Fatal(err)
 	}
-	defer response.Body.Close()
-	page, err := io.ReadAll(response.Body)
-	if err != nil {
-		v.o.t.Fatal(err)
-	}
-	return response.StatusCode, strings.TrimSpace(string(page)), response.Header.Get("Location")
+	return page.StatusCode, strings.TrimSpace(page.Text), page.Header.Get("Location")
 }
 
 // begin goes to the issuer and returns its address for this login.

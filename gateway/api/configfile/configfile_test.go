@@ -2,7 +2,6 @@ package configfile
 
 import (
 	"maps"
-	"os"
 	"path/filepath"
 	"reflect"
 	"regexp"
@@ -10,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/metadata/policy"
 	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 )
@@ -47,11 +47,8 @@ func TestSecretsAreNeverWritten(t *testing.T) {
 }
 
 func TestTheManualHasEveryKey(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/apply.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	source := ConfigSource{Text: regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(string(page))[1], Values: map[string]string{}}
+	page := filetest.Read(t, "../../../docs/apply.md")
+	source := ConfigSource{Text: regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(page)[1], Values: map[string]string{}}
 	for _, reference := range Read(source).References {
 		source.Values[reference] = "a"
 	}
@@ -62,10 +59,7 @@ func TestTheManualHasEveryKey(t *testing.T) {
 	var manual strings.Builder
 	paths, _ := filepath.Glob("../../../docs/*.md")
 	for _, path := range paths {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := filetest.ReadBytes(t, path)
 		manual.Write(text)
 	}
 	for _, section := range fieldsOf(reflect.TypeFor[File]())[2:] {

@@ -1,9 +1,6 @@
 package contents
 
 import (
-	"archive/tar"
-	"bytes"
-	"compress/gzip"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -14,6 +11,8 @@ import (
 	"testing"
 
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 const chartArchiveType = "application/vnd.cncf.helm.chart.content.v1.tar+gzip"
@@ -34,25 +33,13 @@ func (r *registry) showArtifact(configType, config string, layers ...string) Ima
 }
 
 // chartArchive packs files, whose names and contents come in turn.
-func chartArchive(t testing.TB, files ...string) string {
-	t.Helper()
-	var packed bytes.Buffer
-	zipper, err := gzip.NewWriterLevel(&packed, gzip.BestSpeed)
-	archive := tar.NewWriter(zipper)
-	for i := 0; i < len(files); i += 2 {
-		err = errors.Join(err, archive.WriteHeader(&tar.Header{Name: files[i], Size: int64(len(files[i+1]))}))
-		_, failed := archive.Write([]byte(files[i+1]))
-		err = errors.Join(err, failed)
-	}
-	if err := errors.Join(err, archive.Close(), zipper.Close()); err != nil {
-		t.Fatal(err)
-	}
-	return packed.String()
+func chartArchive(files ...string) string {
+	return string(filetest.Gzip(filetest.Tar(files...)))
 }
 
 func TestChartFiles(t *testing.T) {
 	r := open(t, nil)
-	archive := chartArchive(t, "shop/charts/db/values.yaml", "of another", "shop/charts/db/README.md", "of another", "shop/values.yaml", "a: <b>", "shop/README.md", "# Shop")
+	archive := chartArchive("shop/charts/db/values.yaml", "of another", "shop/charts/db/README.md", "of another", "shop/values.yaml", "a: <b>", "shop/README.md", "# Shop")
 	image := r.showArtifact(chartType, `{"name":"shop","version":"1.0.0"}`, chartArchiveType, archive)
 	if a := image.Artifact; image.Kind != "chart" || a.Chart.Name != "shop" || a.Values != "a: <b>" || a.Readme != "# Shop" || a.Problems != nil || a.Files[0].SaveAs != "chart.tgz" {
 		t.Errorf("%s: %+v", image.Kind, a)
@@ -61,7 +48,7 @@ func TestChartFiles(t *testing.T) {
 		"no archive at all":                   "invalid header",
 		archive[:60]:                          "unexpected EOF",
 		strings.Repeat("x", maxPackedBytes+1): "only up to 16777216 are read",
-		chartArchive(t, "shop/values.yaml", strings.Repeat("#", maxTextBytes+1)): "only the first 262144 are shown",
+		chartArchive("shop/values.yaml", strings.Repeat("#", maxTextBytes+1)): "only the first 262144 are shown",
 	} {
 		a := r.showArtifact(chartType, `{"name":"shop"}`, chartArchiveType, archive).Artifact
 		if len(a.Problems) != 1 || !strings.Contains(a.Problems[0], problem) || a.Chart.Name != "shop" || len(a.Values) > maxTextBytes {
@@ -73,8 +60,8 @@ func TestChartFiles(t *testing.T) {
 // These take so long on a slow machine that the API might name the time as the limit, so they are read without one.
 func TestChartBombs(t *testing.T) {
 	for archive, problem := range map[string]string{
-		chartArchive(t, "shop/zeros", string(make([]byte, maxChartBytes)), "shop/README.md", "late"):                 "unpacks to more than",
-		chartArchive(t, append(slices.Repeat([]string{"shop/a", ""}, maxChartEntries), "shop/README.md", "late")...): "more than 10000 files",
+		chartArchive("shop/zeros", string(make([]byte, maxChartBytes)), "shop/README.md", "late"):                 "unpacks to more than",
+		chartArchive(append(slices.Repeat([]string{"shop/a", ""}, maxChartEntries), "shop/README.md", "late")...): "more than 10000 files",
 	} {
 		var a Artifact
 		if err := a.readChartArchive(t.Context(), []byte(archive)); err == nil || !strings.Contains(err.Error(), problem) || a.Readme != "" {
@@ -83,7 +70,7 @@ func TestChartBombs(t *testing.T) {
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := new(Artifact).readChartArchive(ended, []byte(chartArchive(t, "shop/README.md", "late"))); !errors.Is(err, context.Canceled) {
+	if err := new(Artifact).readChartArchive(ended, []byte(chartArchive("shop/README.md", "late"))); !errors.Is(err, context.Canceled) {
 		t.Errorf("after the time is up: %v", err)
 	}
 }
@@ -215,7 +202,7 @@ func TestStanding(t *testing.T) {
 }
 
 func FuzzArtifactFiles(f *testing.F) {
-	f.Add([]byte(chartArchive(f, "a/README.md", "b", "a/values.yaml", "c")))
+	f.Add([]byte(chartArchive("a/README.md", "b", "a/values.yaml", "c")))
 	f.Add([]byte(`{"predicateType":"a","predicate":{"b":[1]}}`))
 	f.Add([]byte(`{"dsseEnvelope":{"payload":"e30="}}`))
 	f.Fuzz(func(t *testing.T, content []byte) {

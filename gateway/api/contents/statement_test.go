@@ -1,9 +1,6 @@
 package contents
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
@@ -17,6 +14,7 @@ import (
 
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/atollregistry/atoll/consensus/util/certtest"
 	"github.com/atollregistry/atoll/gateway/api"
 )
 
@@ -33,10 +31,6 @@ const signaturePredicate = "https://sigstore.dev/cosign/sign/v1"
 // signerCertificate names somebody as Sigstore's authority does, in DER.
 func signerCertificate(t *testing.T) []byte {
 	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
 	issuer, err := asn1.MarshalWithParams("https://login.example", "utf8")
 	if err != nil {
 		t.Fatal(err)
@@ -45,11 +39,7 @@ func signerCertificate(t *testing.T) []byte {
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "unused"}, EmailAddresses: []string{"ann@example.com"},
 		ExtraExtensions: []pkix.Extension{{Id: issuerExtensions[0], Value: issuer}},
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return der
+	return certtest.Issue(template, nil).Leaf.Raw
 }
 
 // refer pushes an artifact with one file about an image.

@@ -16,6 +16,8 @@ import (
 	"github.com/letsencrypt/pebble/v2/va"
 	"github.com/letsencrypt/pebble/v2/wfe"
 	"github.com/miekg/dns"
+
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 )
 
 // Goroutine is a function of Pebble that runs until the process ends.
@@ -69,10 +71,7 @@ func StartWithBindings(t *testing.T, port int, validSeconds uint64, keys map[str
 // startNames starts a DNS server that answers 127.0.0.1 for every name. Pebble asks by TCP.
 func startNames(t *testing.T) (address string) {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := nettest.Listen(t)
 	server := &dns.Server{Listener: listener, Handler: dns.HandlerFunc(func(w dns.ResponseWriter, question *dns.Msg) {
 		answer := new(dns.Msg).SetReply(question)
 		if q := question.Question[0]; q.Qtype == dns.TypeA {

@@ -20,6 +20,8 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/golang-jwt/jwt/v5"
 	"golang.org/x/oauth2"
+
+	"github.com/atollregistry/atoll/consensus/util/certtest"
 )
 
 // ClientID and ClientSecret are those of the one client. They need escapes in an Authorization header.
@@ -63,13 +65,7 @@ func Start(t *testing.T) *Issuer {
 	}
 	i := &Issuer{key: key, codes: make(map[string]request), Told: map[string]any{}, Asked: map[string]any{}}
 	public := jose.JSONWebKey{Key: &key.PublicKey, KeyID: "1", Algorithm: "RS256", Use: "sig"}
-	certificate, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, key.Public(), key)
-	if err == nil {
-		public.Certificates, err = x509.ParseCertificates(certificate) // Many issuers publish one.
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	public.Certificates = []*x509.Certificate{certtest.IssueFor(key, &x509.Certificate{}, nil).Leaf} // Many issuers publish one.
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /.well-known/openid-configuration", i.answer(func(*http.Request) (int, any) {
 		return http.StatusOK, map[string]any{

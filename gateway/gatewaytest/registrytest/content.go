@@ -1,8 +1,6 @@
 package registrytest
 
 import (
-	"archive/tar"
-	"bytes"
 	"crypto/sha256"
 	"encoding/json"
 	"math/rand/v2"
@@ -13,6 +11,8 @@ import (
 	"github.com/opencontainers/go-digest"
 	"github.com/opencontainers/image-spec/specs-go"
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 type repository struct {
@@ -132,12 +132,7 @@ func (r *Registry) Referrer(name string, subject v1.Descriptor, artifactType str
 func Layer(file string, size int) []byte {
 	data := make([]byte, size)
 	_, _ = rand.NewChaCha8(sha256.Sum256([]byte(file))).Read(data)
-	var archive bytes.Buffer // which can't fail
-	w := tar.NewWriter(&archive)
-	_ = w.WriteHeader(&tar.Header{Name: file, Mode: 0o644, Size: int64(size)})
-	_, _ = w.Write(data)
-	_ = w.Close()
-	return archive.Bytes()
+	return filetest.Tar(file, string(data))
 }
 
 // DeleteReferrer is Delete for a manifest that also leaves the list of its subject's referrers.

@@ -12,10 +12,11 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 )
 
 const (
@@ -158,13 +159,8 @@ func (a Artifact) Push(t testing.TB, client *http.Client, registry, repository s
 		t.Helper()
 		request := must(http.NewRequestWithContext(t.Context(), method, registry+"/v2/"+repository+path, bytes.NewReader(body)))
 		request.Header.Set("Content-Type", contentType)
-		response, err := client.Do(request)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer response.Body.Close()
-		if answer, _ := io.ReadAll(response.Body); response.StatusCode != http.StatusCreated {
-			t.Fatalf("%s %s in %s: %s: %s", method, path, repository, response.Status, answer)
+		if answer := requesttest.Do(t, client, request); answer.StatusCode != http.StatusCreated {
+			t.Fatalf("%s %s in %s: %s: %s", method, path, repository, answer.Status, answer.Text)
 		}
 	}
 	for _, blob := range a.Blobs {

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 )
 
@@ -51,11 +52,9 @@ func StartSamba(t *testing.T, entries string) *Samba {
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	address := net.IPv4(127, 39, byte(rand.N(256)), byte(1+rand.N(254)))
 	s := &Samba{Host: address.String(), CA: filepath.Join(dir, "cert")}
-	cert, key := makeCertificate(t, address)
+	cert, key := makeCertificate(address)
 	for name, content := range map[string]string{"cert": cert, "key": key, "empty.conf": "", "entries": entries} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, filepath.Join(dir, name), content)
 	}
 	options := strings.Split(strings.NewReplacer("DIR", dir, "HOST", s.Host).Replace(sambaOptions), "\n")
 	for i := range options {

@@ -3,14 +3,9 @@ package slapdtest
 
 import (
 	"cmp"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
-	"math/big"
 	"net"
 	"os"
 	"os/exec"
@@ -19,7 +14,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/certtest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 )
 
@@ -161,18 +159,16 @@ func StartWith(t *testing.T, moreEntries, settings string) *Directory {
 		needtest.Missing(t, "slapd is not installed")
 	}
 	dir := t.TempDir()
-	d := &Directory{t: t, Plain: freeAddress(t), TLS: freeAddress(t), CA: filepath.Join(dir, "cert"), PasswordFile: filepath.Join(dir, "password")}
+	d := &Directory{t: t, Plain: nettest.FreeAddress(t), TLS: nettest.FreeAddress(t), CA: filepath.Join(dir, "cert"), PasswordFile: filepath.Join(dir, "password")}
 	if err := os.Mkdir(filepath.Join(dir, "data"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	cert, key := makeCertificate(t, net.IPv4(127, 0, 0, 1))
+	cert, key := makeCertificate(net.IPv4(127, 0, 0, 1))
 	for name, content := range map[string]string{
 		"cert": cert, "key": key, "password": BindPassword + "\n", "entries": entries + moreEntries,
 		"slapd.conf": fmt.Sprintf(configuration, dir, settings),
 	} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, filepath.Join(dir, name), content)
 	}
 	add := exec.CommandContext(t.Context(), program, "-Tadd", "-q", "-f", filepath.Join(dir, "slapd.conf"), "-l", filepath.Join(dir, "entries"))
 	if out, err := add.CombinedOutput(); err != nil {
@@ -215,35 +211,11 @@ func (d *Directory) Stop() {
 	d.process = nil
 }
 
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	return listener.Addr().String()
-}
-
 // makeCertificate returns a certificate for an address that verifies itself, and its key, as PEM.
-func makeCertificate(t *testing.T, address net.IP) (cert, key string) {
-	t.Helper()
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "directory"}, IPAddresses: []net.IP{address},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour), IsCA: true, BasicConstraintsValid: true,
-		KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	encoded, err := x509.MarshalPKCS8PrivateKey(private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})), string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encoded}))
+func makeCertificate(address net.IP) (cert, key string) {
+	certificate := certtest.Issue(&x509.Certificate{
+		Subject: pkix.Name{CommonName: "directory"}, IPAddresses: []net.IP{address}, NotBefore: time.Now().Add(-time.Hour),
+		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
+	}, nil)
+	return certtest.PEM(certificate), certtest.KeyPEM(certificate)
 }

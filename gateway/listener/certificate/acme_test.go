@@ -18,7 +18,9 @@ import (
 	"golang.org/x/crypto/acme"
 	pb "google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/acmetest"
 	"github.com/atollregistry/atoll/proto"
@@ -113,17 +115,14 @@ type acmeCluster struct {
 	// listener is on the port, where the authority looks.
 	listener net.Listener
 	turn     atomic.Int64
-	log      gatewaytest.Buffer
+	log      filetest.Log
 	domains  []string
 }
 
 func newACMECluster(t *testing.T, count int, domains ...string) *acmeCluster {
 	t.Helper()
 	c := &acmeCluster{t: t, shared: &sharedRecord{}, domains: domains}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := nettest.Listen(t)
 	c.port = listener.Addr().(*net.TCPAddr).Port
 	c.listener = listener
 	t.Cleanup(func() { _ = listener.Close() })
@@ -142,38 +141,10 @@ func (c *acmeCluster) start(authority *acmetest.Authority) {
 		node.cfg.Directory, node.cfg.Roots = authority.Directory, authority.ServerRoots
 		node.address = serve(c.t, well, node.ACME, nil)
 	}
-	var relays sync.WaitGroup
-	relays.Go(func() {
-		for {
-			conn, err := c.listener.Accept()
-			if err != nil {
-				return
-			}
-			relays.Go(func() { c.relay(conn) })
-		}
+	nettest.Serve(c.t, c.listener, func(client net.Conn) {
+		node := c.nodes[int(c.turn.Add(1))%len(c.nodes)]
+		nettest.Relay(client, node.address)
 	})
-	c.t.Cleanup(func() {
-		_ = c.listener.Close()
-		relays.Wait()
-	})
-}
-
-func (c *acmeCluster) relay(client net.Conn) {
-	defer client.Close()
-	node := c.nodes[int(c.turn.Add(1))%len(c.nodes)]
-	server, err := net.DialTimeout("tcp", node.address, gatewaytest.Patience)
-	if err != nil {
-		return
-	}
-	defer server.Close()
-	var both sync.WaitGroup
-	for _, pair := range [][2]net.Conn{{client, server}, {server, client}} {
-		both.Go(func() {
-			_, _ = io.Copy(pair[0], pair[1])
-			_ = pair[0].(*net.TCPConn).CloseWrite()
-		})
-	}
-	both.Wait()
 }
 
 // serial returns the serial of the node's certificate for a name; empty if the handshake fails.

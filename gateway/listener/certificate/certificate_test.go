@@ -3,12 +3,8 @@ package certificate
 import (
 	"bufio"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"io"
 	"math/big"
@@ -22,6 +18,9 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/util/certtest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/consensus/util/textfile"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 )
@@ -47,31 +46,16 @@ func (f *certificateFiles) write(serial int64, until time.Time) {
 }
 
 func (f *certificateFiles) make(serial int64, until time.Time) (cert, key []byte) {
-	f.t.Helper()
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	template := &x509.Certificate{
+	certificate := certtest.Issue(&x509.Certificate{
 		SerialNumber: big.NewInt(serial), NotBefore: time.Now().Add(-48 * time.Hour), NotAfter: until,
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, IsCA: true, BasicConstraintsValid: true,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	encoded, err := x509.MarshalPKCS8PrivateKey(private)
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encoded})
+	}, nil)
+	return []byte(certtest.PEM(certificate)), []byte(certtest.KeyPEM(certificate))
 }
 
 func (f *certificateFiles) replace(name string, content []byte) {
 	f.t.Helper()
-	if err := os.WriteFile(name+".new", content, 0o600); err != nil {
-		f.t.Fatal(err)
-	}
+	filetest.Write(f.t, name+".new", content)
 	if err := os.Rename(name+".new", name); err != nil {
 		f.t.Fatal(err)
 	}
@@ -80,10 +64,7 @@ func (f *certificateFiles) replace(name string, content []byte) {
 // serve serves TLS as a node does. With an authority, clients may present certificates.
 func serve(t *testing.T, handler http.HandlerFunc, certificates Certificates, authority *ClientAuthority) string {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := nettest.Listen(t)
 	server := &http.Server{Handler: handler, TLSConfig: TLSConfig(certificates, authority)}
 	ended := make(chan error, 1)
 	go func() { ended <- server.ServeTLS(listener, "", "") }()
@@ -149,7 +130,7 @@ func TestTLSProtocols(t *testing.T) {
 func TestCertificateIsReplaced(t *testing.T) {
 	files := newCertificateFiles(t)
 	files.write(1, time.Now().Add(time.Hour))
-	var log gatewaytest.Buffer
+	var log filetest.Log
 	certificate := openCertificate(t, files, &log)
 	address := serve(t, well, certificate, nil)
 	serves := func(serial int64) bool {

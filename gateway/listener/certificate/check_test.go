@@ -2,18 +2,20 @@ package certificate
 
 import (
 	"crypto/ed25519"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
-	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/atollregistry/atoll/consensus/util/certtest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 func TestCheckFindsWhatEveryClientRejects(t *testing.T) {
@@ -22,12 +24,8 @@ func TestCheckFindsWhatEveryClientRejects(t *testing.T) {
 		template := &x509.Certificate{
 			Subject: pkix.Name{CommonName: subject}, DNSNames: []string{subject}, NotBefore: now.AddDate(-1, 0, 0), NotAfter: now.Add(left),
 		}
-		encoded, err := x509.CreateCertificate(strings.NewReader(strings.Repeat("serial", 8)), template,
-			&x509.Certificate{Subject: pkix.Name{CommonName: issuer}}, key.Public(), key)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return encoded
+		signer := &tls.Certificate{Leaf: &x509.Certificate{Subject: pkix.Name{CommonName: issuer}}, PrivateKey: key}
+		return certtest.IssueFor(key, template, signer).Leaf.Raw
 	}
 	leaf, ca, endedCA := issue("registry", "ca", time.Hour), issue("ca", "root", time.Hour), issue("ca", "root", -time.Hour)
 	for name, test := range map[string]struct {
@@ -48,14 +46,11 @@ func TestCheckFindsWhatEveryClientRejects(t *testing.T) {
 
 	file := filepath.Join(t.TempDir(), "registry.pem")
 	install := func(issuer []byte) {
-		private, err := x509.MarshalPKCS8PrivateKey(key)
-		content := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})
+		content := []byte(certtest.KeyPEM(&tls.Certificate{PrivateKey: key}))
 		for _, encoded := range [][]byte{leaf, issuer} {
 			content = append(content, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: encoded})...)
 		}
-		if err := errors.Join(err, os.WriteFile(file, content, 0o600)); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, file, content)
 	}
 	install(issue("ca", "root", 10*time.Minute))
 	files, err := OpenCertificate(file, file, zerolog.Nop())

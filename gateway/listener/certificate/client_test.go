@@ -1,18 +1,13 @@
 package certificate
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"io"
-	"math/big"
 	"net/http"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -20,59 +15,29 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/util/certtest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 )
 
 // testAuthority signs certificates of clients.
-type testAuthority struct {
-	t    *testing.T
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
+type testAuthority struct{ own *tls.Certificate }
+
+func newTestAuthority() *testAuthority {
+	template := &x509.Certificate{Subject: pkix.Name{CommonName: "authority"}, IsCA: true, BasicConstraintsValid: true}
+	return &testAuthority{certtest.Issue(template, nil)}
 }
 
-func newTestAuthority(t *testing.T) *testAuthority {
-	t.Helper()
-	a := &testAuthority{t: t}
-	a.cert, a.key = a.sign(&x509.Certificate{Subject: pkix.Name{CommonName: "authority"}, IsCA: true, BasicConstraintsValid: true})
-	return a
-}
-
-// sign issues a certificate; the first one is the CA's own.
-func (a *testAuthority) sign(template *x509.Certificate) (*x509.Certificate, *ecdsa.PrivateKey) {
-	a.t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	template.SerialNumber, template.NotBefore = big.NewInt(1), time.Now().Add(-48*time.Hour)
-	if template.NotAfter.IsZero() {
-		template.NotAfter = time.Now().Add(time.Hour)
-	}
-	parent, parentKey := a.cert, a.key
-	if parent == nil {
-		parent, parentKey = template, key
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), parentKey)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	return cert, key
-}
-
-// client returns a client's certificate.
+// client returns a client's certificate, without a chain.
 func (a *testAuthority) client(template *x509.Certificate) tls.Certificate {
-	a.t.Helper()
-	cert, key := a.sign(template)
-	return tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: key, Leaf: cert}
+	template.NotBefore = time.Now().Add(-48 * time.Hour)
+	certificate := certtest.Issue(template, a.own)
+	certificate.Certificate = certificate.Certificate[:1]
+	return *certificate
 }
 
-func (a *testAuthority) pem() []byte {
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.cert.Raw})
-}
+func (a *testAuthority) pem() []byte { return []byte(certtest.PEM(a.own)) }
 
 var forClients = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
 
@@ -89,31 +54,28 @@ func startNaming(t *testing.T, authority *ClientAuthority) string {
 	return serve(t, name, openCertificate(t, files, io.Discard), authority)
 }
 
-// askName returns the name that the server sees; empty for none.
+// askName returns the name that the server sees; empty for none. It sends a certificate whichever CAs the server names.
 func askName(t *testing.T, address string, certificates ...tls.Certificate) (string, error) {
 	t.Helper()
-	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true, Certificates: certificates}, DisableKeepAlives: true}
-	defer transport.CloseIdleConnections()
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+address+"/", nil)
-	if err != nil {
-		t.Fatal(err)
+	config := &tls.Config{InsecureSkipVerify: true}
+	if len(certificates) > 0 {
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &certificates[0], nil }
 	}
-	response, err := (&http.Client{Transport: transport, Timeout: gatewaytest.Patience}).Do(request)
+	transport := &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}
+	client := http.Client{Transport: transport, Timeout: gatewaytest.Patience}
+	answer, err := requesttest.Read(client.Get("https://" + address + "/"))
 	if err != nil {
 		return "", err
 	}
-	_ = response.Body.Close()
-	return response.Header.Get("Name"), nil
+	return answer.Header.Get("Name"), nil
 }
 
 // TestClientCertificateName: a certificate that the CA signed for a client names an account, none is fine, and any
 // other ends the handshake.
 func TestClientCertificateName(t *testing.T) {
-	known, other := newTestAuthority(t), newTestAuthority(t)
+	known, other := newTestAuthority(), newTestAuthority()
 	file := filepath.Join(t.TempDir(), "clients.pem")
-	if err := os.WriteFile(file, known.pem(), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, file, known.pem())
 	authority, err := OpenClientAuthority(file, zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
@@ -150,39 +112,20 @@ func TestClientCertificateName(t *testing.T) {
 		"an expired one":      known.client(&x509.Certificate{Subject: named("ci"), ExtKeyUsage: forClients, NotAfter: time.Now().Add(-time.Hour)}),
 	} {
 		// crypto/tls presents only certificates of a CA that the server names.
-		if got, err := askNameAnyway(t, address, certificate); err == nil {
+		if got, err := askName(t, address, certificate); err == nil {
 			t.Errorf("%s: let in as %q", name, got)
 		}
 	}
 }
 
-// askNameAnyway is askName with a certificate that is always presented.
-func askNameAnyway(t *testing.T, address string, certificate tls.Certificate) (string, error) {
-	t.Helper()
-	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{
-		InsecureSkipVerify:   true,
-		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &certificate, nil },
-	}}
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+address+"/", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	response, err := (&http.Client{Transport: transport, Timeout: gatewaytest.Patience}).Do(request)
-	if err != nil {
-		return "", err
-	}
-	_ = response.Body.Close()
-	return response.Header.Get("Name"), nil
-}
-
 // TestClientAuthorityIsReplaced: a new CA applies to new connections, also of earlier clients, and an unusable file is
 // ignored.
 func TestClientAuthorityIsReplaced(t *testing.T) {
-	first, second := newTestAuthority(t), newTestAuthority(t)
+	first, second := newTestAuthority(), newTestAuthority()
 	files := &certificateFiles{t: t}
 	file := filepath.Join(t.TempDir(), "clients.pem")
 	files.replace(file, first.pem())
-	var log gatewaytest.Buffer
+	var log filetest.Log
 	authority, err := OpenClientAuthority(file, zerolog.New(&log))
 	if err != nil {
 		t.Fatal(err)
@@ -193,17 +136,17 @@ func TestClientAuthorityIsReplaced(t *testing.T) {
 	}
 	old, young := first.client(template()), second.client(template())
 	letsIn := func(certificate tls.Certificate) bool {
-		name, err := askNameAnyway(t, address, certificate)
+		name, err := askName(t, address, certificate)
 		return err == nil && name == "ci"
 	}
 	if !letsIn(old) || letsIn(young) {
 		t.Fatal("the first authority does not count")
 	}
-	notAnAuthority, _ := first.sign(template())
+	notAnAuthority := first.client(template())
 	for i, content := range [][]byte{
 		nil, []byte("nothing"), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: []byte("secret")}),
 		append(first.pem(), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte("broken")})...),
-		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: notAnAuthority.Raw}),
+		[]byte(certtest.PEM(&notAnAuthority)),
 	} {
 		before := strings.Count(log.String(), "keeping the old one")
 		files.replace(file, content)
@@ -225,11 +168,9 @@ func TestClientAuthorityIsReplaced(t *testing.T) {
 
 // TestClientSessionsAreNotResumed: after a CA was removed, its clients cannot resume sessions.
 func TestClientSessionsAreNotResumed(t *testing.T) {
-	known := newTestAuthority(t)
+	known := newTestAuthority()
 	file := filepath.Join(t.TempDir(), "clients.pem")
-	if err := os.WriteFile(file, known.pem(), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, file, known.pem())
 	authority, err := OpenClientAuthority(file, zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)

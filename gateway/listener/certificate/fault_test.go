@@ -3,31 +3,27 @@ package certificate
 import (
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/gateway/gatewaytest"
+	"github.com/atollregistry/atoll/consensus/util/certtest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // writeSigned writes a certificate signed by the authority into the files.
 func (f *certificateFiles) writeSigned(authority *testAuthority, template *x509.Certificate) {
 	f.t.Helper()
-	cert, private := authority.sign(template)
-	key, err := x509.MarshalPKCS8PrivateKey(private)
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	f.replace(f.key, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))
-	f.replace(f.cert, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw}))
+	certificate := authority.client(template)
+	f.replace(f.key, []byte(certtest.KeyPEM(&certificate)))
+	f.replace(f.cert, []byte(certtest.PEM(&certificate)))
 }
 
 // TestCertificateThatNoClientAccepts: a node starts with one and warns, but does not replace a good one by it.
 func TestCertificateThatNoClientAccepts(t *testing.T) {
-	authority := newTestAuthority(t)
+	authority := newTestAuthority()
 	name, hosts := pkix.Name{CommonName: "registry.example"}, []string{"registry.example"}
 	good := func() *x509.Certificate { return &x509.Certificate{Subject: name, DNSNames: hosts} }
 	for want, template := range map[string]*x509.Certificate{
@@ -37,7 +33,7 @@ func TestCertificateThatNoClientAccepts(t *testing.T) {
 	} {
 		files := newCertificateFiles(t)
 		files.writeSigned(authority, template)
-		var log gatewaytest.Buffer
+		var log filetest.Log
 		certificate, err := OpenCertificate(files.cert, files.key, zerolog.New(&log))
 		if err != nil {
 			t.Fatal(err)

@@ -2,8 +2,7 @@ package certificate
 
 import (
 	"cmp"
-	"crypto/ecdsa"
-	"crypto/elliptic"
+	"crypto"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
@@ -19,24 +18,23 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/atollregistry/atoll/consensus/util/certtest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // holder has a certificate and its key.
 type holder struct {
 	*x509.Certificate
-	key *ecdsa.PrivateKey
+	key crypto.Signer
 }
 
 // issue returns a certificate from a CA, or a root if that is nil. Names that end with CA are those of authorities.
-func issue(t testing.TB, name string, ca *holder) *holder {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return issueFor(t, key, name, ca)
+func issue(name string, ca *holder) *holder {
+	return issueFor(certtest.NewKey(), name, ca)
 }
 
-func issueFor(t testing.TB, key *ecdsa.PrivateKey, name string, ca *holder) *holder {
+func issueFor(key crypto.Signer, name string, ca *holder) *holder {
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
 		IsCA: strings.HasSuffix(name, "CA"), BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature,
@@ -45,15 +43,7 @@ func issueFor(t testing.TB, key *ecdsa.PrivateKey, name string, ca *holder) *hol
 		template.KeyUsage = x509.KeyUsageCertSign | x509.KeyUsageCRLSign
 	}
 	ca = cmp.Or(ca, &holder{template, key})
-	der, err := x509.CreateCertificate(rand.Reader, template, ca.Certificate, key.Public(), ca.key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	certificate, err := x509.ParseCertificate(der)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return &holder{certificate, key}
+	return &holder{certtest.IssueFor(key, template, &tls.Certificate{Leaf: ca.Certificate, PrivateKey: ca.key}).Leaf, key}
 }
 
 // revocationListOf returns a list in PEM. One with a higher number is newer. scope is the DER of an issuing distribution point.
@@ -79,9 +69,7 @@ func fileWith(t *testing.T, content string, holders ...*holder) string {
 		content += string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: h.Raw}))
 	}
 	file := filepath.Join(t.TempDir(), "file.pem")
-	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, file, content)
 	return file
 }
 
@@ -111,10 +99,10 @@ func logIn(t *testing.T, lists *Revocations, sent ...*holder) error {
 
 func TestRevocationAgreesWithOpenSSL(t *testing.T) {
 	const onlyUsers, onlyCAs = "\x30\x03\x81\x01\xff", "\x30\x03\x82\x01\xff"
-	root := issue(t, "root CA", nil)
-	staff, sibling := issue(t, "staff CA", root), issue(t, "sibling CA", root)
-	team, namesake := issue(t, "team CA", staff), issue(t, "staff CA", nil)
-	ann, bob, cem := issue(t, "ann", staff), issue(t, "bob", team), issue(t, "cem", root)
+	root := issue("root CA", nil)
+	staff, sibling := issue("staff CA", root), issue("sibling CA", root)
+	team, namesake := issue("team CA", staff), issue("staff CA", nil)
+	ann, bob, cem := issue("ann", staff), issue("bob", team), issue("cem", root)
 	list := func(ca *holder, revoked ...*holder) string { return revocationListOf(t, ca, 1, "", revoked...) }
 	all := func(holders ...*holder) []*holder { return holders }
 	openssl, lacksOpenSSL := exec.LookPath("openssl")
@@ -165,8 +153,8 @@ func TestRevocationAgreesWithOpenSSL(t *testing.T) {
 }
 
 func TestListOfACAThatIsNotTrustedIsAMisfit(t *testing.T) {
-	root := issue(t, "root CA", nil)
-	staff := issue(t, "staff CA", root)
+	root := issue("root CA", nil)
+	staff := issue("staff CA", root)
 	lists := openLists(t, fileWith(t, "", staff), fileWith(t, revocationListOf(t, staff, 1, "")+revocationListOf(t, root, 1, "", staff)))
 	if err := lists.Misfit(); !strings.Contains(fmt.Sprint(err), "can't revoke CN=staff CA") {
 		t.Errorf("got %v", err)
@@ -174,8 +162,8 @@ func TestListOfACAThatIsNotTrustedIsAMisfit(t *testing.T) {
 }
 
 func TestOlderListRevivesNobody(t *testing.T) {
-	root := issue(t, "root CA", nil)
-	cem := issue(t, "cem", root)
+	root := issue("root CA", nil)
+	cem := issue("cem", root)
 	listFile := fileWith(t, revocationListOf(t, root, 2, "", cem))
 	lists := openLists(t, fileWith(t, "", root), listFile)
 	if err := os.Rename(fileWith(t, revocationListOf(t, root, 1, "")), listFile); err != nil {
@@ -187,7 +175,7 @@ func TestOlderListRevivesNobody(t *testing.T) {
 }
 
 func TestOlderListRevivesNobodyAfterARestart(t *testing.T) {
-	root, record := issue(t, "root CA", nil), filepath.Join(t.TempDir(), RevocationRecord)
+	root, record := issue("root CA", nil), filepath.Join(t.TempDir(), RevocationRecord)
 	for _, start := range []struct {
 		number  int64
 		refused bool
@@ -200,9 +188,9 @@ func TestOlderListRevivesNobodyAfterARestart(t *testing.T) {
 }
 
 func TestCAsThatHaveSignedEachOther(t *testing.T) {
-	old, young := issue(t, "old CA", nil), issue(t, "young CA", nil)
-	oldByYoung, youngByOld := issueFor(t, old.key, "old CA", young), issueFor(t, young.key, "young CA", old)
-	ann := issue(t, "ann", young)
+	old, young := issue("old CA", nil), issue("young CA", nil)
+	oldByYoung, youngByOld := issueFor(old.key, "old CA", young), issueFor(young.key, "young CA", old)
+	ann := issue("ann", young)
 	caFile := fileWith(t, "", old, oldByYoung, youngByOld)
 	for revoked, isAccepted := range map[*holder]bool{oldByYoung: true, youngByOld: false} {
 		lists := openLists(t, caFile, fileWith(t, revocationListOf(t, old, 1, "", revoked)+revocationListOf(t, young, 1, "", revoked)))

@@ -26,8 +26,8 @@ func TestListWithAPointCoversCertificatesWithoutOne(t *testing.T) {
 
 // FuzzRevocationLists reads a file, and an issuing distribution point by itself, which few changes of a whole list would reach.
 func FuzzRevocationLists(f *testing.F) {
-	ca := issue(f, "root CA", nil)
-	user := issue(f, "ann", ca)
+	ca := issue("root CA", nil)
+	user := issue("ann", ca)
 	for _, point := range []string{"", "\x30\x03\x81\x01\xff", "\x30\x07\xa0\x05\xa0\x03\x86\x01u", "\x30\x84\xff\xff\xff\xff"} {
 		text := []byte(revocationListOf(f, ca, 1, point, user))
 		block, _ := pem.Decode(text)

@@ -16,17 +16,16 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 )
 
 // TestTLSOnPlainPort: a client that speaks TLS to a plain HTTP port gets a comprehensible answer, and the operator is
 // warned once.
 func TestTLSOnPlainPort(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var log gatewaytest.Buffer
+	listener := nettest.Listen(t)
+	var log filetest.Log
 	server := NewServer(http.HandlerFunc(swallow), nil, zerolog.Nop())
 	ended := make(chan error, 1)
 	go func() {
@@ -72,11 +71,8 @@ func TestTLSOnPlainPort(t *testing.T) {
 // can be used again.
 func TestConnectionLimit(t *testing.T) {
 	const limit = 20
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var log gatewaytest.Buffer
+	listener := nettest.Listen(t)
+	var log filetest.Log
 	registry := prometheus.NewRegistry()
 	server := NewServer(http.HandlerFunc(swallow), nil, zerolog.Nop())
 	ended := make(chan error, 1)
@@ -150,17 +146,9 @@ func plainMetric(t *testing.T, registry *prometheus.Registry, name string) float
 
 // TestPlainConnKeepsReadFrom: sendfile works through the listener.
 func TestPlainConnKeepsReadFrom(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
+	listener := nettest.Listen(t)
 	plain := NewListener(listener, ListenerConfig{MaxConnections: 1})
-	client, err := net.DialTimeout("tcp", listener.Addr().String(), gatewaytest.Patience)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
+	nettest.Dial(t, listener.Addr().String())
 	_ = listener.(*net.TCPListener).SetDeadline(time.Now().Add(gatewaytest.Patience))
 	conn, err := plain.Accept()
 	if err != nil {
@@ -174,17 +162,11 @@ func TestPlainConnKeepsReadFrom(t *testing.T) {
 
 // Only a few dozen connections may read ahead at once, so those that are closed with bytes left must stop counting.
 func TestClosedConnectionsMakeRoomToReadAhead(t *testing.T) {
-	plain, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	plain := nettest.Listen(t)
 	listener := NewListener(plain, ListenerConfig{MaxConnections: 1})
 	defer listener.Close()
 	for i := range 100 {
-		client, err := net.Dial("tcp", listener.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
+		client := nettest.Dial(t, listener.Addr().String())
 		_, sendErr := io.WriteString(client, "three")
 		conn, err := listener.Accept()
 		if err := errors.Join(sendErr, err, client.Close()); err != nil {

@@ -3,16 +3,11 @@ package standby
 import (
 	"cmp"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/base64"
 	"encoding/json"
-	"encoding/pem"
-	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
 	"net/http"
@@ -21,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/certtest"
 	"github.com/atollregistry/atoll/jepsen/cluster"
 	"github.com/atollregistry/atoll/jepsen/registry"
 )
@@ -108,22 +104,13 @@ func (n node) call(ctx context.Context, login, method, path string, request map[
 
 // writeCertificate writes a certificate for all addresses of a subnet and its key into one file, and returns the certificate.
 func writeCertificate(path string, subnet netip.Prefix) ([]byte, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, err
-	}
 	template := &x509.Certificate{Subject: pkix.Name{CommonName: "jepsen"}, NotBefore: time.Now(), NotAfter: time.Now().AddDate(1, 0, 0)}
 	for ip := subnet.Addr(); subnet.Contains(ip); ip = ip.Next() {
 		template.IPAddresses = append(template.IPAddresses, ip.AsSlice())
 	}
-	certDER, certErr := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	keyDER, keyErr := x509.MarshalPKCS8PrivateKey(key)
-	if err := errors.Join(certErr, keyErr); err != nil {
-		return nil, err
-	}
-	certPEM := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certDER})
-	keyPEM := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})
-	return certPEM, os.WriteFile(path, append(keyPEM, certPEM...), 0o600)
+	certificate := certtest.Issue(template, nil)
+	certPEM := certtest.PEM(certificate)
+	return []byte(certPEM), os.WriteFile(path, []byte(certtest.KeyPEM(certificate)+certPEM), 0o600)
 }
 
 func newClient(from cluster.Host, certificate []byte) *registry.Client {

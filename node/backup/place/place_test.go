@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/node/nodetest/s3test"
 )
@@ -57,9 +57,7 @@ func inBucket(s *s3test.Server, path string) Config {
 }
 
 func random(size int) []byte {
-	content := make([]byte, size)
-	_, _ = rand.NewChaCha8([32]byte{byte(size)}).Read(content)
-	return content
+	return filetest.Noise(size, uint64(size))
 }
 
 func write(t *testing.T, p *Place, name string, content []byte) {

@@ -2,11 +2,11 @@ package place
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/textfile"
 )
 
@@ -18,9 +18,7 @@ func TestCredentialsInCurlyQuotesAreRefused(t *testing.T) {
 		"access_key = id\nsecret_key = “Zq7m”\n",
 		"access_key = id\nsecret_key = Zq7m\nsession_token = `Zq7m`\n",
 	} {
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, file, text)
 		if _, err := readCredentials(file); !errors.Is(err, textfile.ErrQuoted) || strings.Contains(err.Error(), "Zq7m") {
 			t.Errorf("%q: the error is %v", text, err)
 		}

@@ -6,7 +6,6 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 	"github.com/atollregistry/atoll/node/nodetest/s3test"
@@ -131,9 +131,7 @@ func FuzzAnswersOfS3(f *testing.F) {
 		}
 	}
 	login := filepath.Join(f.TempDir(), "credentials")
-	if err := os.WriteFile(login, []byte("access_key = fuzz\nsecret_key = not a real secret\n"), 0o600); err != nil {
-		f.Fatal(err)
-	}
+	filetest.Write(f, login, "access_key = fuzz\nsecret_key = not a real secret\n")
 	f.Fuzz(func(t *testing.T, ofObjects, ofBucket string, asItWas bool) {
 		synctest.Test(t, func(t *testing.T) {
 			cfg := Config{Location: "s3://backups", S3: S3Config{Endpoint: "http://s3.invalid", Region: "here", CredentialsFile: login}}

@@ -3,12 +3,14 @@ package identity
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 )
 
 func makeCertificates(t *testing.T, dir string, nodes ...string) []NodeCertificate {
@@ -32,11 +34,7 @@ func identityOf(t *testing.T, files NodeCertificate) *TLS {
 // handshake reports what client and server say of each other.
 func handshake(t *testing.T, server, client *TLS) (serverErr, clientErr error) {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
+	listener := nettest.Listen(t)
 	served := make(chan error, 1)
 	go func() {
 		conn, err := listener.Accept()
@@ -47,10 +45,7 @@ func handshake(t *testing.T, server, client *TLS) (serverErr, clientErr error) {
 		defer conn.Close()
 		served <- tls.Server(conn, server.Server("test")).Handshake()
 	}()
-	conn, err := net.Dial("tcp", listener.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	conn := nettest.Dial(t, listener.Addr().String())
 	defer conn.Close()
 	secured := tls.Client(conn, client.Client("test", Certified{}))
 	clientErr = secured.Handshake()
@@ -79,10 +74,7 @@ func TestCertificateContent(t *testing.T) {
 	if !made.Made {
 		t.Error("Made = false for a new certificate")
 	}
-	content, err := os.ReadFile(made.Cert)
-	if err != nil {
-		t.Fatal(err)
-	}
+	content := filetest.ReadBytes(t, made.Cert)
 	cert, err := parseCertificate(content)
 	if err != nil {
 		t.Fatal(err)
@@ -119,12 +111,12 @@ func TestCertificateContent(t *testing.T) {
 func TestCertificatesAreKept(t *testing.T) {
 	dir := t.TempDir()
 	makeCertificates(t, dir, "n1")
-	before := readTree(t, dir)
+	before := filetest.Tree(t, dir)
 	again := makeCertificates(t, dir, "n1", "n2")
 	if again[0].Made || !again[1].Made {
 		t.Errorf("Made = %t for n1 and %t for n2, want false and true", again[0].Made, again[1].Made)
 	}
-	after := readTree(t, dir)
+	after := filetest.Tree(t, dir)
 	for path, content := range before {
 		if after[path] != content {
 			t.Errorf("%s was changed", path)
@@ -157,13 +149,8 @@ func TestCertificatesRefused(t *testing.T) {
 		return func(t *testing.T, dir string) {
 			other := t.TempDir()
 			makeCertificates(t, other, "n1", "n2")
-			content, err := os.ReadFile(filepath.Join(other, by))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if err := os.WriteFile(filepath.Join(dir, path), content, 0o600); err != nil {
-				t.Fatal(err)
-			}
+			content := filetest.ReadBytes(t, filepath.Join(other, by))
+			filetest.Write(t, filepath.Join(dir, path), content)
 		}
 	}
 	remove := func(path string) func(t *testing.T, dir string) {
@@ -197,12 +184,12 @@ func TestCertificatesRefused(t *testing.T) {
 			test.cfg.Dir = t.TempDir()
 			makeCertificates(t, test.cfg.Dir, "n1")
 			test.damage(t, test.cfg.Dir)
-			before := readTree(t, test.cfg.Dir)
+			before := filetest.Tree(t, test.cfg.Dir)
 			_, err := MakeCertificates(test.cfg)
 			if err == nil || !strings.Contains(err.Error(), test.want) {
 				t.Fatalf("error = %v, want one that says %q", err, test.want)
 			}
-			after := readTree(t, test.cfg.Dir)
+			after := filetest.Tree(t, test.cfg.Dir)
 			for path, content := range before {
 				if after[path] != content {
 					t.Errorf("%s was changed", path)
@@ -210,21 +197,4 @@ func TestCertificatesRefused(t *testing.T) {
 			}
 		})
 	}
-}
-
-func readTree(t *testing.T, dir string) map[string]string {
-	t.Helper()
-	files := map[string]string{}
-	err := filepath.WalkDir(dir, func(path string, entry os.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
-			return err
-		}
-		content, err := os.ReadFile(path)
-		files[path] = string(content)
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return files
 }

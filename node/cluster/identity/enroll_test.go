@@ -21,6 +21,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/datafolder"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -105,23 +106,12 @@ func startMember(t *testing.T) *testMember {
 	); err != nil {
 		t.Fatal(err)
 	}
-	port, err := tls.Listen("tcp", "127.0.0.1:0", m.keys.TLS().Server())
-	if err != nil {
-		t.Fatal(err)
-	}
-	m.address = port.Addr().String()
 	e := NewEnroller(m.store, m.store.ClusterID, IssuedLifetime, zerolog.New(zerolog.SyncWriter(m.logged)))
 	e.Settings = func() map[string]string { return map[string]string{"parity": "1"} }
 	e.Dial = new(net.Dialer).DialContext
-	var serving sync.WaitGroup
-	serving.Go(func() { // ends with Close, below
-		for conn, err := port.Accept(); err == nil; conn, err = port.Accept() {
-			serving.Go(func() { e.Serve(conn, netip.MustParseAddr("127.0.0.1"), func() bool { return true }) })
-		}
-	})
-	t.Cleanup(func() {
-		port.Close()
-		serving.Wait()
+	port := tls.NewListener(nettest.Listen(t), m.keys.TLS().Server())
+	m.address = nettest.Serve(t, port, func(conn net.Conn) {
+		e.Serve(conn, netip.MustParseAddr("127.0.0.1"), func() bool { return true })
 	})
 	return m
 }
@@ -279,11 +269,7 @@ func TestManInTheMiddle(t *testing.T) {
 	m, middle := startMember(t), startMember(t)
 	e := m.enrolling("n2", m.token(1, time.Hour))
 	got := make(chan int, 1)
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
+	listener := nettest.Listen(t)
 	forge := func(chain ...[]byte) tls.Certificate {
 		own := *middle.keys.TLS().certificate.Load()
 		own.Certificate = append([][]byte{own.Certificate[0]}, chain...)

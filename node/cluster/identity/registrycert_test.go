@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // TestRegistryCertificate: the certificate is of the authority and for all hosts, stays
@@ -24,10 +26,7 @@ func TestRegistryCertificate(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		content, err := os.ReadFile(files.CA)
-		if err != nil {
-			t.Fatal(err)
-		}
+		content := filetest.ReadBytes(t, files.CA)
 		roots := x509.NewCertPool()
 		roots.AppendCertsFromPEM(content)
 		for _, host := range hosts {
@@ -50,9 +49,7 @@ func TestRegistryCertificate(t *testing.T) {
 	if same, other := verify("127.0.0.1", "registry.example", "::1"); other == first || same != authority {
 		t.Error("for another host: the same certificate, or another authority")
 	}
-	if err := os.WriteFile(dir+"/"+registryCertFile, []byte("broken"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, dir+"/"+registryCertFile, "broken")
 	verify("127.0.0.1")
 
 	key := filepath.Join(dir, registryKeyFile)

@@ -1,9 +1,7 @@
 package identity
 
 import (
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"testing"
 	"time"
@@ -12,6 +10,7 @@ import (
 	"github.com/rs/zerolog"
 	"google.golang.org/grpc"
 
+	"github.com/atollregistry/atoll/consensus/util/certtest"
 	atoll "github.com/atollregistry/atoll/proto"
 )
 
@@ -87,25 +86,10 @@ func (k *Keyring) issueLater(record *atoll.ClusterAuthority, after time.Duration
 	if err != nil {
 		return err
 	}
-	key, err := newKey()
-	if err != nil {
-		return err
-	}
 	template := certificateTemplate("n1", IssuedLifetime)
 	template.NotBefore, template.NotAfter = template.NotBefore.Add(after), template.NotAfter.Add(after)
 	template.URIs = nodeURIs(Certified{Cluster: DefaultClusterName, Name: "n1", ID: k.folder.Identity.ID})
-	der, err := x509.CreateCertificate(rand.Reader, template, by.Signer(), key.Public(), by.key)
-	if err != nil {
-		return err
-	}
-	k.side.certificate.Store(&tls.Certificate{Certificate: [][]byte{der, by.Signer().Raw}, PrivateKey: key, Leaf: mustParse(der)})
+	issuer := &tls.Certificate{Certificate: [][]byte{by.Signer().Raw}, Leaf: by.Signer(), PrivateKey: by.key}
+	k.side.certificate.Store(certtest.Issue(template, issuer))
 	return nil
-}
-
-func mustParse(der []byte) *x509.Certificate {
-	certificate, err := x509.ParseCertificate(der)
-	if err != nil {
-		panic(err)
-	}
-	return certificate
 }

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/node/cluster/identity"
 	"github.com/atollregistry/atoll/node/cluster/peers"
 	"github.com/atollregistry/atoll/node/cluster/transport"
@@ -30,10 +31,7 @@ func foundCluster(t *testing.T) *membertest.Member {
 // listen opens a cluster port that lets nodes enrol; nil for none.
 func listen(t *testing.T, own *identity.TLS, enroller *identity.Enroller) *transport.Listener {
 	t.Helper()
-	tcp, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	tcp := nettest.Listen(t)
 	l := transport.NewListener(tcp, own, (&net.Dialer{}).DialContext, zerolog.Nop())
 	if enroller != nil {
 		l.Enroll = enroller.Serve

@@ -5,16 +5,14 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 )
 
 // The kernel is to tell of a peer of a link that is gone.
 func TestLinksAreKeptAlive(t *testing.T) {
 	server := startListener(t, testIdentities(t, "", "n1")["n1"])
-	conn, err := net.Dial("tcp", server.tcp.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
+	conn := nettest.Dial(t, server.tcp.Addr().String())
 	keepAlive(conn)
 	raw, err := conn.(*net.TCPConn).SyscallConn()
 	if err != nil {

@@ -116,10 +116,7 @@ func TestStrangersAreRefused(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			tcp, err := net.Dial("tcp", server.tcp.Addr().String())
-			if err != nil {
-				t.Fatal(err)
-			}
+			tcp := nettest.Dial(t, server.tcp.Addr().String())
 			conn := tls.Client(tcp, test.config)
 			defer conn.Close()
 			conn.SetDeadline(time.Now().Add(10 * time.Second))
@@ -295,13 +292,10 @@ func testSilentStrangersKeepNobodyFromEnrolling(t *testing.T) {
 func TestEnrollingOpensNoOtherDoor(t *testing.T) {
 	m := startMember(t)
 	for _, protocols := range [][]string{{identity.ProtocolEnroll, protocolGRPC}, {identity.ProtocolEnroll, protocolRaft}, {protocolGRPC}, nil} {
-		conn, err := net.Dial("tcp", m.Address)
-		if err != nil {
-			t.Fatal(err)
-		}
+		conn := nettest.Dial(t, m.Address)
 		secured := tls.Client(conn, &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, NextProtos: protocols})
 		secured.SetDeadline(time.Now().Add(10 * time.Second))
-		err = secured.Handshake()
+		err := secured.Handshake()
 		if err == nil {
 			_, err = secured.Read(make([]byte, 1))
 		}

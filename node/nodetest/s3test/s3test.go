@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -22,6 +21,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 )
 
@@ -59,7 +59,7 @@ func (s *Server) SetFault(fault Fault) { s.fault.Store(&fault) }
 func Start(t *testing.T) *Server {
 	t.Helper()
 	needtest.Programs(t, "versitygw")
-	dir, address := t.TempDir(), freeAddress(t)
+	dir, address := t.TempDir(), nettest.FreeAddress(t)
 	s := &Server{Endpoint: "https://" + address, CA: filepath.Join(dir, "ca"), CredentialsFile: filepath.Join(dir, "credentials"), Folder: filepath.Join(dir, "data")}
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "https", Host: address})
 	proxy.ErrorHandler = func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) }
@@ -114,13 +114,6 @@ func (s *Server) writeFiles(t *testing.T, dir string, certificate tls.Certificat
 	for _, name := range []string{"data", "versions", "attributes"} {
 		check(t, os.Mkdir(filepath.Join(dir, name), 0o700))
 	}
-}
-
-func freeAddress(t *testing.T) string {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	check(t, err)
-	defer listener.Close()
-	return listener.Addr().String()
 }
 
 func check(t *testing.T, err error) {

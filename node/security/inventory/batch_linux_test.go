@@ -10,6 +10,7 @@ import (
 
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/api/packages"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/node/nodetest/storetest"
@@ -46,8 +47,8 @@ func queueImage(t *testing.T, layers ...[]byte) (r *Reader, due []metadata.Queue
 
 func TestSmallLayersShareCommands(t *testing.T) {
 	t.Parallel()
-	empty := tarOf("a", "b")
-	r, due, image := queueImage(t, tarOf("a/package.json", npm("a", "1")), empty, []byte("no tar"))
+	empty := filetest.Tar("a", "b")
+	r, due, image := queueImage(t, filetest.Tar("a/package.json", npm("a", "1")), empty, []byte("no tar"))
 	if err := r.begin(t.Context(), r.pickBatch(due)); err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +86,7 @@ func TestWhichLayersShareABatch(t *testing.T) {
 
 func TestUnfinishedLayersOfABatchAreReadAlone(t *testing.T) {
 	t.Parallel()
-	r, due, _ := queueImage(t, tarOf("a", ""), tarOf("b", ""), tarOf("c", ""))
+	r, due, _ := queueImage(t, filetest.Tar("a", ""), filetest.Tar("b", ""), filetest.Tar("c", ""))
 	rival := &Reader{Inventory: r.Inventory, Self: "n2", Now: time.Now}
 	taken, err := rival.claim(t.Context(), due[:1])
 	if err != nil {
@@ -109,11 +110,11 @@ func TestProjectsTakeTurnsInTheQueue(t *testing.T) {
 	t.Parallel()
 	var flood [][]byte
 	for i := range 3 * choices {
-		flood = append(flood, tarOf("file", strconv.Itoa(i)))
+		flood = append(flood, filetest.Tar("file", strconv.Itoa(i)))
 	}
 	r, _, _ := queueImage(t, flood...)
 	registry := r.Inventory.shards.(readOnlyShards)
-	late := registry.Blob("pay/app", v1.MediaTypeImageLayer, string(tarOf("a", "b")))
+	late := registry.Blob("pay/app", v1.MediaTypeImageLayer, string(filetest.Tar("a", "b")))
 	registry.Manifest("pay/app", v1.Manifest{Layers: []v1.Descriptor{late}}, "1")
 	due, err := r.dueLayers()
 	if err != nil || len(due) != choices || due[0].Digest != late.Digest.String() && due[1].Digest != late.Digest.String() {

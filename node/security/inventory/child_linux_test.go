@@ -17,6 +17,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/node/nodetest/alloctest"
 )
@@ -52,15 +53,15 @@ func TestBombsEndOnlyTheChild(t *testing.T) {
 	small.memoryBytes, brief.cpuTime = 128<<20, time.Second
 	// The race detector has its own memory, and its own way to fail without it.
 	if build, _ := debug.ReadBuildInfo(); !slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
-		listBy(t, small, tarOf("a", "b")) // The limit also holds for later layers.
-		read(small, sourceOf(tarOf("a.jar", zipOf("b.jar", strings.Repeat("0", 160<<20)))), "more than 128 MiB of memory", true)
+		listBy(t, small, filetest.Tar("a", "b")) // The limit also holds for later layers.
+		read(small, sourceOf(filetest.Tar("a.jar", zipOf("b.jar", strings.Repeat("0", 160<<20)))), "more than 128 MiB of memory", true)
 	}
 
 	var nothing bytes.Buffer // Members of gzip without content never reach a limit of size.
 	_ = gzip.NewWriter(&nothing).Close()
 	read(brief, streamOf(&endless{piece: bytes.Repeat(nothing.Bytes(), 1000)}), "more than 1s of CPU time", true)
 
-	cut := io.MultiReader(bytes.NewReader(tarOf("a", "b")[:600]), iotest.ErrReader(errors.New("too few shards")))
+	cut := io.MultiReader(bytes.NewReader(filetest.Tar("a", "b")[:600]), iotest.ErrReader(errors.New("too few shards")))
 	read(newChild(t), streamOf(cut), "too few shards", false)
 
 	var huge bytes.Buffer
@@ -68,7 +69,7 @@ func TestBombsEndOnlyTheChild(t *testing.T) {
 	if reason := listOf(t, huge.Bytes()).GetIncomplete(); !strings.Contains(reason, "when it is unpacked") {
 		t.Errorf("a file of 1 TiB: %q", reason)
 	}
-	partly := listOf(t, tarOf("a/package.json", npm("a", "1"), "b/package.json", npm("b", "1")+strings.Repeat(" ", 17<<20)))
+	partly := listOf(t, filetest.Tar("a/package.json", npm("a", "1"), "b/package.json", npm("b", "1")+strings.Repeat(" ", 17<<20)))
 	if !strings.Contains(partly.GetIncomplete(), "/b/package.json was not read") || len(partly.GetFiles()[0].GetPackages()) != 1 {
 		t.Errorf("a large package.json: %v", partly)
 	}
@@ -78,10 +79,10 @@ func TestOneChildReadsManyLayers(t *testing.T) {
 	t.Parallel()
 	c := newChild(t)
 	// What follows the end of an archive must not pass for the next layer.
-	listBy(t, c, append(tarOf("a/package.json", npm("a", "1"), ".wh.gone", ""), strings.Repeat("0 0\n", 1<<20)...))
+	listBy(t, c, append(filetest.Tar("a/package.json", npm("a", "1"), ".wh.gone", ""), strings.Repeat("0 0\n", 1<<20)...))
 	first := c.process
 	c.endIfIdle(c.lastRead.Add(childIdleTime / 2))
-	second := listBy(t, c, tarOf("b/package.json", npm("b", "1")))
+	second := listBy(t, c, filetest.Tar("b/package.json", npm("b", "1")))
 	if files := second.GetFiles(); len(files) != 1 || files[0].GetPath() != "b/package.json" || len(second.GetHidden()) > 0 {
 		t.Errorf("the second list is %v", second)
 	}
@@ -92,7 +93,7 @@ func TestOneChildReadsManyLayers(t *testing.T) {
 	if first.cmd.ProcessState == nil {
 		t.Error("the idle process still runs")
 	}
-	listBy(t, c, tarOf("bin/large", "\x7fELF"+strings.Repeat("0", 33<<20)))
+	listBy(t, c, filetest.Tar("bin/large", "\x7fELF"+strings.Repeat("0", 33<<20)))
 	if _, err := os.Stat(c.dir); c.process != nil || !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a process or its folder stays after it has written temporary files: %v", err)
 	}
@@ -101,7 +102,7 @@ func TestOneChildReadsManyLayers(t *testing.T) {
 func TestOnlyAFreshChildFailsALayer(t *testing.T) {
 	t.Parallel()
 	c := newChild(t)
-	layer := tarOf("a/package.json", npm("a", "1"))
+	layer := filetest.Tar("a/package.json", npm("a", "1"))
 	listBy(t, c, layer)
 	c.process.kill()
 	if got := listBy(t, c, layer); len(got.GetFiles()) != 1 {
@@ -134,7 +135,7 @@ func BenchmarkReadLayer(b *testing.B) {
 	layer := []byte(fileAt(b, *benchmarkLayer))
 	var reading, decompressing time.Duration
 	c := newChild(b)
-	listBy(b, c, tarOf("a", "b"))
+	listBy(b, c, filetest.Tar("a", "b"))
 	c.count = func(_ uint64, cpu time.Duration) { reading += cpu }
 	for b.Loop() {
 		began := alloctest.ProcessorTime()

@@ -9,6 +9,7 @@ import (
 
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -75,13 +76,13 @@ func TestAwaitedImageGoesFirst(t *testing.T) {
 	t.Parallel()
 	var flood [][]byte
 	for i := range 2 * choices {
-		flood = append(flood, tarOf("file", strconv.Itoa(i)))
+		flood = append(flood, filetest.Tar("file", strconv.Itoa(i)))
 	}
 	r, _, _ := queueImage(t, flood...)
 	registry := r.Inventory.shards.(readOnlyShards)
 	var late v1.Descriptor
 	for _, repository := range []string{"app", "pay/app"} {
-		late = registry.Blob(repository, v1.MediaTypeImageLayer, string(tarOf("a", "b")))
+		late = registry.Blob(repository, v1.MediaTypeImageLayer, string(filetest.Tar("a", "b")))
 		r.Inventory.Hurry(repository, registry.Manifest(repository, v1.Manifest{Layers: []v1.Descriptor{late}}, "2").Digest.String())
 	}
 	due, err := r.dueLayers()

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/api/packages"
 )
@@ -65,7 +66,7 @@ func (r *debianRoot) layer() []byte {
 		}
 	}
 	r.seen = now
-	return tarOf(pairs...)
+	return filetest.Tar(pairs...)
 }
 
 // check compares the packages of some layers with those of dpkg-query, and returns the samples among them.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/api/packages"
 )
 
@@ -26,7 +27,7 @@ func summary(contents *packages.Contents) string {
 
 func TestLaterLayers(t *testing.T) {
 	t.Parallel()
-	base := listOf(t, tarOf("./app/a/package.json", npm("a", "1"), "app/ab/package.json", npm("ab", "1"), "lib/b/package.json", npm("b", "1"),
+	base := listOf(t, filetest.Tar("./app/a/package.json", npm("a", "1"), "app/ab/package.json", npm("ab", "1"), "lib/b/package.json", npm("b", "1"),
 		"var/lib/dpkg/info/node-b:all.list", "/usr/lib/b\n/usr/lib/b/package.json\n"))
 	for _, test := range []struct {
 		name  string
@@ -50,7 +51,7 @@ func TestLaterLayers(t *testing.T) {
 	} {
 		files, contents := newFolder(nil), &packages.Contents{}
 		files.add("1", base.PackageList)
-		files.add("2", listOf(t, tarOf(test.layer...)).PackageList)
+		files.add("2", listOf(t, filetest.Tar(test.layer...)).PackageList)
 		if files.fill(contents); summary(contents) != test.want {
 			t.Errorf("%s: got %q, want %q", test.name, summary(contents), test.want)
 		}
@@ -61,7 +62,7 @@ func TestEveryTypeIsFound(t *testing.T) {
 	t.Parallel()
 	samples := strings.TrimSpace(output(t, "go", "list", "-m", "-f", "{{.Dir}}", "github.com/google/osv-scalibr")) + "/extractor/filesystem"
 	encoder, _ := zstd.NewWriter(nil)
-	contents := fold(t, tarOf("etc/os-release", "-> ../usr/lib/os-release", "usr/lib/os-release", "ID=rhel\nVERSION_ID=\"9.1\"\n"), encoder.EncodeAll(tarOf(
+	contents := fold(t, filetest.Tar("etc/os-release", "-> ../usr/lib/os-release", "usr/lib/os-release", "ID=rhel\nVERSION_ID=\"9.1\"\n"), encoder.EncodeAll(filetest.Tar(
 		"usr/share/buildinfo/content-sets.json", `{"content_sets":["baseos"]}`,
 		"var/lib/dpkg/status.d/libssl3", "Package: libssl3\nSource: openssl (3.0.1-1)\nVersion: 3.0.1-1+b1\nArchitecture: amd64\n",
 		"var/lib/dpkg/status.d/libssl3.md5sums", "00  app/package.json\n",
@@ -95,7 +96,7 @@ func TestEveryTypeIsFound(t *testing.T) {
 
 	// rpm has three formats, and says who owns a file in each.
 	for _, name := range []string{"Packages", "Packages.db", "rpmdb.sqlite"} {
-		contents := fold(t, tarOf("usr/bin/bash", fileAt(t, samples, "language/rust/cargoauditable/testdata/no_deps/no_deps"), "var/lib/rpm/"+name, fileAt(t, samples, "os/rpm/testdata", name)))
+		contents := fold(t, filetest.Tar("usr/bin/bash", fileAt(t, samples, "language/rust/cargoauditable/testdata/no_deps/no_deps"), "var/lib/rpm/"+name, fileAt(t, samples, "os/rpm/testdata", name)))
 		if all := contents.Packages; len(all) < 100 || all[0].Type != packages.Cargo || !strings.HasPrefix(all[0].Owner, "bash") || all[50].SourceName == "" {
 			t.Errorf("%s: %.300s", name, summary(contents))
 		}

@@ -1,7 +1,6 @@
 package inventory
 
 import (
-	"archive/tar"
 	"archive/zip"
 	"bytes"
 	"fmt"
@@ -10,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -49,28 +47,6 @@ func sourceOf(layer []byte) source {
 // streamOf is a huge layer that can be read only once.
 func streamOf(layer io.Reader) source {
 	return source{1 << 50, func() (io.ReadCloser, error) { return io.NopCloser(layer), nil }}
-}
-
-// tarOf makes a layer of paths and contents in turn. A content that begins with "-> " makes a symbolic link, and "=> " a hard one.
-func tarOf(pairs ...string) []byte {
-	var out bytes.Buffer
-	w := tar.NewWriter(&out)
-	for i := 0; i < len(pairs); i += 2 {
-		header, content := &tar.Header{Name: pairs[i], Mode: 0o644}, pairs[i+1]
-		switch {
-		case strings.HasPrefix(content, "-> "):
-			header.Typeflag, header.Linkname, content = tar.TypeSymlink, content[3:], ""
-		case strings.HasPrefix(content, "=> "):
-			header.Typeflag, header.Linkname, content = tar.TypeLink, content[3:], ""
-		}
-		if header.Size = int64(len(content)); strings.Contains(header.Name, "bin/") {
-			header.Mode = 0o755
-		}
-		_ = w.WriteHeader(header)
-		_, _ = io.WriteString(w, content)
-	}
-	_ = w.Close()
-	return out.Bytes()
 }
 
 func zipOf(pairs ...string) string {

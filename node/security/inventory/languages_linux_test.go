@@ -3,6 +3,7 @@ package inventory
 import (
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/api/packages"
 )
 
@@ -29,7 +30,7 @@ func TestPackagesAsTheirToolsInstallThem(t *testing.T) {
 		{"composer install --no-dev", []string{"app/composer.lock", lock, "app/vendor/composer/installed.json", `{"packages":[{"name":"a/log","version":"1"}]}`}, "a/log@1:1"},
 		{"Composer 1", []string{"vendor/composer/installed.json", `[{"name":"a/log","version":"1"}]`}, "a/log@1:1"},
 	} {
-		if got := summary(fold(t, tarOf(test.layer...))); got != test.want {
+		if got := summary(fold(t, filetest.Tar(test.layer...))); got != test.want {
 			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
 		}
 	}
@@ -37,7 +38,7 @@ func TestPackagesAsTheirToolsInstallThem(t *testing.T) {
 
 func TestAGuessedGroupIsMarked(t *testing.T) {
 	t.Parallel()
-	found := fold(t, tarOf(
+	found := fold(t, filetest.Tar(
 		"a.war", zipOf("lib/log-core-2.1.jar", zipOf("META-INF/pom.properties", "groupId=org.example\nartifactId=log-core\nversion=2.1\n")),
 		"b.war", zipOf("lib/spring-beans-5.3.17.jar", zipOf("META-INF/MANIFEST.MF", "Implementation-Title: spring-beans\nImplementation-Version: 5.3.17\n")),
 	)).Packages
@@ -48,7 +49,7 @@ func TestAGuessedGroupIsMarked(t *testing.T) {
 
 func TestAnEditorsExtensionIsNoPackageOfNPM(t *testing.T) {
 	t.Parallel()
-	found := fold(t, tarOf("package.json", `{"name":"npm","version":"1","engines":{"vscode":"*"}}`)).Packages
+	found := fold(t, filetest.Tar("package.json", `{"name":"npm","version":"1","engines":{"vscode":"*"}}`)).Packages
 	if len(found) != 1 || found[0].Type != packages.Extension {
 		t.Errorf("got %+v", found)
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -12,7 +13,7 @@ func TestWhichPackagesArePrivate(t *testing.T) {
 	declared := func(name, private string) string {
 		return `{"name":"` + name + `","version":"1","private":` + private + `}`
 	}
-	found := fold(t, tarOf(
+	found := fold(t, filetest.Tar(
 		"app/package.json", declared("own", "true"),
 		"app/packages/a/package.json", declared("own", "true"),
 		"app/node_modules/.pnpm/own@file+packages+a/node_modules/own/package.json", declared("own", "true"),
@@ -37,7 +38,7 @@ func TestWhichPackagesArePrivate(t *testing.T) {
 func TestABuildKeepsTheContentSetsOfItsBase(t *testing.T) {
 	t.Parallel()
 	built := func(sets string) []byte {
-		return tarOf("etc/os-release", "ID=rhel\n", "usr/share/buildinfo/content-sets.json", `{"content_sets":[`+sets+`]}`)
+		return filetest.Tar("etc/os-release", "ID=rhel\n", "usr/share/buildinfo/content-sets.json", `{"content_sets":[`+sets+`]}`)
 	}
 	if got := fold(t, built(`"a"`), built(`"b"`), built("")).System.ContentSets; !slices.Equal(got, []string{"a", "b"}) {
 		t.Errorf("got %q", got)

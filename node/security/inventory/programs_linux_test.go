@@ -8,6 +8,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/api/packages"
 	"github.com/atollregistry/atoll/proto"
 )
@@ -48,7 +49,7 @@ func TestEveryProgramIsAccountedFor(t *testing.T) {
 	for want, layer := range map[string][]string{
 		"": {"bin/start", "#!/bin/sh", "a.o", elf, "a.docx", classes, "man.1.gz", "\x1f\x8b", "bin/node", "#!/bin/sh node.js/v1.2.3", "release", "1"},
 		"program/bin/a program/lib/b.so program/lib/c.so": {"bin/a", elf, "lib/b.so", elf, "lib/c.so", "=> lib/b.so"},
-		"archive/a archive/b.tgz archive/c":               {"a", classes, "b.tgz", "\x1f\x8b", "c", string(tarOf("d", ""))},
+		"archive/a archive/b.tgz archive/c":               {"a", classes, "b.tgz", "\x1f\x8b", "c", string(filetest.Tar("d", ""))},
 		"archive/store unread/a.jar":                      {"store", classes, "a.jar", "=> store"},
 		"program/bin/nginx":                               {"bin/nginx", elf},
 
@@ -83,7 +84,7 @@ func TestEveryProgramIsAccountedFor(t *testing.T) {
 		"jar/a.war jar/a.war!/lib/b.jar": {"a.war", zipOf("lib/b.jar", classes)},
 	} {
 		files, contents := newFolder(nil), &packages.Contents{}
-		files.add("1", listBy(t, c, tarOf(layer...)).PackageList)
+		files.add("1", listBy(t, c, filetest.Tar(layer...)).PackageList)
 		if files.fill(contents); accounts(contents) != want {
 			t.Errorf("got %q, want %q", accounts(contents), want)
 		}
@@ -93,7 +94,7 @@ func TestEveryProgramIsAccountedFor(t *testing.T) {
 func TestOnlyTheDistributionAccountsForItsFiles(t *testing.T) {
 	t.Parallel()
 	installed := func(maintainer, folder string) []byte {
-		return tarOf("etc/os-release", "ID=debian", folder+"/a", elf, folder+"/package.json", npm("tar", "1"), folder+"/b/package.json", "{",
+		return filetest.Tar("etc/os-release", "ID=debian", folder+"/a", elf, folder+"/package.json", npm("tar", "1"), folder+"/b/package.json", "{",
 			"var/lib/dpkg/status", "Package: app\nStatus: install ok installed\nVersion: 1-1\nMaintainer: "+maintainer+"\n",
 			"var/lib/dpkg/info/app.list", fmt.Sprintf("/%s/a\n/%[1]s/package.json\n/%[1]s/b/package.json\n", folder))
 	}
@@ -101,12 +102,12 @@ func TestOnlyTheDistributionAccountsForItsFiles(t *testing.T) {
 	encoder, _ := zstd.NewWriter(nil)
 	wall := `{"kind":"content","slice":"libc6_libs","path":"/lib/libc.so"}` + "\n" + `{"kind":"package","name":"libc6","version":"2"}` + "\n"
 	for want, layers := range map[string][][]byte{
-		"":              {own, tarOf("lib/a", elf)},
-		"program/lib/a": {own, tarOf("lib/a", elf+"changed")},
+		"":              {own, filetest.Tar("lib/a", elf)},
+		"program/lib/a": {own, filetest.Tar("lib/a", elf+"changed")},
 		"tar@1 program/lib/a unread/lib/b/package.json": {installed("Ann Lee <a@example.com>", "lib")},
 		"tar@1 program/opt/a unread/opt/b/package.json": {installed("<a@debian.org>", "opt")},
-		"program/app": {tarOf("lib/libc.so", elf, "app", elf, "var/lib/chisel/manifest.wall", string(encoder.EncodeAll([]byte(wall), nil)))},
-		"program/bin/b": {tarOf("bin/a", elf, "bin/b", elf,
+		"program/app": {filetest.Tar("lib/libc.so", elf, "app", elf, "var/lib/chisel/manifest.wall", string(encoder.EncodeAll([]byte(wall), nil)))},
+		"program/bin/b": {filetest.Tar("bin/a", elf, "bin/b", elf,
 			"usr/lib/apk/db/installed", "P:a\nV:1\nc:"+strings.Repeat("0", 40)+"\nF:bin\nR:a\n\nP:b\nV:1\nF:bin\nR:b\n\n")},
 	} {
 		if got := accounts(fold(t, layers...)); got != want {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/loop"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/proto"
@@ -49,7 +50,7 @@ func (s stoppingShards) Read(ctx context.Context, _ []*proto.Extent, _, _ uint64
 
 func TestRestartsCostNoTries(t *testing.T) {
 	t.Parallel()
-	r, due, _ := queueImage(t, tarOf("a", "b"))
+	r, due, _ := queueImage(t, filetest.Tar("a", "b"))
 	shards := r.Inventory.shards
 	for restart := range maxTries {
 		running, stop := context.WithCancel(t.Context())
@@ -74,7 +75,7 @@ func TestRestartsCostNoTries(t *testing.T) {
 func TestLayerThatMayEndItsNodeIsReadAlone(t *testing.T) {
 	t.Parallel()
 	for deaths, wantAlone := range map[int]bool{suspectTries - 1: false, suspectTries: true} {
-		r, due, _ := queueImage(t, tarOf("a", "b"))
+		r, due, _ := queueImage(t, filetest.Tar("a", "b"))
 		if err := r.begin(t.Context(), []metadata.QueuedLayer{abandon(t, r, due[0].Digest, deaths)}); err != nil {
 			t.Fatal(err)
 		}
@@ -88,7 +89,7 @@ func TestLayerGetsNewTriesAfterADay(t *testing.T) {
 	t.Parallel()
 	for cause, wantNewTries := range map[error]bool{errShards: true, errNodeStopped: false, errListTooLarge: false} {
 		synctest.Test(t, func(t *testing.T) {
-			r, due, _ := queueImage(t, tarOf("a", "b"))
+			r, due, _ := queueImage(t, filetest.Tar("a", "b"))
 			tries := maxTries
 			if errors.As(cause, new(hopeless)) {
 				tries = 1

@@ -20,13 +20,14 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 )
 
 // echo is a TCP server that names itself, and then returns what it gets until
 // the client has said its last word.
 func echo(t *testing.T, name string) (address string) {
 	t.Helper()
-	return proctest.ServeTCP(t, func(conn *net.TCPConn) {
+	return nettest.Serve(t, nettest.Listen(t), func(conn net.Conn) {
 		_, _ = io.WriteString(conn, name)
 		_, _ = io.Copy(conn, conn)
 	})
@@ -58,10 +59,7 @@ func startBalancer(t *testing.T, targets ...*Target) (address string, listener n
 
 func startThisBalancer(t *testing.T, b *Balancer) (address string, listener net.Listener, end func()) {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener = nettest.Listen(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- b.Run(ctx, listener) }()
@@ -88,11 +86,7 @@ func targetAt(address string, level Readiness) *Target {
 
 func dialTCP(t *testing.T, address string) *net.TCPConn {
 	t.Helper()
-	conn, err := net.DialTimeout("tcp", address, 5*time.Second)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
+	conn := nettest.Dial(t, address)
 	if err := conn.SetDeadline(time.Now().Add(20 * time.Second)); err != nil {
 		t.Fatal(err)
 	}
@@ -187,9 +181,9 @@ func TestBalancerPassesMuch(t *testing.T) {
 
 // A node that breaks off must not look like one that has finished.
 func TestBalancerPassesResetsOn(t *testing.T) {
-	broken := proctest.ServeTCP(t, func(conn *net.TCPConn) {
+	broken := nettest.Serve(t, nettest.Listen(t), func(conn net.Conn) {
 		_, _ = io.ReadFull(conn, make([]byte, 1))
-		abort(conn)
+		abort(conn.(*net.TCPConn))
 	})
 	address, _, _ := startBalancer(t, targetAt(broken, Ready))
 	conn := dialTCP(t, address)

@@ -22,8 +22,8 @@ func bind(t *testing.T, at netip.AddrPort) int {
 }
 
 func TestEachAddressIsTried(t *testing.T) {
-	root := issue(t, "root-ca", 0, nil)
-	c := serve(t, issue(t, "localhost", 0, root), root)
+	root := issue("root-ca", 0, nil)
+	c := serve(t, issue("localhost", 0, root), root)
 	refusing := netip.MustParseAddrPort("127.0.0.2:" + c.registry.Port())
 	bind(t, refusing)
 	c.lookUp = leadsTo(refusing.Addr(), loopback)

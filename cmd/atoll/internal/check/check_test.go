@@ -2,8 +2,6 @@ package check
 
 import (
 	"context"
-	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -20,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/certtest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 )
 
@@ -33,21 +32,12 @@ func must(t *testing.T, err error) {
 }
 
 // issue returns a certificate that is valid for two days around a day, counted from today. Without a parent, it signs itself.
-func issue(t *testing.T, name string, day int, parent *tls.Certificate) *tls.Certificate {
-	public, key, err := ed25519.GenerateKey(nil)
-	must(t, err)
-	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: name}, DNSNames: []string{name}, IsCA: strings.HasSuffix(name, "-ca"), BasicConstraintsValid: true,
+func issue(name string, day int, parent *tls.Certificate) *tls.Certificate {
+	return certtest.Issue(&x509.Certificate{
+		Subject: pkix.Name{CommonName: name}, DNSNames: []string{name},
+		IsCA: strings.HasSuffix(name, "-ca"), BasicConstraintsValid: true,
 		NotBefore: time.Now().AddDate(0, 0, day-1), NotAfter: time.Now().AddDate(0, 0, day+1),
-	}
-	if parent == nil {
-		parent = &tls.Certificate{Leaf: template, PrivateKey: key}
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, parent.Leaf, public, parent.PrivateKey)
-	must(t, err)
-	leaf, err := x509.ParseCertificate(der)
-	must(t, err)
-	return &tls.Certificate{Certificate: append([][]byte{der}, parent.Certificate...), PrivateKey: key, Leaf: leaf}
+	}, parent)
 }
 
 func pemOf(c *tls.Certificate) string {
@@ -85,14 +75,14 @@ func wantSteps(ctx context.Context, t *testing.T, c *check, ok bool, parts ...st
 }
 
 func TestCertificates(t *testing.T) {
-	root := issue(t, "root-ca", 0, nil)
-	whole := issue(t, "localhost", 0, issue(t, "middle-ca", 0, root))
+	root := issue("root-ca", 0, nil)
+	whole := issue("localhost", 0, issue("middle-ca", 0, root))
 	wantSteps(t.Context(), t, serve(t, whole, root), true, "TLS ok")
 	for remedy, certificate := range map[string]*tls.Certificate{
-		"renew the certificate":          issue(t, "localhost", -5, root),
-		"correct the clock":              issue(t, "localhost", 5, root),
-		"a certificate for localhost":    issue(t, "other.test", 0, root),
-		"atoll trust localhost:":         issue(t, "localhost", 0, issue(t, "other-ca", 0, nil)),
+		"renew the certificate":          issue("localhost", -5, root),
+		"correct the clock":              issue("localhost", 5, root),
+		"a certificate for localhost":    issue("other.test", 0, root),
+		"atoll trust localhost:":         issue("localhost", 0, issue("other-ca", 0, nil)),
 		`the chain lacks "CN=middle-ca"`: {Certificate: whole.Certificate[:1], PrivateKey: whole.PrivateKey},
 	} {
 		wantSteps(t.Context(), t, serve(t, certificate, root), false, "connection ok", "TLS failed", remedy)
@@ -123,8 +113,8 @@ func folderOf(t *testing.T, pairs ...string) string {
 }
 
 func TestEngines(t *testing.T) {
-	root := issue(t, "root-ca", 0, nil)
-	ca, chain := pemOf(root), []*x509.Certificate{issue(t, "r.test", 0, root).Leaf, root.Leaf}
+	root := issue("root-ca", 0, nil)
+	ca, chain := pemOf(root), []*x509.Certificate{issue("r.test", 0, root).Leaf, root.Leaf}
 	const docker, containerd = "docker/certs.d/r.test/", "containerd/certs.d/r.test/"
 	for i, test := range []struct {
 		installed, want string
@@ -134,7 +124,7 @@ func TestEngines(t *testing.T) {
 		{"docker", notChecked, nil},
 		{"docker dockerd containerd", passed, []string{docker + "ca.crt", ca}},
 		{"docker dockerd", failed, []string{docker + "ca.pem", ca}},
-		{"docker dockerd", failed, []string{docker + "ca.crt", pemOf(issue(t, "root-ca", 0, nil))}},
+		{"docker dockerd", failed, []string{docker + "ca.crt", pemOf(issue("root-ca", 0, nil))}},
 		{"docker dockerd", passed, []string{"ssl/certs/ca-certificates.crt", ca}},
 		{"docker dockerd", notChecked, []string{"docker/daemon.json", `{"insecure-registries": ["192.0.2.0/24"]}`}},
 		{"podman", passed, []string{docker + "ca.crt", ca}},

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/atollregistry/atoll/cmd/atoll/internal/hostsfile"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // That containerd understands the file is shown in cmd/atoll/systemtest.
@@ -122,9 +123,7 @@ func TestContainerdWarnsOfConfigPath(t *testing.T) {
 		"version = ": true,
 	} {
 		file := filepath.Join(t.TempDir(), "config.toml")
-		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, file, text)
 		var out strings.Builder
 		readDaemonConfig(file).warnOfConfigPath(&out, "/a")
 		if (out.Len() > 0) != warns {

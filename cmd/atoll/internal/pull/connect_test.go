@@ -1,15 +1,13 @@
 package pull
 
 import (
-	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/x509"
-	"encoding/pem"
 	"io"
-	"os"
 	"path/filepath"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/certtest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
@@ -20,14 +18,8 @@ func TestTheCAsOfTheLoginAndOfTheFlagBothCount(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", dir)
 	l := &lab{registrytest.New(t, registrytest.Options{TLS: true}), t, filepath.Join(dir, "to")}
 	l.push(l.raw("a", "1"))
-	public, key, err := ed25519.GenerateKey(nil)
-	check(t, err)
-	template := &x509.Certificate{IsCA: true, BasicConstraintsValid: true}
-	stranger, err := x509.CreateCertificate(rand.Reader, template, template, public, key)
-	check(t, err)
-	right, other := filepath.Join(dir, "right"), filepath.Join(dir, "other")
-	check(t, os.WriteFile(right, []byte(l.CA), 0o600))
-	check(t, os.WriteFile(other, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: stranger}), 0o600))
+	stranger := certtest.Issue(&x509.Certificate{IsCA: true, BasicConstraintsValid: true}, nil)
+	right, other := filetest.Temp(t, l.CA), filetest.Temp(t, certtest.PEM(stranger))
 
 	l.refused("certificate", "--ca", other)
 	for ofLogin, ofFlag := range map[string]string{right: other, other: right} {

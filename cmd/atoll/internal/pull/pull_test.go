@@ -3,7 +3,6 @@ package pull
 import (
 	"archive/tar"
 	"bytes"
-	"compress/gzip"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -20,6 +19,7 @@ import (
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/atollregistry/atoll/cmd/atoll/proctest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/registrytest"
 )
 
@@ -65,10 +65,7 @@ func (l *lab) archive(form string, entries ...tar.Header) v1.Descriptor {
 	case "tar":
 		packed = plain
 	case "tar+gzip":
-		z := gzip.NewWriter(&packed)
-		_, err := plain.WriteTo(z)
-		check(l.t, err)
-		check(l.t, z.Close())
+		packed.Write(filetest.Gzip(plain.Bytes()))
 	case "tar+zstd":
 		z, err := zstd.NewWriter(nil)
 		check(l.t, err)

@@ -19,6 +19,8 @@ import (
 	apps "k8s.io/api/apps/v1"
 	core "k8s.io/api/core/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // fakeEngine makes a shell script the only program in PATH.
@@ -96,10 +98,7 @@ func TestRoleWithoutNodesAndReplicaSetsStillReports(t *testing.T) {
 }
 
 func TestChartMayListWhatIsAskedFor(t *testing.T) {
-	chart, err := os.ReadFile("../../../../deploy/helm/templates/reporter.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
+	chart := filetest.ReadBytes(t, "../../../../deploy/helm/templates/reporter.yaml")
 	for _, resource := range listedResources {
 		if !regexp.MustCompile(`resources: \[.*\b` + path.Base(resource) + `\b.*\], verbs: \[list\]`).Match(chart) {
 			t.Errorf("the chart's role lacks %s", resource)

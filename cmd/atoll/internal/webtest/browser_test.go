@@ -2,24 +2,19 @@ package webtest
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
-	"github.com/chromedp/cdproto/log"
 	"github.com/chromedp/cdproto/network"
-	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 
-	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest/browsertest"
 	"github.com/atollregistry/atoll/node/nodetest"
 )
@@ -31,69 +26,22 @@ const pages = "http://registry.example.com:5000/ui/"
 const stepTimeout = 60 * time.Second
 
 type browser struct {
-	t   *testing.T
-	ctx context.Context
+	*browsertest.Window
+	t *testing.T
 	// walked has the pages that the Tab key has gone through.
 	walked map[string]bool
-
-	mu         sync.Mutex // guards complaints
-	complaints []string   // errors of scripts, breaches of the Content-Security-Policy, and requests to others
 }
 
 func startBrowser(t *testing.T, m *nodetest.Member) *browser {
 	t.Helper()
-	started, stop, err := browsertest.Start(t.Context(), t.Logf, "MAP registry.example.com:5000 "+m.Config.Registry.Listen)
-	if errors.Is(err, browsertest.ErrNoBrowser) {
-		needtest.Missing(t, err.Error())
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(stop)
-	b := &browser{t: t, walked: map[string]bool{}}
-	window, cancel := chromedp.NewContext(started, chromedp.WithNewBrowserContext(), chromedp.WithListener(b.watch))
-	t.Cleanup(cancel)
-	if err := chromedp.Do(window); err != nil { // The window lives as long as this first context.
-		t.Fatal(err)
-	}
-	b.ctx = window
-	return b
-}
-
-// watch takes down what a page must not do.
-func (b *browser) watch(event any) {
-	complaint := ""
-	switch e := event.(type) {
-	case *runtime.EventExceptionThrown:
-		complaint = e.ExceptionDetails.Text + " " + e.ExceptionDetails.Exception.Description
-	case *log.EventEntryAdded:
-		if e.Entry.Source != log.EntrySourceNetwork && e.Entry.Level == log.EntryLevelError { // A page may well answer 404.
-			complaint = e.Entry.Text
-		}
-	case *network.EventRequestWillBeSent:
-		if !strings.HasPrefix(e.Request.URL, strings.TrimSuffix(pages, "ui/")) && !strings.HasPrefix(e.Request.URL, "data:") {
-			complaint = "request to " + e.Request.URL
-		}
-	}
-	if complaint != "" {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		b.complaints = append(b.complaints, complaint)
-	}
-}
-
-func (b *browser) takeComplaints() []string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	complaints := b.complaints
-	b.complaints = nil
-	return complaints
+	started := browsertest.StartFor(t, "MAP registry.example.com:5000 "+m.Config.Registry.Listen)
+	return &browser{browsertest.Open(t, started, strings.TrimSuffix(pages, "ui/")), t, map[string]bool{}}
 }
 
 // step fails the test unless something works in time.
 func (b *browser) step[T any](do func(context.Context) (T, error)) T {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b.ctx, stepTimeout)
+	ctx, cancel := context.WithTimeout(b.Context, stepTimeout)
 	defer cancel()
 	result, err := do(ctx)
 	if err != nil {
@@ -161,7 +109,7 @@ func (b *browser) inspect(stage, address string) {
 		}
 	}
 	tell("by keyboard", b.useKeyboard(address))
-	tell("in the console", b.takeComplaints())
+	tell("in the console", b.TakeFaults())
 }
 
 var (

@@ -1,7 +1,6 @@
 package webtest
 
 import (
-	"io"
 	"maps"
 	"net/http"
 	"net/url"
@@ -11,6 +10,7 @@ import (
 
 	"golang.org/x/net/html"
 
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 	"github.com/atollregistry/atoll/gateway/web"
 	"github.com/atollregistry/atoll/node/nodetest"
 )
@@ -37,24 +37,13 @@ func newSite(t *testing.T, m *nodetest.Member) *site {
 // ask sends a request as a user, or as nobody if the name is empty.
 func (s *site) ask(user, method, address string, form url.Values) (*http.Response, string) {
 	s.t.Helper()
-	request, err := http.NewRequestWithContext(s.t.Context(), method, s.m.URL()+web.Prefix+address, strings.NewReader(form.Encode()))
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	request := requesttest.New(s.t, method, s.m.URL()+web.Prefix+address, strings.NewReader(form.Encode()))
 	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	if user != "" {
 		request.SetBasicAuth(user, password)
 	}
-	response, err := s.client.Do(request)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	return response, string(body)
+	answer := requesttest.Do(s.t, s.client, request)
+	return answer.Response, answer.Text
 }
 
 // post has the operator send a form, whose fields are given as name and value in turn.

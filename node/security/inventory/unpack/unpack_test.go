@@ -1,36 +1,16 @@
 package unpack
 
 import (
-	"archive/tar"
 	"bytes"
 	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
-	"github.com/klauspost/compress/gzip"
 	pb "google.golang.org/protobuf/proto"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
-
-// tarOf makes a layer of paths and contents in turn.
-func tarOf(pairs ...string) []byte {
-	var out bytes.Buffer
-	w := tar.NewWriter(&out)
-	for i := 0; i < len(pairs); i += 2 {
-		_ = w.WriteHeader(&tar.Header{Name: pairs[i], Size: int64(len(pairs[i+1])), Mode: 0o755})
-		_, _ = w.Write([]byte(pairs[i+1]))
-	}
-	_ = w.Close()
-	return out.Bytes()
-}
-
-func gzipped(content []byte) []byte {
-	var out bytes.Buffer
-	w := gzip.NewWriter(&out)
-	_, _ = w.Write(content)
-	_ = w.Close()
-	return out.Bytes()
-}
 
 func spoolFor(t testing.TB, room int64) *spool {
 	s, err := newSpool(t.TempDir(), room)
@@ -48,17 +28,17 @@ func TestLimits(t *testing.T) {
 		}
 		return pairs
 	}
-	whole := gzipped(tarOf("a", strings.Repeat("some text ", 1000)))
+	whole := filetest.Gzip(filetest.Tar("a", strings.Repeat("some text ", 1000)))
 	for want, layer := range map[string][]byte{
-		"":                               tarOf(many(10, "%d.txt", "")...),
-		"more than 10 entries":           tarOf(many(11, "%d.txt", "")...),
-		"more than 1 MiB when":           gzipped(tarOf(many(3, "%d.txt", strings.Repeat("0", 400<<10))...)),
-		"more than 2 packages":           tarOf(many(3, "%d/package.json", `{"name":"a","version":"1"}`)...),
-		"more than 3 whiteouts":          tarOf(many(4, ".wh.%d", "")...),
-		"a path of more than":            tarOf(strings.Repeat("a/", 3000)+"b", ""),
+		"":                               filetest.Tar(many(10, "%d.txt", "")...),
+		"more than 10 entries":           filetest.Tar(many(11, "%d.txt", "")...),
+		"more than 1 MiB when":           filetest.Gzip(filetest.Tar(many(3, "%d.txt", strings.Repeat("0", 400<<10))...)),
+		"more than 2 packages":           filetest.Tar(many(3, "%d/package.json", `{"name":"a","version":"1"}`)...),
+		"more than 3 whiteouts":          filetest.Tar(many(4, ".wh.%d", "")...),
+		"a path of more than":            filetest.Tar(strings.Repeat("a/", 3000)+"b", ""),
 		"no tar archive: unexpected EOF": whole[:len(whole)/2],
-		"invalid tar header":             gzipped(bytes.Repeat([]byte("no tar "), 100)),
-		"status was not read":            tarOf("var/lib/dpkg/status", "no colon\n"),
+		"invalid tar header":             filetest.Gzip(bytes.Repeat([]byte("no tar "), 100)),
+		"status was not read":            filetest.Tar("var/lib/dpkg/status", "no colon\n"),
 	} {
 		list, err := read(t.Context(), bytes.NewReader(layer), s, bounds)
 		if got := list.GetIncomplete(); err != nil || !strings.Contains(got, want) || want == "" && got != "" {
@@ -69,7 +49,7 @@ func TestLimits(t *testing.T) {
 
 // A full disk is not the layer's fault, so it is an error and no verdict.
 func TestNoRoom(t *testing.T) {
-	layer := tarOf("var/lib/rpm/Packages", "a database")
+	layer := filetest.Tar("var/lib/rpm/Packages", "a database")
 	if _, err := read(t.Context(), bytes.NewReader(layer), spoolFor(t, 1), defaultLimits); !errors.Is(err, errSpool) {
 		t.Errorf("got %v", err)
 	}
@@ -83,7 +63,7 @@ func FuzzFiles(f *testing.F) {
 	f.Add("../../\xff/.wh..wh..opq", "")
 	s := spoolFor(f, 1<<20)
 	f.Fuzz(func(t *testing.T, name, content string) {
-		layer := tarOf("app/package.json", `{"name":"a","version":"1"}`, name, content)
+		layer := filetest.Tar("app/package.json", `{"name":"a","version":"1"}`, name, content)
 		list, err := read(t.Context(), bytes.NewReader(layer), s, defaultLimits)
 		if err != nil {
 			t.Fatal(err)

@@ -3,7 +3,6 @@ package kubelettest
 
 import (
 	"bytes"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -14,6 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	config "k8s.io/kubelet/config/v1"
 	protocol "k8s.io/kubelet/pkg/apis/credentialprovider/v1"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // codecs refuse unknown and repeated fields.
@@ -47,10 +48,7 @@ func New(t *testing.T) Kubelet {
 // Providers reads the configuration. It fails the test for a provider with which the kubelet would not start.
 func (k Kubelet) Providers(t *testing.T) []config.CredentialProvider {
 	t.Helper()
-	content, err := os.ReadFile(k.Config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	content := filetest.ReadBytes(t, k.Config)
 	providers := decode[*config.CredentialProviderConfig](t, content).Providers
 	seen := map[string]bool{}
 	for _, p := range providers {
