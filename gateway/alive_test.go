@@ -22,14 +22,9 @@ func TestSlowChunkIsNoRest(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRegistry(t, Config{})
-			r.gateway.pushes.TouchEvery = c.every
+			r.gateway.pushes.TouchEvery, r.metadata.idle = c.every, c.idle
 			upload := r.want(http.StatusAccepted, http.MethodPost, "/v2/a/blobs/uploads/", nil).Header.Get("Location")
 			r.want(http.StatusAccepted, http.MethodPatch, upload, strings.NewReader("first"))
-			r.metadata.mu.Lock()
-			for _, record := range r.metadata.uploads {
-				record.UpdatedUnixMs -= c.idle.Milliseconds()
-			}
-			r.metadata.mu.Unlock()
 			before := r.metadata.count("ExtendUpload")
 			body, done := newHeldBody(c.chunk), make(chan int, 1)
 			go func() { // awaited below

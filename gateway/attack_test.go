@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api/errcode"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
@@ -169,11 +169,7 @@ func TestOthersGetNothing(t *testing.T) {
 // raw sends a request line as it is, and reads the reply.
 func (a *attacked) raw(method, target, credentials string) (status int, body string) {
 	a.t.Helper()
-	conn, err := net.Dial("tcp", strings.TrimPrefix(a.server.URL, "http://"))
-	if err != nil {
-		a.t.Fatal(err)
-	}
-	defer conn.Close()
+	conn := nettest.Dial(a.t, strings.TrimPrefix(a.server.URL, "http://"))
 	_ = conn.SetDeadline(time.Now().Add(gatewaytest.Patience))
 	fmt.Fprintf(conn, "%s %s HTTP/1.1\r\nHost: registry.example\r\n%sContent-Length: 0\r\n\r\n", method, target, credentials)
 	response, err := http.ReadResponse(bufio.NewReader(conn), &http.Request{Method: method})
@@ -213,8 +209,8 @@ func TestNoSpellingHelps(t *testing.T) {
 	if status, body := a.raw("GET", "/v2/b%2Fapp/blobs/"+a.digest, bob); status != http.StatusOK || body != "the treasure" {
 		t.Errorf("by its owner: %d %s", status, body)
 	}
-	if n := len(a.metadata.repositories); n != 2 {
-		t.Errorf("there are %d repositories", n)
+	if names, _, err := a.metadata.Store.Repositories(t.Context(), "", 10); len(names) != 2 {
+		t.Errorf("the repositories are %q (%v)", names, err)
 	}
 }
 
@@ -294,10 +290,7 @@ func TestSignaturesOpenOneBlob(t *testing.T) {
 func TestBodiesOfStrangersAreNotAwaited(t *testing.T) {
 	a := startAttacked(t)
 	for _, target := range []string{"PUT /v2/b/app/manifests/v1", "PATCH /v2/b/app/blobs/uploads/" + a.upload, "POST /v2/b/app/blobs/uploads/?digest=" + a.digest} {
-		conn, err := net.Dial("tcp", strings.TrimPrefix(a.server.URL, "http://"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		conn := nettest.Dial(t, strings.TrimPrefix(a.server.URL, "http://"))
 		_ = conn.SetDeadline(time.Now().Add(gatewaytest.Patience))
 		fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: a\r\nContent-Length: 1000000\r\nExpect: 100-continue\r\n\r\n", target)
 		line, err := bufio.NewReader(conn).ReadString('\n')

@@ -18,6 +18,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/access/audit"
 	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api/errcode"
@@ -200,7 +201,7 @@ func TestAuditOfCertificates(t *testing.T) {
 
 // TestNoSecretIsLogged logs in by every method, right and wrong, and looks for the secrets in all logs and responses.
 func TestNoSecretIsLogged(t *testing.T) {
-	var log gatewaytest.Buffer
+	var log filetest.Log
 	a := startAudited(t, func(cfg *Config) { cfg.Logger, cfg.AuditPulls = zerolog.New(&log), true })
 	a.metadata.keys = []*proto.SigningKey{{Id: 1, Secret: []byte("a signing key")}}
 	stranger, _ := metadata.NewRobotSecret(time.Now(), 0)
@@ -238,11 +239,8 @@ func TestNoSecretIsLogged(t *testing.T) {
 		}
 	}
 	gatewaytest.Eventually(t, gatewaytest.Patience, func() bool { return strings.Count(log.String(), "\n") >= 17 })
-	content, err := os.ReadFile(a.file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, text := range map[string]string{"audit log": string(content), "access log": log.String()} {
+	content := filetest.Read(t, a.file)
+	for name, text := range map[string]string{"audit log": content, "access log": log.String()} {
 		if !strings.Contains(text, "a/app") {
 			t.Errorf("the %s is empty", name)
 		}
@@ -282,7 +280,7 @@ func TestAuditTellsWhoseTokenEnded(t *testing.T) {
 
 // fullDisk fails to write while full is set.
 type fullDisk struct {
-	gatewaytest.Buffer
+	filetest.Log
 	full atomic.Bool
 }
 
@@ -290,13 +288,13 @@ func (d *fullDisk) Write(p []byte) (int, error) {
 	if d.full.Load() {
 		return 0, errors.New("no space left on device")
 	}
-	return d.Buffer.Write(p)
+	return d.Log.Write(p)
 }
 
 // TestNothingIsWrittenUnrecorded: when the audit log fails, the line goes to the node's log, and everything that must
 // be logged is refused until the log recovers.
 func TestNothingIsWrittenUnrecorded(t *testing.T) {
-	var log gatewaytest.Buffer
+	var log filetest.Log
 	disk := &fullDisk{}
 	s := startAuth(t, func(cfg *Config) { cfg.Audit = audit.New(disk, "n1", zerolog.New(&log)) })
 	digest := s.push(user("alice"), "a/app", "blob")
@@ -402,11 +400,8 @@ func TestAuditOfTheGone(t *testing.T) {
 // recordsOf reads the records of an audit log.
 func recordsOf(t testing.TB, file string) (records []audit.AuditRecord) {
 	t.Helper()
-	content, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for line := range strings.Lines(string(content)) {
+	content := filetest.Read(t, file)
+	for line := range strings.Lines(content) {
 		var record audit.AuditRecord
 		if line == "\n" || !strings.HasSuffix(line, "\n") { // A read can see a part of a write that is under way.
 			continue

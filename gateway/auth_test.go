@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"encoding/json"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api/errcode"
 	"github.com/atollregistry/atoll/gateway/listener/connection"
@@ -40,7 +40,7 @@ rules:
 type authServer struct {
 	t        testing.TB
 	accounts *memoryAccounts
-	metadata *memoryMetadata
+	metadata *testMetadata
 	gateway  *gateway
 	server   *httptest.Server
 	// skew is added to the clock.
@@ -55,7 +55,7 @@ const testRefreshLife = 30 * 24 * time.Hour
 
 func startAuth(t testing.TB, configure ...func(*Config)) *authServer {
 	t.Helper()
-	s := &authServer{t: t, accounts: newMemoryAccounts(t, testPolicy), metadata: newMemoryMetadata()}
+	s := &authServer{t: t, accounts: newMemoryAccounts(t, testPolicy), metadata: newTestMetadata(t)}
 	s.accounts.addUser(t, "alice", "password of alice", "team-a")
 	s.accounts.addUser(t, "bob", "password of bob", "team-b")
 	s.accounts.addUser(t, "root", "password of root")
@@ -115,23 +115,12 @@ func withHeader(name, value string) as {
 
 func (s *authServer) do(method, path, body string, options ...as) answer {
 	s.t.Helper()
-	r, err := http.NewRequestWithContext(s.t.Context(), method, s.server.URL+path, strings.NewReader(body))
-	if err != nil {
-		s.t.Fatal(err)
-	}
+	r := requesttest.New(s.t, method, s.server.URL+path, strings.NewReader(body))
 	for _, option := range options {
 		option(r)
 	}
-	response, err := s.server.Client().Do(r)
-	if err != nil {
-		s.t.Fatalf("%s %s: %v", method, path, err)
-	}
-	defer response.Body.Close()
-	content, err := io.ReadAll(response.Body)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	return answer{response, string(content)}
+	got := requesttest.Do(s.t, s.server.Client(), r)
+	return answer{got.Response, got.Text}
 }
 
 // want makes a request and fails the test unless the status is the wanted one.

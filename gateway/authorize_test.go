@@ -394,6 +394,7 @@ func TestUploadsBelongToTheirSubject(t *testing.T) {
 // TestUploadsEndWithTheirAccount: a new account cannot continue uploads of a removed one with the same name.
 func TestUploadsEndWithTheirAccount(t *testing.T) {
 	s := startAuth(t)
+	s.metadata.idle = time.Minute
 	location := s.want(http.StatusAccepted, http.MethodPost, "/v2/a/app/blobs/uploads/", "", user("alice")).Header.Get("Location")
 	s.want(http.StatusAccepted, http.MethodPatch, location, "secret", user("alice"))
 	s.accounts.remove("alice")

@@ -20,6 +20,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 	"github.com/atollregistry/atoll/gateway/oci/headers"
 	"github.com/atollregistry/atoll/proto"
@@ -84,9 +85,8 @@ func pattern(offset, length uint64) []byte {
 // newPatternRegistry returns a registry with one blob, someDigest, in repository a.
 func newPatternRegistry(t *testing.T, size uint64, log io.Writer) (*registry, *patternBlobs) {
 	t.Helper()
-	blobs, records := &patternBlobs{}, newMemoryMetadata()
-	records.blobs[someDigest] = &proto.Blob{Digest: someDigest, Size: size}
-	records.make("a").links[someDigest] = true
+	blobs, records := &patternBlobs{}, newTestMetadata(t)
+	records.addBlob(size)
 	handler := New(Config{Logger: zerolog.New(log)}, records, blobs)
 	return &registry{t: t, metadata: records, gateway: handler.(*gateway), server: startServer(t, handler)}, blobs
 }
@@ -249,7 +249,7 @@ func TestReadingIsLazy(t *testing.T) {
 		"several":         fmt.Sprintf("Range: bytes=0-%d,%d-\r\n", uint64(size/4), uint64(size/2)),
 	} {
 		t.Run(name, func(t *testing.T) {
-			var log gatewaytest.Buffer
+			var log filetest.Log
 			r, blobs := newPatternRegistry(t, size, &log)
 			conn, reader := r.dial("GET /v2/a/blobs/" + someDigest + " HTTP/1.1\r\nHost: a\r\n" + header + "\r\n")
 			if _, err := io.CopyN(io.Discard, reader, wanted); err != nil {

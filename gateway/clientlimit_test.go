@@ -11,7 +11,7 @@ import (
 
 // TestClientLimitRefuses: a client's excess requests wait in vain.
 func TestClientLimitRefuses(t *testing.T) {
-	g := New(Config{RequestsPerClient: 1, LimitWait: time.Millisecond}, newMemoryMetadata(), newMemoryBlobs()).(*gateway)
+	g := New(Config{RequestsPerClient: 1, LimitWait: time.Millisecond}, newTestMetadata(t), newMemoryBlobs()).(*gateway)
 	leave, err := g.clients.Enter(t.Context(), netip.MustParseAddr("192.0.2.1"))
 	if err != nil {
 		t.Fatal(err)

@@ -15,7 +15,9 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 	"github.com/atollregistry/atoll/gateway/listener/connection"
 )
@@ -102,11 +104,8 @@ func TestSmuggledRequests(t *testing.T) {
 
 // TestSlowHeader: a client that never ends its header is cut off, even if it keeps sending, and so is a silent one.
 func TestSlowHeader(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	server := connection.NewServer(New(Config{}, newMemoryMetadata(), newMemoryBlobs()), nil, zerolog.Nop())
+	listener := nettest.Listen(t)
+	server := connection.NewServer(New(Config{}, newTestMetadata(t), newMemoryBlobs()), nil, zerolog.Nop())
 	server.ReadHeaderTimeout, server.IdleTimeout = 200*time.Millisecond, 200*time.Millisecond
 	ended := make(chan error, 1)
 	go func() { ended <- server.Serve(listener) }()
@@ -125,11 +124,7 @@ func TestSlowHeader(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			conn, err := net.DialTimeout("tcp", listener.Addr().String(), gatewaytest.Patience)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer conn.Close()
+			conn := nettest.Dial(t, listener.Addr().String())
 			_ = conn.SetDeadline(time.Now().Add(gatewaytest.Patience))
 			_, _ = io.WriteString(conn, test.first)
 			done := make(chan struct{})
@@ -143,7 +138,7 @@ func TestSlowHeader(t *testing.T) {
 					}
 				}
 			}()
-			_, err = io.Copy(io.Discard, conn)
+			_, err := io.Copy(io.Discard, conn)
 			var timeout net.Error
 			if errors.As(err, &timeout) && timeout.Timeout() {
 				t.Error("the connection was still open")
@@ -162,13 +157,10 @@ func TestSlowHandshake(t *testing.T) {
 	for name, first := range map[string]string{
 		"nothing": "", "a record without an end": "\x16\x03\x01\x40\x00\x01", "the longest message": "\x16\x03\x01\x40\x00\x01\xff\xff\xff" + strings.Repeat("x", 1000),
 	} {
-		conn, err := net.DialTimeout("tcp", address, gatewaytest.Patience)
-		if err != nil {
-			t.Fatal(err)
-		}
+		conn := nettest.Dial(t, address)
 		_ = conn.SetDeadline(time.Now().Add(gatewaytest.Patience))
 		_, _ = io.WriteString(conn, first)
-		_, err = io.Copy(io.Discard, conn)
+		_, err := io.Copy(io.Discard, conn)
 		var timeout net.Error
 		if errors.As(err, &timeout) && timeout.Timeout() {
 			t.Errorf("%s: the connection was still open", name)
@@ -222,7 +214,7 @@ var hostileNames = []string{
 
 // TestHostileNames: an invalid name is refused in an unambiguous response, and nothing is stored.
 func TestHostileNames(t *testing.T) {
-	var log gatewaytest.Buffer
+	var log filetest.Log
 	r := newRegistry(t, Config{Logger: zerolog.New(&log)})
 	digest := r.push("a", "hello")
 	var paths []string
@@ -237,7 +229,7 @@ func TestHostileNames(t *testing.T) {
 		}
 		paths = append(paths, "POST /v2/b/blobs/uploads/?digest="+url.QueryEscape(name))
 	}
-	before := r.metadata.counts()
+	before := r.metadata.countChanges()
 	for _, line := range paths {
 		method, path, _ := strings.Cut(line, " ")
 		conn, reader := r.dial(line + " HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
@@ -260,7 +252,7 @@ func TestHostileNames(t *testing.T) {
 			}
 		}
 	}
-	if after := r.metadata.counts(); after != before {
+	if after := r.metadata.countChanges(); after != before {
 		t.Errorf("something was stored: %v, before %v", after, before)
 	}
 	for line := range strings.SplitSeq(strings.TrimSpace(log.String()), "\n") {
@@ -285,17 +277,6 @@ func wantErrorBody(t *testing.T, what string, response *http.Response, content [
 	if response.Header.Get("X-Content-Type-Options") != "nosniff" {
 		t.Errorf("%.200s: a browser may take it for something else", what)
 	}
-}
-
-// counts returns the number of stored objects by kind.
-func (m *memoryMetadata) counts() (counts [3]int) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, repository := range m.repositories {
-		counts[0] += 1 + len(repository.links) + len(repository.manifests) + len(repository.tags)
-	}
-	counts[1], counts[2] = len(m.blobs), len(m.uploads)
-	return counts
 }
 
 // TestHostileParameters: invalid parameters and headers are refused or ignored, and never echoed.

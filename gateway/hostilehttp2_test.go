@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -20,6 +21,7 @@ import (
 	"golang.org/x/net/http2/hpack"
 
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 )
 
@@ -109,10 +111,7 @@ func (c *rawHTTP2) outcome(stream uint32) (status string, code http2.ErrCode) {
 // wantServed fails unless the server still serves others.
 func wantServed(t *testing.T, server *httptest.Server) {
 	t.Helper()
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL+"/v2/", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	request := requesttest.New(t, http.MethodGet, server.URL+"/v2/", nil)
 	response, err := server.Client().Do(request)
 	if err != nil || response.StatusCode != http.StatusOK {
 		t.Fatalf("others are not served any more: %v, %v", response, err)
@@ -125,7 +124,7 @@ func TestRapidReset(t *testing.T) {
 	const allowed = 250 // net/http's streams per connection
 	var running, most, all atomic.Int64
 	release := make(chan struct{})
-	handler := New(Config{}, newMemoryMetadata(), newMemoryBlobs())
+	handler := New(Config{}, newTestMetadata(t), newMemoryBlobs())
 	server := startHTTP2(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v2/" {
 			handler.ServeHTTP(w, r)
@@ -167,7 +166,7 @@ const floodTime = 500 * time.Millisecond
 
 // TestHTTP2Floods: frames that cost the server more than the client neither exhaust its memory nor block others.
 func TestHTTP2Floods(t *testing.T) {
-	server := startHTTP2(t, New(Config{}, newMemoryMetadata(), newMemoryBlobs()))
+	server := startHTTP2(t, New(Config{}, newTestMetadata(t), newMemoryBlobs()))
 	base := []string{":method", "GET", ":scheme", "https", ":authority", "a", ":path", "/v2/"}
 	begin := func(c *rawHTTP2) {
 		c.must(c.WriteHeaders(http2.HeadersFrameParam{StreamID: 1, BlockFragment: c.block(base...), EndStream: true}))
@@ -231,7 +230,7 @@ func TestHTTP2Floods(t *testing.T) {
 
 // TestHTTP2Smuggling: what would be a separate header in HTTP/1.1, or end a body elsewhere, is refused.
 func TestHTTP2Smuggling(t *testing.T) {
-	metadata := newMemoryMetadata()
+	metadata := newTestMetadata(t)
 	server := startHTTP2(t, New(Config{}, metadata, newMemoryBlobs()))
 	get := func(fields ...string) []string {
 		return append([]string{":method", "GET", ":scheme", "https", ":authority", "a", ":path", "/v2/"}, fields...)
@@ -270,11 +269,7 @@ func TestHTTP2Smuggling(t *testing.T) {
 		if status, code := c.outcome(1); status != "202" {
 			t.Fatalf("upload not started: %q, %v", status, code)
 		}
-		metadata.mu.Lock()
-		id := ""
-		for id = range metadata.uploads {
-		}
-		metadata.mu.Unlock()
+		id := fmt.Sprint("upload-", metadata.count("NewUpload"))
 		c.request(3, false, ":method", "PATCH", ":scheme", "https", ":authority", "a", ":path", "/v2/a/blobs/uploads/"+id, "content-length", "5")
 		if err := c.WriteData(3, true, []byte(body)); err != nil && !errors.Is(err, io.ErrClosedPipe) {
 			t.Fatal(err)
@@ -291,7 +286,7 @@ func TestHTTP2Smuggling(t *testing.T) {
 
 // TestHTTP2Headers: the limit on headers applies to their uncompressed size too.
 func TestHTTP2Headers(t *testing.T) {
-	server := startHTTP2(t, New(Config{}, newMemoryMetadata(), newMemoryBlobs()))
+	server := startHTTP2(t, New(Config{}, newTestMetadata(t), newMemoryBlobs()))
 	c := dialHTTP2(t, server)
 	fields := []string{":method", "GET", ":scheme", "https", ":authority", "a", ":path", "/v2/"}
 	for range 2000 { // after the first, each is one byte on the wire

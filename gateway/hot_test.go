@@ -72,9 +72,9 @@ func hotAuth(t testing.TB) []alloctest.Function {
 	}
 }
 
-// hotReplies serve whole requests from memory.
+// hotReplies serve whole requests, with the state's part.
 func hotReplies(t testing.TB) []alloctest.Function {
-	handler := New(Config{}, newMemoryMetadata(), newMemoryBlobs())
+	handler := New(Config{}, newTestMetadata(t), newMemoryBlobs())
 	ask := func(path string, want int) func() {
 		r := httptest.NewRequest(http.MethodGet, path, nil)
 		client := &discardingClient{header: http.Header{}}
@@ -88,7 +88,7 @@ func hotReplies(t testing.TB) []alloctest.Function {
 	}
 	return []alloctest.Function{
 		{Name: "reply to a ping", Allocs: 17, Call: ask("/v2/", http.StatusOK)},
-		{Name: "reply that there is no such repository", Allocs: 44, Call: ask("/v2/team/app/manifests/v1", http.StatusNotFound)},
+		{Name: "reply that there is no such repository", Allocs: 64, Call: ask("/v2/team/app/manifests/v1", http.StatusNotFound)},
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/access/login"
 )
 
@@ -265,11 +265,8 @@ func TestIssuerOfItsOwnAuthority(t *testing.T) {
 
 // TestPipelinesOfTheManual uses tokens like those of GitHub Actions, with the settings and policy of docs/login.md.
 func TestPipelinesOfTheManual(t *testing.T) {
-	page, err := os.ReadFile("../docs/login.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(page), "\n## Other issuers\n")
+	page := filetest.Read(t, "../docs/login.md")
+	_, section, _ := strings.Cut(page, "\n## Other issuers\n")
 	blocks := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllSubmatch([]byte(section), -1)
 	if len(blocks) < 2 {
 		t.Fatalf("the section begins with %d blocks of YAML, not the issuers and the policy", len(blocks))

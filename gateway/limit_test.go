@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/share"
 	"github.com/atollregistry/atoll/gateway/api/errcode"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
@@ -111,15 +112,15 @@ func metricValue(t *testing.T, gatherer prometheus.Gatherer, name, label string)
 }
 
 // panicking is Metadata that panics.
-type panicking struct{ *memoryMetadata }
+type panicking struct{ *testMetadata }
 
 func (panicking) Repositories(context.Context, string, int) ([]string, bool, error) {
 	panic("something impossible")
 }
 
 func TestPanicIsContained(t *testing.T) {
-	var log gatewaytest.Buffer
-	handler := New(Config{Logger: zerolog.New(&log)}, panicking{newMemoryMetadata()}, newMemoryBlobs())
+	var log filetest.Log
+	handler := New(Config{Logger: zerolog.New(&log)}, panicking{newTestMetadata(t)}, newMemoryBlobs())
 	r := &registry{t: t, gateway: handler.(*gateway), server: startServer(t, handler)}
 	response := r.want(http.StatusInternalServerError, http.MethodGet, "/v2/_catalog", nil)
 	content, _ := io.ReadAll(response.Body)
@@ -133,7 +134,7 @@ func TestPanicIsContained(t *testing.T) {
 }
 
 func TestAccessLog(t *testing.T) {
-	var log gatewaytest.Buffer
+	var log filetest.Log
 	r := newRegistry(t, Config{Logger: zerolog.New(&log)})
 	r.want(http.StatusAccepted, http.MethodPost, "/v2/a/blobs/uploads/", nil, "X-Request-Id", "from-the-balancer.1", "User-Agent", "test/1")
 	r.want(http.StatusAccepted, http.MethodPatch, "/v2/a/blobs/uploads/upload-1", strings.NewReader("hello"), "X-Request-Id", "evil\tid")
@@ -209,7 +210,7 @@ func TestPages(t *testing.T) {
 
 // manyReferrers has a subject with very many referrers.
 type manyReferrers struct {
-	*memoryMetadata
+	*testMetadata
 	count, calls int
 }
 
@@ -235,7 +236,7 @@ func (m *manyReferrers) Referrers(_ context.Context, _, _, after string, limit i
 // TestManyReferrers: one response does not examine all of them, and none is lost between pages.
 func TestManyReferrers(t *testing.T) {
 	for _, filter := range []string{"", "a/rare", "a/none"} {
-		many := &manyReferrers{memoryMetadata: newMemoryMetadata(), count: maxReferrersLooked + 3000}
+		many := &manyReferrers{testMetadata: newTestMetadata(t), count: maxReferrersLooked + 3000}
 		r := &registry{t: t, server: startServer(t, New(Config{}, many, newMemoryBlobs()))}
 		var got []string
 		pages := 0
@@ -263,7 +264,7 @@ func TestManyReferrers(t *testing.T) {
 
 // largeReferrers has subjects with many large referrers that are stored as blobs.
 type largeReferrers struct {
-	*memoryMetadata
+	*testMetadata
 	digests []string // in order
 	stored  map[string]*proto.Blob
 	reads   int
@@ -289,7 +290,7 @@ func (m *largeReferrers) ManifestBlob(_ context.Context, _, digest string) (*pro
 // TestLargeReferrers: one response does not read all of many large manifests.
 func TestLargeReferrers(t *testing.T) {
 	blobs := newMemoryBlobs()
-	large := &largeReferrers{memoryMetadata: newMemoryMetadata(), stored: map[string]*proto.Blob{}}
+	large := &largeReferrers{testMetadata: newTestMetadata(t), stored: map[string]*proto.Blob{}}
 	for i := range 50 {
 		content := []byte(indexJSON(fmt.Sprintf(`,"artifactType":"a/b","number":%d`, i)))
 		digest := reference.DigestOf(reference.SHA256, content)

@@ -3,10 +3,10 @@ package gateway
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"strings"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/api/errcode"
 	"github.com/atollregistry/atoll/gateway/listener/connection"
 	"github.com/atollregistry/atoll/gateway/oci/headers"
@@ -18,11 +18,8 @@ import (
 
 // TestLimitsOfRequests compares the first table of docs/limits.md with the code.
 func TestLimitsOfRequests(t *testing.T) {
-	content, err := os.ReadFile("../docs/limits.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, rest, found := strings.Cut(string(content), "| in one request | at most | beyond that |\n|-|-|-|\n")
+	content := filetest.Read(t, "../docs/limits.md")
+	_, rest, found := strings.Cut(content, "| in one request | at most | beyond that |\n|-|-|-|\n")
 	if !found {
 		t.Fatal("docs/limits.md has no table of what one request may have")
 	}

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -21,6 +20,7 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/crypto/bcrypt"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/api/errcode"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
@@ -149,9 +149,7 @@ func TestCheapHashesCostTheSame(t *testing.T) {
 	}
 	costly := strings.Replace(string(hash), "$04$", fmt.Sprintf("$%02d$", metadata.PasswordCost+1), 1)
 	lines := "cheap:" + string(hash) + "\ncostly:" + costly + "\n"
-	if err := os.WriteFile(file, []byte(lines), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, file, lines)
 	users, err := login.OpenHtpasswd(file, zerolog.Nop())
 	if err != nil {
 		t.Fatal(err)
@@ -209,9 +207,7 @@ func writeHtpasswd(t *testing.T, file string, users map[string]string) {
 		}
 		text.WriteString(name + ":" + string(hash) + "\n")
 	}
-	if err := os.WriteFile(file, []byte("# Users.\n\n"+text.String()), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, file, "# Users.\n\n"+text.String())
 }
 
 // TestHtpasswd logs in by a password file, and changes it.
@@ -235,9 +231,7 @@ func TestHtpasswd(t *testing.T) {
 	if got := status(token); got != http.StatusOK {
 		t.Errorf("token: %d", got)
 	}
-	if err := os.WriteFile(file, []byte("dora:{SHA}secret"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, file, "dora:{SHA}secret")
 	users.Reload()
 	if got := status(basic("dora", "of dora")); got != http.StatusOK {
 		t.Errorf("after a file that can't be used: %d", got)

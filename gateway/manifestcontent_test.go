@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/share"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 	"github.com/atollregistry/atoll/gateway/oci/manifests"
@@ -30,7 +32,7 @@ type keepingBlobs struct {
 func (b *keepingBlobs) Pull(ctx context.Context, digest string, extents []*proto.Extent, offset, length uint64, _ bool) (io.ReadCloser, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if was := b.kept[digest]; was != nil && sumSizes(was) == sumSizes(extents) {
+	if was := b.kept[digest]; was != nil && was[0].Size == extents[0].Size {
 		extents = was
 	}
 	b.kept[digest] = extents
@@ -118,13 +120,13 @@ func TestManifestOfAnotherDigest(t *testing.T) {
 		"in the cache, not shards": {largeIndex("a"), true, http.StatusOK},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var log gatewaytest.Buffer
+			var log filetest.Log
 			r := newRegistry(t, Config{Logger: zerolog.New(&log)})
 			r.pushManifest("latest", test.content)
 			r.gateway.blobs = &mixedUpBlobs{r.blobs, []*proto.Extent{r.blobs.store([]byte(largeIndex("b")))}, test.pullOnly}
 			digest := reference.DigestOf(reference.SHA256, []byte(test.content))
-			if record := r.metadata.repositories["a"].manifests[digest]; !record.StoredAsBlob {
-				record.Content = []byte(strings.Replace(small, "2", "3", 1))
+			if test.content == small {
+				r.gateway.metadata = alteredManifests{r.metadata}
 			}
 			paths := []string{"/v2/a/manifests/latest", "/v2/a/manifests/" + digest}
 			if test.content != small {
@@ -180,4 +182,22 @@ func TestPulledManifestsAreBounded(t *testing.T) {
 	r.pushManifest("other", largeIndex("b"))
 	release()
 	r.wantBody(largeIndex("a"), "/v2/a/manifests/large")
+}
+
+// alteredManifests has one wrong digit in the content of each record.
+type alteredManifests struct{ *testMetadata }
+
+func (m alteredManifests) ManifestByTag(ctx context.Context, repository, tag string) (*proto.Manifest, error) {
+	return alter(m.testMetadata.ManifestByTag(ctx, repository, tag))
+}
+
+func (m alteredManifests) Manifest(ctx context.Context, repository, digest string) (*proto.Manifest, error) {
+	return alter(m.testMetadata.Manifest(ctx, repository, digest))
+}
+
+func alter(record *proto.Manifest, err error) (*proto.Manifest, error) {
+	if err == nil {
+		record.Content = bytes.Replace(record.Content, []byte("2"), []byte("3"), 1)
+	}
+	return record, err
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/gateway/oci/reference"
+	"github.com/atollregistry/atoll/node/nodetest/storetest"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -43,9 +44,17 @@ func (b *memoryBlobs) failReads(err error, after int) {
 func (b *memoryBlobs) store(content []byte) *proto.Extent {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	id := fmt.Sprintf("extent-%d", len(b.extents))
-	b.extents[id] = slices.Clone(content)
-	return &proto.Extent{Id: []byte(id), Size: uint64(len(content))}
+	extent := newExtent(len(b.extents), uint64(len(content)))
+	b.extents[string(extent.Id)] = slices.Clone(content)
+	return extent
+}
+
+// newExtent returns an extent that a storetest.Registry accepts.
+func newExtent(number int, size uint64) *proto.Extent {
+	return &proto.Extent{
+		Id: fmt.Appendf(nil, "extent %9d", number), Size: size,
+		Layout: &proto.Layout{DataShards: 1, CellBytes: 4096}, Holders: []string{storetest.NodeID},
+	}
 }
 
 func (b *memoryBlobs) Append(
@@ -76,6 +85,9 @@ func (b *memoryBlobs) Append(
 			tail = append(tail, b.store(buffer[:n]))
 			to.Size += uint64(n)
 			to.Hashes = advance(to.Hashes, buffer[:n])
+		}
+		if len(tail) == 16 { // The record of a large manifest has no room for thousands of extents.
+			buffer = make([]byte, MaxManifestBytes)
 		}
 		if err != nil {
 			return to, tail, tailFrom, nil

@@ -1,9 +1,9 @@
 package gateway
 
 import (
-	"net"
 	"testing"
 
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/listener/connection"
 )
@@ -17,7 +17,7 @@ func TestPlaces(t *testing.T) {
 		}
 	}
 	taken(0)
-	g := New(Config{MaxConcurrentUploads: 2, Places: &places}, newMemoryMetadata(), newMemoryBlobs()).(*gateway)
+	g := New(Config{MaxConcurrentUploads: 2, Places: &places}, newTestMetadata(t), newMemoryBlobs()).(*gateway)
 	release, err := g.uploads.Acquire(t.Context(), 1)
 	if err != nil {
 		t.Fatal(err)
@@ -26,17 +26,11 @@ func TestPlaces(t *testing.T) {
 	release()
 	taken(0)
 
-	inner, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	inner := nettest.Listen(t)
 	listener := connection.NewListener(inner, connection.ListenerConfig{MaxConnections: 4})
 	defer listener.Close()
 	places.Watch(listener)
-	client, err := net.Dial("tcp", inner.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
+	client := nettest.Dial(t, inner.Addr().String())
 	defer client.Close()
 	served, err := listener.Accept()
 	if err != nil {

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // rules is how many rules docs/contributing/protocol-rules.md has.
@@ -26,12 +28,9 @@ var (
 
 // TestProtocolPage: all rules are there, and the tests they name exist.
 func TestProtocolPage(t *testing.T) {
-	page, err := os.ReadFile("../docs/contributing/protocol-rules.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := filetest.Read(t, "../docs/contributing/protocol-rules.md")
 	tests := testsOf{}
-	for _, fault := range checkRules(string(page), tests.exists) {
+	for _, fault := range checkRules(page, tests.exists) {
 		t.Error(fault)
 	}
 	if len(tests) < 3 {

@@ -17,6 +17,9 @@ import (
 	"github.com/pires/go-proxyproto/tlvparse"
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 	"github.com/atollregistry/atoll/gateway/listener/connection"
@@ -26,7 +29,7 @@ import (
 // proxied is a server whose connections begin with a given header.
 type proxied struct {
 	*httptest.Server
-	log   gatewaytest.Buffer
+	log   filetest.Log
 	notes proxies.Notes
 }
 
@@ -35,7 +38,7 @@ func startProxied(t *testing.T, secured bool, trusted []netip.Prefix) *proxied {
 	p := &proxied{Server: httptest.NewUnstartedServer(nil)}
 	logger := zerolog.New(&p.log)
 	accounts := newMemoryAccounts(t, testPolicy)
-	handler := New(Config{Logger: logger, TrustedProxies: trusted, ProxyNotes: &p.notes, Auth: &login.AuthConfig{Accounts: accounts}}, newMemoryMetadata(), newMemoryBlobs())
+	handler := New(Config{Logger: logger, TrustedProxies: trusted, ProxyNotes: &p.notes, Auth: &login.AuthConfig{Accounts: accounts}}, newTestMetadata(t), newMemoryBlobs())
 	p.Config = connection.NewServer(handler, nil, zerolog.Nop())
 	p.Listener = connection.NewListener(p.Listener, connection.ListenerConfig{MaxConnections: 10, PlainHTTP: !secured, TrustedProxies: trusted, ProxyNotes: &p.notes, Logger: logger})
 	if secured {
@@ -63,10 +66,7 @@ func (p *proxied) get(t *testing.T, header string) (realm string, err error) {
 	defer transport.CloseIdleConnections()
 	client := &http.Client{Transport: transport, Timeout: gatewaytest.Patience}
 	for range 2 {
-		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, p.URL+"/v2/", nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		request := requesttest.New(t, http.MethodGet, p.URL+"/v2/", nil)
 		request.Host = "registry.example"
 		request.Header.Set("X-Forwarded-For", "198.51.100.1") // anybody can send this
 		response, err := client.Do(request)
@@ -168,11 +168,7 @@ func TestProxyHeaderRefused(t *testing.T) {
 // TestProxyHeaderHoldsUpNobody: a silent connection delays neither others nor the shutdown.
 func TestProxyHeaderHoldsUpNobody(t *testing.T) {
 	p := startProxied(t, false, loopback)
-	silent, err := net.DialTimeout("tcp", p.Listener.Addr().String(), gatewaytest.Patience)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer silent.Close()
+	silent := nettest.Dial(t, p.Listener.Addr().String())
 	if _, err := p.get(t, ""); err != nil {
 		t.Error(err)
 	}
@@ -188,11 +184,7 @@ func TestCheckWithoutHost(t *testing.T) {
 	p := startProxied(t, false, nil)
 	address := p.Listener.Addr().String()
 	for _, request := range []string{"GET /v2/ HTTP/1.0\r\n\r\n", "HEAD /v2/ HTTP/1.0\r\n\r\n", "GET /v2/ HTTP/1.1\r\nHost:\r\nConnection: close\r\n\r\n"} {
-		conn, err := net.DialTimeout("tcp", address, gatewaytest.Patience)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer conn.Close()
+		conn := nettest.Dial(t, address)
 		_ = conn.SetDeadline(time.Now().Add(gatewaytest.Patience))
 		if _, err := io.WriteString(conn, request); err != nil {
 			t.Fatal(err)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/atollregistry/atoll/gateway/gatewaytest"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/listener/proxies"
 )
 
@@ -30,7 +30,7 @@ func TestProxyNotes(t *testing.T) {
 		{"this machine by name", false, []as{host("localhost:5000"), user("alice")}, ""},
 		{"a host that is none", false, []as{host("a'b")}, ""},
 	} {
-		var log gatewaytest.Buffer
+		var log filetest.Log
 		notes := &proxies.Notes{}
 		s := startAuth(t, func(cfg *Config) {
 			if cfg.ProxyNotes, cfg.Logger = notes, zerolog.New(&log).Level(zerolog.WarnLevel); c.trusted {

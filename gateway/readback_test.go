@@ -17,20 +17,15 @@ import (
 type recordedFirst struct {
 	*memoryBlobs
 	t        *testing.T
-	metadata *memoryMetadata
+	metadata *testMetadata
 	reads    int
 }
 
 func (b *recordedFirst) Read(ctx context.Context, extents []*proto.Extent, offset, length uint64) (io.ReadCloser, error) {
-	b.metadata.mu.Lock()
-	defer b.metadata.mu.Unlock()
 	b.reads++
+	recorded := b.metadata.upload("upload-1").GetExtents()
 	for _, e := range extents {
-		known := false
-		for _, upload := range b.metadata.uploads {
-			known = known || slices.ContainsFunc(upload.Extents, func(r *proto.Extent) bool { return bytes.Equal(r.Id, e.Id) })
-		}
-		if !known {
+		if !slices.ContainsFunc(recorded, func(r *proto.Extent) bool { return bytes.Equal(r.Id, e.Id) }) {
 			b.t.Errorf("extent %x is read back and on no record: the sweep may take it meanwhile", e.Id)
 		}
 	}
@@ -40,7 +35,7 @@ func (b *recordedFirst) Read(ctx context.Context, extents []*proto.Extent, offse
 // TestReadBackIsRecorded: a push that must be read again for another digest algorithm is recorded first, since that may
 // take long.
 func TestReadBackIsRecorded(t *testing.T) {
-	r := &registry{t: t, metadata: newMemoryMetadata(), blobs: newMemoryBlobs()}
+	r := &registry{t: t, metadata: newTestMetadata(t), blobs: newMemoryBlobs()}
 	blobs := &recordedFirst{memoryBlobs: r.blobs, t: t, metadata: r.metadata}
 	handler := New(Config{}, r.metadata, blobs)
 	r.gateway = handler.(*gateway)

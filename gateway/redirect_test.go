@@ -35,7 +35,7 @@ func testKey(id uint32) *proto.SigningKey {
 
 // redirecting is a gateway with one large and one small blob in "app".
 type redirecting struct {
-	metadata *memoryMetadata
+	metadata *testMetadata
 	blobs    *memoryBlobs
 	large    string
 	small    string
@@ -45,7 +45,7 @@ var largeContent = bytes.Repeat([]byte("large"), 1<<20/4)
 
 func newRedirecting(t *testing.T) *redirecting {
 	t.Helper()
-	r := &redirecting{metadata: newMemoryMetadata(), blobs: newMemoryBlobs()}
+	r := &redirecting{metadata: newTestMetadata(t), blobs: newMemoryBlobs()}
 	r.metadata.keys = []*proto.SigningKey{testKey(2), testKey(1)}
 	handler := New(Config{}, r.metadata, r.blobs)
 	push := func(content []byte) string {
@@ -308,7 +308,7 @@ func mustParse(t *testing.T, query string) url.Values {
 
 // FuzzSignature: no query allows what was not signed.
 func FuzzSignature(f *testing.F) {
-	metadata := newMemoryMetadata()
+	metadata := newTestMetadata(f)
 	metadata.keys = []*proto.SigningKey{testKey(1)}
 	handler := New(Config{}, metadata, newMemoryBlobs())
 	digest := reference.DigestOf(reference.SHA256, largeContent)

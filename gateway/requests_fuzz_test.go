@@ -44,7 +44,7 @@ func FuzzRequests(f *testing.F) {
 		if len(requests) > 20 {
 			return
 		}
-		records, blobs := newMemoryMetadata(), newMemoryBlobs()
+		records, blobs := newTestMetadata(t), newMemoryBlobs()
 		blobs.extentBytes = 8
 		s := fuzzedServer{t: t, handler: New(Config{Logger: zerolog.Nop()}, records, blobs)}
 		for _, text := range requests {
@@ -159,29 +159,38 @@ func (s *fuzzedServer) request(text string) *http.Request {
 }
 
 // checkDigests checks that everything stored has its digest, and everything referred to exists.
-func checkDigests(t *testing.T, records *memoryMetadata, blobs *memoryBlobs) {
+func checkDigests(t *testing.T, records *testMetadata, blobs *memoryBlobs) {
 	t.Helper()
 	check := func(digest string, content []byte) {
 		if algorithm, _, ok := reference.SplitDigest(digest); !ok || reference.DigestOf(algorithm, content) != digest {
 			t.Errorf("%d other bytes are kept as %q", len(content), digest)
 		}
 	}
-	for digest, blob := range records.blobs {
+	for _, commit := range records.commits {
+		blob, err := records.Store.Blob(t.Context(), commit.Repository, commit.Digest)
+		if err != nil {
+			continue // It was refused, or has been deleted.
+		}
 		content := []byte{}
 		for _, extent := range blob.Extents {
 			content = append(content, blobs.extents[string(extent.Id)]...)
 		}
-		check(digest, content)
+		check(commit.Digest, content)
 	}
-	for name, repository := range records.repositories {
-		for digest, manifest := range repository.manifests {
-			if !manifest.StoredAsBlob {
-				check(digest, manifest.Content)
+	const all = 100
+	repositories, _, _ := records.Store.Repositories(t.Context(), "", all)
+	for _, name := range repositories {
+		listed, _, _ := records.ListManifests(t.Context(), name, "", all)
+		for _, entry := range listed {
+			digest := entry.Manifest.Digest
+			if manifest, _ := records.Store.Manifest(t.Context(), name, digest); !manifest.GetStoredAsBlob() {
+				check(digest, manifest.GetContent())
 			}
 		}
-		for tag, digest := range repository.tags {
-			if repository.manifests[digest] == nil {
-				t.Errorf("tag %s of %s names %s, which is not there", tag, name, digest)
+		tags, _, _ := records.Store.Tags(t.Context(), name, "", all)
+		for _, tag := range tags {
+			if _, err := records.Store.ManifestByTag(t.Context(), name, tag); err != nil {
+				t.Errorf("tag %s of %s: %v", tag, name, err)
 			}
 		}
 	}

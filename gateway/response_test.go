@@ -11,15 +11,15 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 )
 
 // The deadline passes in the middle of a file, and a client that has taken enough by then gets the rest.
 func TestSlowClientGetsAllOfAFile(t *testing.T) {
 	content, path := make([]byte, 16<<20), filepath.Join(t.TempDir(), "blob")
 	_, _ = rand.Read(content)
-	if err := os.WriteFile(path, content, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	filetest.Write(t, path, content)
 	armed := make(chan struct{}, 100)
 	server := httptest.NewServer(http.HandlerFunc(func(to http.ResponseWriter, _ *http.Request) {
 		defer close(armed)

@@ -12,11 +12,10 @@ import (
 	"github.com/atollregistry/atoll/gateway/access/login"
 	"github.com/atollregistry/atoll/gateway/oci/reference"
 	"github.com/atollregistry/atoll/metadata"
-	"github.com/atollregistry/atoll/node/nodetest/membertest"
-	"github.com/atollregistry/atoll/proto"
+	"github.com/atollregistry/atoll/node/nodetest/storetest"
 )
 
-// countedLog counts read indexes. It takes no commands.
+// countedLog counts read indexes.
 type countedLog struct {
 	metadata.Log
 	rounds int
@@ -27,7 +26,7 @@ func (l *countedLog) ReadIndex(context.Context) error {
 	return nil
 }
 
-// askingAccounts and askingMetadata have a real store decide whether a read takes a round.
+// askingAccounts has a real store decide whether a read takes a round.
 type askingAccounts struct {
 	*memoryAccounts
 	store *metadata.Store
@@ -35,32 +34,14 @@ type askingAccounts struct {
 
 func (a askingAccounts) CatchUp(ctx context.Context) error { return a.store.CatchUp(ctx) }
 
-type askingMetadata struct {
-	Metadata
-	store *metadata.Store
-}
-
-func (m askingMetadata) NewUpload(ctx context.Context, repository, owner string, limit int) (string, error) {
-	if err := m.store.CatchUp(ctx); err != nil {
-		return "", err
-	}
-	return m.Metadata.NewUpload(ctx, repository, owner, limit)
-}
-
-func (m askingMetadata) UploadFrom(ctx context.Context, repository, id, owner string, offset uint64) (*proto.Upload, error) {
-	if err := m.store.CatchUp(ctx); err != nil {
-		return nil, err
-	}
-	return m.Metadata.UploadFrom(ctx, repository, id, owner, offset)
-}
-
 // One read index covers both the rights and the upload.
 func TestStepsOfAnUploadTakeOneRound(t *testing.T) {
-	log := &countedLog{}
-	store := metadata.NewStore(membertest.OpenLog(t).Machine, log, metadata.StoreConfig{})
+	state := storetest.Open(t)
+	log := &countedLog{Log: state.Log}
+	store := metadata.NewStore(state.Log.Machine, log, metadata.StoreConfig{})
 	accounts := askingAccounts{newMemoryAccounts(t, testPolicy), store}
 	accounts.addUser(t, "alice", "password of alice", "team-a")
-	handler := New(Config{Logger: zerolog.Nop(), Auth: &login.AuthConfig{Accounts: accounts}}, askingMetadata{newMemoryMetadata(), store}, newMemoryBlobs())
+	handler := New(Config{Logger: zerolog.Nop(), Auth: &login.AuthConfig{Accounts: accounts}}, store, newMemoryBlobs())
 	step := func(method, target, body string, status int) (location string) {
 		request, response := httptest.NewRequestWithContext(t.Context(), method, target, strings.NewReader(body)), httptest.NewRecorder()
 		user("alice")(request)

@@ -22,6 +22,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/listener/connection"
 	"github.com/atollregistry/atoll/gateway/oci/reference"
 	"github.com/atollregistry/atoll/metadata"
@@ -72,7 +73,7 @@ func runScripts(t *testing.T, start func(*testing.T, http.Handler) *httptest.Ser
 
 type script struct {
 	t        *testing.T
-	metadata *memoryMetadata
+	metadata *testMetadata
 	blobs    *memoryBlobs
 	server   *httptest.Server
 	client   *http.Client
@@ -90,18 +91,15 @@ type scriptRequest struct {
 }
 
 func runScript(t *testing.T, file string, start func(*testing.T, http.Handler) *httptest.Server) {
-	content, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &script{t: t, metadata: newMemoryMetadata(), blobs: newMemoryBlobs(), texts: map[string]string{}, names: map[string]string{}}
+	content := filetest.Read(t, file)
+	s := &script{t: t, metadata: newTestMetadata(t), blobs: newMemoryBlobs(), texts: map[string]string{}, names: map[string]string{}}
 	s.blobs.extentBytes = 8
 	s.server = start(t, New(Config{Logger: zerolog.Nop()}, s.metadata, s.blobs))
 	s.client = s.server.Client()
 	s.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 	var out strings.Builder
-	lines := strings.Split(string(content), "\n")
+	lines := strings.Split(content, "\n")
 	for i := 0; i < len(lines); {
 		line := lines[i]
 		if line == "" || strings.HasPrefix(line, "#") || strings.HasPrefix(line, "@") {

@@ -17,6 +17,8 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/util/filetest"
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 	"github.com/atollregistry/atoll/gateway/listener/connection"
 	"github.com/atollregistry/atoll/proto"
@@ -76,13 +78,10 @@ func (r *fileReader) WriteTo(w io.Writer) (written int64, err error) {
 func TestSendFile(t *testing.T) {
 	content := pattern(0, 1<<20+77)
 	blobs := &fileBlobs{memoryBlobs: newMemoryBlobs(), path: filepath.Join(t.TempDir(), "blob")}
-	if err := os.WriteFile(blobs.path, content, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	records := newMemoryMetadata()
-	records.blobs[someDigest] = &proto.Blob{Digest: someDigest, Size: uint64(len(content))}
-	records.make("a").links[someDigest] = true
-	var log gatewaytest.Buffer
+	filetest.Write(t, blobs.path, content)
+	records := newTestMetadata(t)
+	records.addBlob(uint64(len(content)))
+	var log filetest.Log
 	handler := New(Config{Logger: zerolog.New(&log)}, records, blobs)
 	plain, proxied, secure, second := httptest.NewUnstartedServer(handler), httptest.NewUnstartedServer(handler), httptest.NewUnstartedServer(handler), httptest.NewUnstartedServer(handler)
 	plain.Listener = connection.NewListener(plain.Listener, connection.ListenerConfig{MaxConnections: 10})
@@ -99,10 +98,7 @@ func TestSendFile(t *testing.T) {
 		}}
 		get := func(ranges string) (*http.Response, []byte, error) {
 			t.Helper()
-			request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL+"/v2/a/blobs/"+someDigest, nil)
-			if err != nil {
-				t.Fatal(err)
-			}
+			request := requesttest.New(t, http.MethodGet, server.URL+"/v2/a/blobs/"+someDigest, nil)
 			if ranges != "" {
 				request.Header.Set("Range", ranges)
 			}
@@ -114,9 +110,7 @@ func TestSendFile(t *testing.T) {
 			got, err := io.ReadAll(response.Body)
 			return response, got, err
 		}
-		if err := os.WriteFile(blobs.path, content, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		filetest.Write(t, blobs.path, content)
 		before := blobs.files.Load()
 		if response, got, err := get(""); err != nil || response.StatusCode != http.StatusOK || !bytes.Equal(got, content) {
 			t.Errorf("%s: %s, %d bytes, %v", name, response.Status, len(got), err)
@@ -152,10 +146,9 @@ func TestSendFileToSilentClient(t *testing.T) {
 	if err := errors.Join(file.Truncate(size), file.Close()); err != nil {
 		t.Fatal(err)
 	}
-	records := newMemoryMetadata()
-	records.blobs[someDigest] = &proto.Blob{Digest: someDigest, Size: size}
-	records.make("a").links[someDigest] = true
-	var log gatewaytest.Buffer
+	records := newTestMetadata(t)
+	records.addBlob(size)
+	var log filetest.Log
 	server := httptest.NewServer(New(Config{Logger: zerolog.New(&log), IdleTimeout: 300 * time.Millisecond}, records, blobs))
 	t.Cleanup(server.Close)
 	response, err := http.Get(server.URL + "/v2/a/blobs/" + someDigest)

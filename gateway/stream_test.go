@@ -19,6 +19,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/blobstore/layout"
+	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 	"github.com/atollregistry/atoll/gateway/listener/connection"
@@ -26,10 +27,10 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// registry is a gateway on real TCP with stores in memory.
+// registry is a gateway on real TCP with a store without Raft, and blobs in memory.
 type registry struct {
 	t        *testing.T
-	metadata *memoryMetadata
+	metadata *testMetadata
 	blobs    *memoryBlobs
 	gateway  *gateway
 	server   *httptest.Server
@@ -37,7 +38,7 @@ type registry struct {
 
 func newRegistry(t *testing.T, cfg Config) *registry {
 	t.Helper()
-	r := &registry{t: t, metadata: newMemoryMetadata(), blobs: newMemoryBlobs()}
+	r := &registry{t: t, metadata: newTestMetadata(t), blobs: newMemoryBlobs()}
 	handler := New(cfg, r.metadata, r.blobs)
 	r.gateway = handler.(*gateway)
 	r.server = startServer(t, handler)
@@ -194,7 +195,7 @@ func TestRefusalOfExpectedBody(t *testing.T) {
 
 // TestRefusalOverHTTP2: a refused stream does not harm its connection.
 func TestRefusalOverHTTP2(t *testing.T) {
-	handler := New(Config{}, newMemoryMetadata(), newMemoryBlobs())
+	handler := New(Config{}, newTestMetadata(t), newMemoryBlobs())
 	server := httptest.NewUnstartedServer(nil)
 	server.Config = connection.NewServer(handler, nil, zerolog.Nop())
 	server.EnableHTTP2 = true
@@ -250,7 +251,7 @@ func (r *registry) push(repository, content string) string {
 }
 
 func TestReadErrorInTheMiddle(t *testing.T) {
-	var log gatewaytest.Buffer
+	var log filetest.Log
 	r := newRegistry(t, Config{Logger: zerolog.New(&log)})
 	digest := r.push("a", strings.Repeat("x", 1000000))
 	for _, after := range []int{1, 100, 999999} {
@@ -334,7 +335,7 @@ func TestTricklingSender(t *testing.T) {
 	for name, start := range map[string]func(*testing.T, http.Handler) *httptest.Server{"HTTP/1.1": startServer, "HTTP/2": startHTTP2} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := &registry{t: t, metadata: newMemoryMetadata(), blobs: newMemoryBlobs()}
+			r := &registry{t: t, metadata: newTestMetadata(t), blobs: newMemoryBlobs()}
 			handler := New(Config{IdleTimeout: 400 * time.Millisecond}, r.metadata, r.blobs)
 			r.gateway, r.server = handler.(*gateway), start(t, handler)
 			location := r.want(http.StatusAccepted, http.MethodPost, "/v2/a/blobs/uploads/", nil).Header.Get("Location")
@@ -368,7 +369,7 @@ const silentBytes = 24 << 20
 func TestSilentReader(t *testing.T) {
 	needtest.Long(t, "waits for a timeout on the real clock")
 	t.Parallel()
-	var log gatewaytest.Buffer
+	var log filetest.Log
 	r := newRegistry(t, Config{IdleTimeout: 3 * time.Second, MaxConcurrentPulls: 1, Logger: zerolog.New(&log)})
 	digest := r.push("a", strings.Repeat("x", silentBytes)) // more than the sockets buffer
 	conn, _ := r.dial("GET /v2/a/blobs/" + digest + " HTTP/1.1\r\nHost: a\r\n\r\n")
@@ -382,7 +383,7 @@ func TestSilentReader(t *testing.T) {
 
 // TestBrokenOffUpload: a client that disconnects leaves nothing behind, and can continue where it was.
 func TestBrokenOffUpload(t *testing.T) {
-	var log gatewaytest.Buffer
+	var log filetest.Log
 	r := newRegistry(t, Config{Logger: zerolog.New(&log)})
 	r.want(http.StatusAccepted, http.MethodPost, "/v2/a/blobs/uploads/", nil)
 	r.want(http.StatusAccepted, http.MethodPatch, "/v2/a/blobs/uploads/upload-1", strings.NewReader("hello "))
@@ -402,7 +403,7 @@ func TestBrokenOffUpload(t *testing.T) {
 // TestRepeatedLastStep: containerd sends a blob in the PUT, and repeats all of it to the same upload if the connection
 // breaks.
 func TestRepeatedLastStep(t *testing.T) {
-	var log gatewaytest.Buffer
+	var log filetest.Log
 	r := newRegistry(t, Config{Logger: zerolog.New(&log)})
 	r.blobs.extentBytes = 10
 	content := strings.Repeat("0123456789abcdef", 10)
@@ -494,7 +495,7 @@ func TestSlowServerIsNotTheClientsFault(t *testing.T) {
 	needtest.Slow(t, "waits for time-outs of real length")
 	for name, start := range map[string]func(*testing.T, http.Handler) *httptest.Server{"HTTP/1.1": startServer, "HTTP/2": startHTTP2} {
 		t.Run(name, func(t *testing.T) {
-			r := &registry{t: t, metadata: newMemoryMetadata(), blobs: newMemoryBlobs()}
+			r := &registry{t: t, metadata: newTestMetadata(t), blobs: newMemoryBlobs()}
 			t.Parallel()
 			const idle = 3 * time.Second // longer than a busy machine makes a client wait
 			handler := New(Config{IdleTimeout: idle}, r.metadata, &pausingBlobs{r.blobs, 2 * idle})
