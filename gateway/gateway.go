@@ -69,7 +69,7 @@ type Manifests interface {
 	Manifest(ctx context.Context, repository, digest string) (*proto.Manifest, error)
 	// RetainManifest is to Manifest what RetainBlob is to Blob.
 	RetainManifest(ctx context.Context, repository, digest string) (*proto.Manifest, error)
-	// ManifestByTag fails with ErrTagUnknown or ErrRepositoryUnknown.
+	// ManifestByTag fails with ErrManifestUnknown or ErrRepositoryUnknown.
 	ManifestByTag(ctx context.Context, repository, tag string) (*proto.Manifest, error)
 	// ManifestBlob locates the bytes of a manifest that is stored as a blob, with the errors of Manifest.
 	ManifestBlob(ctx context.Context, repository, digest string) (*proto.Blob, error)

@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 
@@ -84,7 +83,7 @@ func (g *gateway) noteExtended(ctx context.Context, put *proto.PutManifest, cont
 			continue
 		}
 		current, err := g.metadata.ManifestByTag(ctx, put.GetRepository(), tag)
-		if errors.Is(err, metadata.ErrTagUnknown) || errors.Is(err, metadata.ErrRepositoryUnknown) {
+		if metadata.IsAbsent(err) {
 			continue
 		} else if err != nil {
 			return err

@@ -49,6 +49,13 @@ func (r *registry) pushManifest(tag, content string) {
 	r.want(http.StatusCreated, http.MethodPut, "/v2/a/manifests/"+tag, strings.NewReader(content), "Content-Type", manifests.OCIIndexType)
 }
 
+// The first list of an image's signatures extends none, also if it is stored as a blob.
+func TestLargeListOfSignaturesGetsANewTag(t *testing.T) {
+	r := newRegistry(t, Config{})
+	r.push("a", "hello")
+	r.pushManifest(strings.Replace(digestA, ":", "-", 1)+".sig", largeIndex("a"))
+}
+
 // Manifests of equal size that are stored as blobs are not mixed up.
 func TestManifestsOfEqualSize(t *testing.T) {
 	r := newRegistry(t, Config{})
