@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -135,9 +136,13 @@ func (o *options) apply(cmd *cobra.Command, files []configfile.ConfigSource) err
 	}
 	if !o.dryRun && (len(result.Changes) > 0 || result.Unrecorded) {
 		request.DryRun, request.Plan = false, result.Plan
-		if _, err := o.send(cmd.Context(), request); err != nil {
+		made, err := o.send(cmd.Context(), request)
+		if err != nil {
 			return err
 		}
+		// Only the run knows which nodes and edges have not confirmed it.
+		wasPrinted := func(warning string) bool { return slices.Contains(result.Warnings, warning) }
+		cli.PrintWarnings(cmd.ErrOrStderr(), slices.DeleteFunc(made.Warnings, wasPrinted))
 	}
 	_, err = fmt.Fprintln(out, summary)
 	return err
