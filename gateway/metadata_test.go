@@ -144,6 +144,14 @@ func (m *testMetadata) ManifestByTag(ctx context.Context, repository, tag string
 	return m.lookUp(ctx, "ManifestByTag", m.Store.ManifestByTag, repository, tag)
 }
 
+func (m *testMetadata) ManifestBlob(ctx context.Context, repository, digest string) (*proto.Blob, error) {
+	return m.lookUp(ctx, "ManifestBlob", m.Store.ManifestBlob, repository, digest)
+}
+
+func (m *testMetadata) CheckUploads(owner string, ownerLimit int) error {
+	return cmp.Or(m.enter(m.t.Context(), "CheckUploads"), m.Store.CheckUploads(owner, ownerLimit))
+}
+
 func (m *testMetadata) BlobRepositories(ctx context.Context, digest, after string, limit int) ([]string, bool, error) {
 	if err := m.enter(ctx, "BlobRepositories"); err != nil {
 		return nil, false, err

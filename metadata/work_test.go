@@ -175,8 +175,8 @@ func fillUploads(t *testing.T, s *Store, _ *localLog) {
 func TestLargeBatchIsSplit(t *testing.T) {
 	needtest.Slow(t, "makes megabytes of manifests")
 	t.Parallel()
-	_, one := openStore(t, StoreConfig{})
-	_, batched := openStore(t, StoreConfig{})
+	_, one := openEmptyStore(t, StoreConfig{})
+	_, batched := openEmptyStore(t, StoreConfig{})
 	still(batched.machine) // to sync is a transaction, too
 	var batch []consensus.Entry
 	for i := range transactionWork / (MaxInlineManifest >> 10) * 3 / 2 {

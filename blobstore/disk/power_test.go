@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -197,8 +196,8 @@ func TestFullDiskWithoutReserve(t *testing.T) {
 	real := d.Calls.Space
 	d.Calls.Space = func(dir string) (uint64, uint64, error) { _, total, err := real(dir); return 1 << 40, total, err }
 	s := disktest.NewShard(1, 64<<10, 32<<20)
-	if _, err := disktest.Write(d, s); !errors.Is(err, layout.ErrNoSpace) {
-		t.Errorf("got %v, want ErrNoSpace", err)
+	if _, err := disktest.Write(d, s); !errors.Is(err, layout.DiskExhausted) {
+		t.Errorf("got %v, want DiskExhausted", err)
 	}
 	if shards, unfinished := disktest.Files(t, d.dir); len(shards)+len(unfinished) > 0 {
 		t.Errorf("left behind: %v %v", shards, unfinished)
@@ -221,7 +220,7 @@ func TestNoInodesNoRoom(t *testing.T) {
 		filetest.Write(t, filepath.Join(mount, fmt.Sprint(i)), "")
 	}
 	err := openTestDisk(t, testConfig(mount)).RequireSpace(1)
-	if !errors.Is(err, layout.ErrNoSpace) || !strings.Contains(err.Error(), "out of inodes") {
+	if !errors.Is(err, layout.DiskOutOfInodes) {
 		t.Errorf("a write without inodes: %v", err)
 	}
 }

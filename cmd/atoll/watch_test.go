@@ -113,7 +113,11 @@ func TestWatchedCluster(t *testing.T) {
 	says(trace+" > GET blob@n3 > read shard@n3 > read shard@n", spans)
 	says("@n3 > read index@n3", spans)
 	says(" > GET tags@n3", spans)
-	s.has("spans", spans(), "!Heartbeat")
+	for line := range strings.Lines(spans()) {
+		if strings.Contains(line, "Heartbeat") && !strings.Contains(line, " > GET api@") { // A status asks the nodes anew.
+			t.Errorf("a regular heartbeat is traced: %s", line)
+		}
+	}
 	s.has("log", log.String(), `"trace_id":"`+trace)
 
 	traces.refuses.Store(true)

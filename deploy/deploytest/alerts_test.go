@@ -80,13 +80,16 @@ func scrub(t *testing.T, m *nodetest.Member) {
 // authority returns a folder for 'atoll cluster certs' whose certificates end soon or late. Its key has the form that Helm writes.
 func authority(t *testing.T, name string, lifetime time.Duration) (dir string) {
 	t.Helper()
-	ca := certtest.Issue(&x509.Certificate{
+	key := certtest.NewKey()
+	private, err := x509.MarshalECPrivateKey(key)
+	check(t, err)
+	ca := certtest.IssueFor(key, &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true,
 		NotBefore: time.Now().Add(-day), NotAfter: time.Now().Add(lifetime),
 	}, nil)
 	dir = t.TempDir()
 	write(t, filepath.Join(dir, "ca.crt"), certtest.PEM(ca))
-	write(t, filepath.Join(dir, "ca.key"), certtest.KeyPEM(ca))
+	write(t, filepath.Join(dir, "ca.key"), string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: private})))
 	return dir
 }
 

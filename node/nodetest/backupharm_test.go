@@ -178,6 +178,8 @@ func TestBlobThatStaysUnreadableFailsTheBackup(t *testing.T) {
 	newNights(t, c).blob(10)
 	to := backup.Location{Path: "s3://" + s3test.Bucket}
 	to.S3.Endpoint, to.S3.CA, to.S3.CredentialsFile = server.FaultyEndpoint, server.CA, server.CredentialsFile
+	_, err := to.Backup(t.Context(), c.Members[0].Config.Home(), true, false)
+	mustSucceed(t, err)
 	server.SetFault(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
 		if r.Method != http.MethodPut && strings.Contains(r.URL.Path, "/blobs/") {
 			w.WriteHeader(http.StatusForbidden)

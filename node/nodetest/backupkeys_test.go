@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net/http"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -43,10 +42,8 @@ func mustSucceed(t *testing.T, err error) {
 	}
 }
 
-// keysIn returns each field of a state whose name says that it is a secret key, by that name.
-func keysIn(t *testing.T, snapshot io.Reader) map[string][]byte {
-	state, err := metadata.OpenArchive(t.TempDir(), snapshot)
-	mustSucceed(t, err)
+// keysIn returns each field of a state whose name says that it is a secret key, by that name. It closes the state.
+func keysIn(t *testing.T, state *metadata.Archive) map[string][]byte {
 	defer state.Close()
 	keys := map[string][]byte{}
 	isKey := regexp.MustCompile(`(key|seed|secret)$`)
@@ -76,10 +73,9 @@ func TestBackupsHaveOnlyTheKeysThatARestoreNeeds(t *testing.T) {
 	mustSucceed(t, m.running().Metadata().PutEdgeGroup(ctx, metadata.NewEdgeGroup("shops")))
 	var keys map[string][]byte
 	c.Eventually(FormTimeout, "there are keys for nodes, clients, tokens, redirects and edges", func() error {
-		response, err := (&http.Client{Transport: m.operator()}).Get("http://admin/backup")
+		state, err := m.wholeState()
 		mustSucceed(t, err)
-		defer response.Body.Close()
-		if keys = keysIn(t, response.Body); len(keys) < 5 {
+		if keys = keysIn(t, state); len(keys) < 5 {
 			return fmt.Errorf("there are only %v", slices.Sorted(maps.Keys(keys)))
 		}
 		return nil
@@ -96,7 +92,9 @@ func TestBackupsHaveOnlyTheKeysThatARestoreNeeds(t *testing.T) {
 		mustSucceed(t, err)
 		stored, err := io.ReadAll(file)
 		mustSucceed(t, errors.Join(err, file.Close()))
-		live := keysIn(t, bytes.NewReader(stored))
+		state, err := metadata.OpenArchive(t.TempDir(), bytes.NewReader(stored))
+		mustSucceed(t, err)
+		live := keysIn(t, state)
 		for name, key := range keys {
 			found := live[name] != nil || bytes.Contains(stored, key) // The latter is for free pages.
 			if want := to == encrypted && strings.HasSuffix(name, "RegistryCertificate).ca_key"); found != want {

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/requesttest"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/access"
 	"github.com/atollregistry/atoll/gateway/api/configfile"
@@ -80,14 +81,27 @@ func TestDumpHasTheDeclaredSections(t *testing.T) {
 	}
 }
 
+// wholeState returns a copy of a member's state with all its keys, of which a backup leaves some out.
+func (m *Member) wholeState() (*metadata.Archive, error) {
+	sent, err := requesttest.Read((&http.Client{Transport: m.operator()}).Get("http://admin/backup"))
+	if err != nil {
+		return nil, err
+	}
+	machine, err := metadata.OpenMachine(metadata.MachineConfig{Dir: m.cluster.t.TempDir()})
+	if err != nil {
+		return nil, err
+	}
+	received, err := machine.ReceiveState(strings.NewReader(sent.Text))
+	if err == nil {
+		defer received.Discard()
+		err = received.Install()
+	}
+	return metadata.ArchiveOf(machine), err
+}
+
 // recordsOf returns the comparable records of a cluster, by the names in recordKinds.
 func recordsOf(t *testing.T, c *Cluster) map[string]map[string]bool {
-	response, err := (&http.Client{Transport: c.Members[0].operator()}).Get("http://admin/backup")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer response.Body.Close()
-	archive, err := metadata.OpenArchive(t.TempDir(), response.Body)
+	archive, err := c.Members[0].wholeState()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -160,7 +160,7 @@ func testRestoreWaitsForTheUpgrade(t *testing.T) {
 	c := startOutdated(t)
 	target := c.Members[0]
 	_, err := location.Restore(t.Context(), target.Config.Home(), backup.RestoreOptions{})
-	if err == nil || strings.Contains(err.Error(), "'atoll upgrade finish'") {
+	if !strings.Contains(fmt.Sprint(err), "does not serve yet") {
 		t.Errorf("a restore into a cluster that does not serve: %v", err)
 	}
 	target.wantAtSocket(http.StatusOK, http.MethodPost, "/upgrade/resume")

@@ -161,7 +161,7 @@ func testDeveloper(v *visitor) {
 	// Secrets, the password, and sessions.
 	v.open("me")
 	v.fill("[name=description]", "laptop")
-	v.want(200, v.press("[value=create-secret]"), "shown only once", "laptop", "in 30 days")
+	v.want(200, v.press("[value=create-secret]"), "shown only once", "laptop", "in 90 days")
 	v.inspect("me")
 	v.want(200, v.press("[value=revoke-secret]"), "Secret revoked")
 	v.fill("[name=present]", "wrong", "[name=password]", "another password")

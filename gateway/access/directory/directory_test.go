@@ -78,7 +78,7 @@ func TestLogIn(t *testing.T) {
 				}
 				continue
 			}
-			if err != nil || who.Name != c.who || !slices.Equal(who.Groups, c.groups) {
+			if err != nil || who.Name != c.who || !slices.Equal(who.Groups, withDNs(c.groups...)) {
 				t.Errorf("%s: %q is %+v, %v", server, c.name, who, err)
 			}
 		}

@@ -9,6 +9,16 @@ import (
 	"github.com/atollregistry/atoll/gateway/gatewaytest/slapdtest"
 )
 
+// withDNs returns what a member of some groups has: their names and their DNs.
+func withDNs(names ...string) []string {
+	all := slices.Clone(names)
+	for _, name := range names {
+		all = append(all, "cn="+strings.ToLower(name)+","+slapdtest.GroupBase)
+	}
+	slices.Sort(all)
+	return all
+}
+
 func TestGroupsBeyondTheSizeLimit(t *testing.T) {
 	const count = 150
 	slapd := slapdtest.StartWith(t, slapdtest.GroupsOfAnn(count), "sizelimit 20")
@@ -17,7 +27,7 @@ func TestGroupsBeyondTheSizeLimit(t *testing.T) {
 	for i := range count {
 		want = append(want, slapdtest.GroupName(i))
 	}
-	slices.Sort(want)
+	want = withDNs(want...)
 	if who, err := open(t, cfg).LogIn("ann", "password of ann"); err != nil || !slices.Equal(who.Groups, want) {
 		t.Errorf("%d of %d groups, %v", len(who.Groups), len(want), err)
 	}
@@ -36,7 +46,7 @@ access to dn.subtree="`+slapdtest.GroupBase+`" by users read
 access to * by * read`)
 	cfg := of(t, slapd, "ldaps://"+slapd.TLS)
 	cfg.BindDN = "" // Only who has logged in sees groups.
-	if who, err := open(t, cfg).LogIn("ann", "password of ann"); err != nil || len(who.Groups) != 3 {
+	if who, err := open(t, cfg).LogIn("ann", "password of ann"); err != nil || !slices.Equal(who.Groups, withDNs("Staff", "developers", "unix")) {
 		t.Errorf("%+v, %v", who, err)
 	}
 	cfg.GroupBase = "ou=nowhere" // A search for groups would fail.
@@ -68,7 +78,7 @@ func TestPosixGroupsOfWhoLogsInByAnotherName(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg.UserAttribute, cfg.GroupFilter = "entryDN", "(memberUid={uid})"
-	if who, err := open(t, cfg).Find(ann.DN); err != nil || !slices.Equal(who.Groups, []string{"unix"}) {
+	if who, err := open(t, cfg).Find(ann.DN); err != nil || !slices.Equal(who.Groups, withDNs("unix")) {
 		t.Errorf("%+v, %v", who, err)
 	}
 }

@@ -72,7 +72,8 @@ func (w *Window) watch(event any) {
 	case *runtime.EventExceptionThrown:
 		w.faults = append(w.faults, e.ExceptionDetails.Text+" "+e.ExceptionDetails.Exception.Description)
 	case *log.EventEntryAdded:
-		if e.Entry.Source != log.EntrySourceNetwork { // A page may well answer 404.
+		// A page may well answer 404, and Chromium's hints for password managers are verbose.
+		if e.Entry.Source != log.EntrySourceNetwork && e.Entry.Level != log.EntryLevelVerbose {
 			w.faults = append(w.faults, e.Entry.Text)
 		}
 	case *network.EventRequestWillBeSent:

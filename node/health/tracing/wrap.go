@@ -28,7 +28,7 @@ func (t *Tracing) Handler(next http.Handler) http.Handler {
 	})
 }
 
-// Calls has a gRPC server continue the traces of other nodes. Heartbeats and repairs belong to none.
+// Calls has a gRPC server continue the traces of other nodes. Regular heartbeats and repairs belong to none.
 func (t *Tracing) Calls() grpc.ServerOption {
 	if t == nil {
 		return grpc.EmptyServerOption{}

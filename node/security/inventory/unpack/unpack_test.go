@@ -61,6 +61,7 @@ func FuzzFiles(f *testing.F) {
 	f.Add("var/lib/dpkg/status.d/a.md5sums", "00  app/package.json\n")
 	f.Add("root/buildinfo/content_manifests/a.json", `{"content_sets":["\u001b"]}`)
 	f.Add("../../\xff/.wh..wh..opq", "")
+	f.Add("bin/a", "\x7fELF")
 	s := spoolFor(f, 1<<20)
 	f.Fuzz(func(t *testing.T, name, content string) {
 		layer := filetest.Tar("app/package.json", `{"name":"a","version":"1"}`, name, content)
