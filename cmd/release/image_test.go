@@ -69,8 +69,8 @@ services: {atoll: {container_name: $ADDRESS, volumes: ["'$(ls $DIST/*_oci.tar)':
 
 	n1 := start("n1", "BOOTSTRAP=true")
 	atoll := "docker exec " + n1 + " /atoll "
-	sh.refuse(atoll+`health --operations-listen :5201`, "no node answers at :5201")
-	sh.refuse(atoll+`health --operations-listen :5000`, "not an operations port")
+	sh.refuse(atoll+`node health --operations-listen :5201`, "no node answers at :5201")
+	sh.refuse(atoll+`node health --operations-listen :5000`, "not an operations port")
 	get := `curl --fail --no-progress-meter --cacert tls/ca.crt https://$(docker port ` + n1 + ` 5000)/v2/`
 	sh.refuse(get, "401")
 	login := "alice:" + sh.run(atoll+`user add alice --group admins`)
