@@ -18,7 +18,8 @@ import (
 // This file probes a disk, takes it out of service, and takes it back.
 
 const (
-	// probeFile is written by probes, with probeBytes. An exhausted volume may still have that much, so it gets exhaustedProbeBytes.
+	// probeFile is written by probes, with probeBytes. An exhausted disk, which refuses writes although it reports free
+	// space, as a thin volume does, may still take that much. It gets exhaustedProbeBytes.
 	probeFile           = "probe"
 	probeBytes          = 4 << 10
 	exhaustedProbeBytes = 4 << 20

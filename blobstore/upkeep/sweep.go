@@ -23,10 +23,10 @@ import (
 // No timeout settles that, since a writer can be paused for any time, and its clock with it.
 //
 // So that time is counted in eras (package eras). The era is a number in the replicated state, which the leader raises
-// when it has lasted half the grace. A writer notes the era before its shards get their names, and the state machine
-// accepts no extent or move once two more have begun. The invariant is that the sweep deletes no file that a record
-// needs or can come to need: if a file was there in era E, a record of it is either ordered before an answer from era
-// E+2, and shows in that answer, or it is refused.
+// when it has lasted half the sweep's grace, which is an hour by default. A writer notes the era before its shards get
+// their names, and the state machine accepts no extent or move once two more have begun. The invariant is that the
+// sweep deletes no file that a record needs or can come to need: if a file was there in era E, a record of it is either
+// ordered before an answer from era E+2, and shows in that answer, or it is refused.
 //
 // Each disk has its own sweep, whose round takes these steps for every folder:
 //
@@ -41,7 +41,7 @@ import (
 //
 // Suspects are kept only in memory, so after a crash both waits begin again. Without a leader there is no answer, and
 // nothing is deleted; a new leader goes on from the era in the state. Nor is there an answer while a member has writes
-// that the cluster has lost, since their shards have no record either.
+// that the cluster has lost (metadata/cluster_lost_writes.go), since their shards have no record either.
 //
 // Two short cuts delete sooner: Sweeps.Dropped for shards that nobody reads, and replaced.go for those that repair has
 // replaced. What they miss is left to the sweep.

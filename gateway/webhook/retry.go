@@ -15,7 +15,7 @@ const (
 	delivered verdict = iota
 	// failed: the endpoint can't take events now. It is tried until it can.
 	failed
-	// refused: the endpoint does not want this event. After maxRefusals it is set aside.
+	// refused: the endpoint does not want this event. After maxRefusals it is set aside, if there is room for it.
 	refused
 )
 

@@ -22,7 +22,8 @@ const (
 	remindEvery = 10 * time.Second
 )
 
-// fenceOldPrimary greets it until it is known to take no writes, or an operator has removed the token.
+// fenceOldPrimary greets it until it is known to take no writes, or an operator has removed the token. Either
+// changes the site's record, whereupon Lead ends ctx.
 func (s *Site) fenceOldPrimary(ctx context.Context, site *proto.Site) {
 	for ctx.Err() == nil && site.GetPartner() != nil {
 		if err := s.greetOldPrimary(ctx, site); err != nil {

@@ -29,18 +29,20 @@ import (
 //
 // A forced promotion calls takeOver at once. The standby may lack the last writes, so the state machine pauses
 // retention, mirrors and webhooks. The old primary may still run, and takes writes until it hears of the promotion.
-// Here the invariant is only that of two primaries which reach each other, one stops (fence.go):
+// Here the invariant is weaker: once two primaries reach each other, one of them stops (fence.go).
 //
 //  1. fenceOldPrimary greets the old primary every second until that is known to take no writes. remindOthers keeps
 //     greeting all known sites, since one may have been promoted too, or rolled back.
 //  2. Both sides of a greeting call heedEpoch, which fences a primary that the other site outranks: the higher epoch
-//     wins, and within one epoch the later promotion. A fenced site serves pulls, but takes no writes from clients.
+//     wins, and within one epoch the promotion with the later recorded time. Both compare the same two times, so a
+//     wrong clock changes only which one wins. A fenced site serves pulls, but takes no writes from clients.
 //  3. The fenced site lists what only it has, for a rescue (rescue.go).
 //
 // Each change of role is one command, which is refused if the role has changed since its proposer read it. Site.Lead
 // derives the leader's work from the stored role alone, so a new leader at either site carries on after a crash. A
 // planned switch that is cut off before the primary has yielded changes nothing. After that it ends by itself once the
-// sites reach each other, even if the caller of promote is gone.
+// sites reach each other, even if the caller of promote is gone. If one site is lost then, the other takes no writes
+// until it is promoted by force.
 
 const (
 	// switchTimeout bounds each wait of a planned switch: for the standby to catch up, and for the last writes.
@@ -188,7 +190,7 @@ func (s *Site) checkRest(ctx context.Context, request *proto.SiteRequest) error 
 func (s *Site) takeOver(ctx context.Context, site *proto.Site, forced bool) error {
 	next := &proto.Site{
 		Revision: site.GetRevision(), Family: site.GetFamily(), Epoch: site.GetEpoch() + 1, Promotion: &proto.SitePromotion{Forced: forced},
-		Url: site.GetUrl(), BytesPerSecond: site.GetBytesPerSecond(),
+		Role: rolePrimary, Url: site.GetUrl(), BytesPerSecond: site.GetBytesPerSecond(),
 	}
 	next.Predecessor = site.GetPartner()
 	if forced {
