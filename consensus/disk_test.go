@@ -13,6 +13,7 @@ import (
 
 	"github.com/atollregistry/atoll/consensus/internal/life"
 	"github.com/atollregistry/atoll/consensus/internal/logstore"
+	"github.com/atollregistry/atoll/consensus/internal/logtest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 )
 
@@ -63,40 +64,8 @@ func entries(from, to, term uint64) (logs []*raft.Log) {
 	return logs
 }
 
-// faultyLog hangs or fails on demand, from the given moment on.
-type faultyLog struct {
-	logstore.Disk
-	err  atomic.Pointer[error]
-	hang atomic.Pointer[chan struct{}]
-	// hanging counts the writes that have met hang.
-	hanging atomic.Int32
-}
-
-func (f *faultyLog) fault() error {
-	if hang := f.hang.Load(); hang != nil {
-		f.hanging.Add(1)
-		<-*hang
-	}
-	if err := f.err.Load(); err != nil {
-		return *err
-	}
-	return nil
-}
-
-func (f *faultyLog) StoreLogs(logs []*raft.Log) error {
-	return errors.Join(f.fault(), f.Disk.StoreLogs(logs))
-}
-
-func (f *faultyLog) DeleteRange(from, to uint64) error {
-	return errors.Join(f.fault(), f.Disk.DeleteRange(from, to))
-}
-
-func (f *faultyLog) Set(key, value []byte) error {
-	return errors.Join(f.fault(), f.Disk.Set(key, value))
-}
-
 // faulty gives one node of a cluster a log that can be made to fail.
-func faulty(id string, f *faultyLog) func(cfg *Config) {
+func faulty(id string, f *logtest.Faulty) func(cfg *Config) {
 	return func(cfg *Config) {
 		if cfg.NodeID == id {
 			cfg.LogWriteTimeout = 3 * time.Second
@@ -108,18 +77,18 @@ func faulty(id string, f *faultyLog) func(cfg *Config) {
 // Heartbeats alone would keep a leader with a hung disk in office for ever.
 // Raft never answers a command that is in its queue when it shuts down, so a goroutine may remain, which virtual time does not allow.
 func TestHungDiskUnderTheLeader(t *testing.T) {
-	log := &faultyLog{}
+	log := &logtest.Faulty{}
 	c := form(t, 3, faulty("n1", log))
 	leader, follower := c.leader(), c.nodes["n2"]
 	if leader.id != "n1" {
 		t.Fatalf("%s leads", leader.id)
 	}
 	release := make(chan struct{})
-	log.hang.Store(&release)
+	log.Hang.Store(&release)
 	c.insist(follower, "add x")
 	leader.mustFail(t, ErrLogWriteTimeout)
 	close(release)
-	log.hang.Store(nil)
+	log.Hang.Store(nil)
 	leader.kill()
 	c.configure = nil
 	c.start("n1")
@@ -129,10 +98,10 @@ func TestHungDiskUnderTheLeader(t *testing.T) {
 func TestFailedDiskUnderAFollower(t *testing.T) { nettest.Run(t, testFailedDiskUnderAFollower) }
 
 func testFailedDiskUnderAFollower(t *testing.T) {
-	log := &faultyLog{}
+	log := &logtest.Faulty{}
 	c := form(t, 3, faulty("n3", log))
 	eio := errors.New("input/output error")
-	log.err.Store(&eio)
+	log.Err.Store(&eio)
 	c.insist(c.nodes["n2"], "add x")
 	c.nodes["n3"].mustFail(t, eio)
 	c.nodes["n3"].kill()

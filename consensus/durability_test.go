@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/atollregistry/atoll/consensus/internal/logtest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/consensus/util/waittest"
 )
@@ -18,7 +19,7 @@ func TestNothingIsCommittedBeforeItIsDurable(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct{ nodes, slow int }{"alone": {1, 0}, "slow leader": {2, 0}, "slow follower": {2, 1}} {
 		nettest.Subtest(t, name, func(t *testing.T) {
-			logs := map[string]*faultyLog{"n1": {}, "n2": {}}
+			logs := map[string]*logtest.Faulty{"n1": {}, "n2": {}}
 			c := form(t, test.nodes, func(cfg *Config) { faulty(cfg.NodeID, logs[cfg.NodeID])(cfg); cfg.LogWriteTimeout = time.Minute })
 			leader := c.leader()
 			c.propose(leader, "add x")
@@ -26,9 +27,11 @@ func TestNothingIsCommittedBeforeItIsDurable(t *testing.T) {
 			release := sync.OnceFunc(func() { close(hang) })
 			defer release()
 			slow := append([]*testNode{leader}, c.followers()...)[test.slow]
-			logs[slow.id].hang.Store(&hang)
+			logs[slow.id].Hang.Store(&hang)
 			future := leader.raft.Apply([]byte("add y"), 0)
-			waittest.For(t, testTimeout, "the slow node writes the entry", func() bool { return logs[slow.id].hanging.Load() > 0 })
+			waittest.For(t, testTimeout, "the slow node writes the entry", func() bool {
+				return logs[slow.id].Hanging.Load() > 0
+			})
 			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 			defer cancel()
 			if leader.applied.wait(ctx, before+1) == nil || leader.raft.CommitIndex() > before {
@@ -53,15 +56,15 @@ func TestHeartbeatOfANewLeaderWaitsInLine(t *testing.T) {
 }
 
 func testHeartbeatOfANewLeaderWaitsInLine(t *testing.T) {
-	log := &faultyLog{}
+	log := &logtest.Faulty{}
 	c := form(t, 1, func(cfg *Config) { faulty("n1", log)(cfg); cfg.LogWriteTimeout = time.Minute })
 	leader, other, hang := c.leader(), c.start("n2"), make(chan struct{})
 	c.propose(leader, "add x")
 	release := sync.OnceFunc(func() { close(hang) })
 	defer release()
-	log.hang.Store(&hang)
+	log.Hang.Store(&hang)
 	leader.raft.Apply([]byte("add y"), 0)
-	waittest.For(t, testTimeout, "the append", func() bool { return log.hanging.Load() > 0 })
+	waittest.For(t, testTimeout, "the append", func() bool { return log.Hanging.Load() > 0 })
 	from := raft.NewNetworkTransport(promptStreams{other.streams, time.Minute}, 0, time.Second, io.Discard)
 	defer from.Close()
 	heartbeat := &raft.AppendEntriesRequest{

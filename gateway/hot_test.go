@@ -88,7 +88,8 @@ func hotReplies(t testing.TB) []alloctest.Function {
 	}
 	return []alloctest.Function{
 		{Name: "reply to a ping", Allocs: 17, Call: ask("/v2/", http.StatusOK)},
-		{Name: "reply that there is no such repository", Allocs: 64, Call: ask("/v2/team/app/manifests/v1", http.StatusNotFound)},
+		{Name: "reply that there is no such repository", Allocs: 64,
+			Call: ask("/v2/team/app/manifests/v1", http.StatusNotFound)},
 	}
 }
 

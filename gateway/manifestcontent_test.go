@@ -32,11 +32,18 @@ type keepingBlobs struct {
 func (b *keepingBlobs) Pull(ctx context.Context, digest string, extents []*proto.Extent, offset, length uint64, _ bool) (io.ReadCloser, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if was := b.kept[digest]; was != nil && was[0].Size == extents[0].Size {
+	if was := b.kept[digest]; was != nil && sumSizes(was) == sumSizes(extents) {
 		extents = was
 	}
 	b.kept[digest] = extents
 	return b.Read(ctx, extents, offset, length)
+}
+
+func sumSizes(extents []*proto.Extent) (sum uint64) {
+	for _, extent := range extents {
+		sum += extent.GetSize()
+	}
+	return sum
 }
 
 // largeIndex is a manifest that is stored as a blob, with a subject and an annotation.

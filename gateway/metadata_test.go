@@ -118,7 +118,8 @@ func (m *testMetadata) upload(name string) *proto.Upload {
 
 // addBlob records someDigest in the repository a, without its bytes.
 func (m *testMetadata) addBlob(size uint64) {
-	commit := &proto.CommitBlob{Repository: "a", Digest: someDigest, Size: size, Extents: []*proto.Extent{newExtent(-1, size)}}
+	commit := &proto.CommitBlob{Repository: "a", Digest: someDigest, Size: size,
+		Extents: []*proto.Extent{newExtent(-1, size)}}
 	if err := m.Store.CommitBlob(m.t.Context(), commit); err != nil {
 		m.t.Fatal(err)
 	}
@@ -194,8 +195,11 @@ func (m *testMetadata) PutManifest(ctx context.Context, put *proto.PutManifest) 
 	return m.change(ctx, "PutManifest", func() error { return m.Store.PutManifest(ctx, put) })
 }
 
-func (m *testMetadata) DeleteManifest(ctx context.Context, repository, digest string, wanted *proto.Precondition) error {
-	return m.change(ctx, "DeleteManifest", func() error { return m.Store.DeleteManifest(ctx, repository, digest, wanted) })
+func (m *testMetadata) DeleteManifest(ctx context.Context, repository, digest string,
+	wanted *proto.Precondition) error {
+	return m.change(ctx, "DeleteManifest", func() error {
+		return m.Store.DeleteManifest(ctx, repository, digest, wanted)
+	})
 }
 
 func (m *testMetadata) DeleteTag(ctx context.Context, repository, tag string, wanted *proto.Precondition) error {
@@ -220,7 +224,8 @@ func (m *testMetadata) NewUpload(ctx context.Context, repository, owner string, 
 // idOf returns the store's id of an upload. What was never begun stays as the client has sent it.
 func (m *testMetadata) idOf(name string) string { return cmp.Or(m.begun(name).GetId(), name) }
 
-func (m *testMetadata) UploadFrom(ctx context.Context, repository, name, owner string, offset uint64) (*proto.Upload, error) {
+func (m *testMetadata) UploadFrom(ctx context.Context, repository, name, owner string,
+	offset uint64) (*proto.Upload, error) {
 	if err := m.enter(ctx, "Upload"); err != nil {
 		return nil, err
 	}
@@ -240,7 +245,9 @@ func (m *testMetadata) ExtendUpload(ctx context.Context, extend *proto.ExtendUpl
 }
 
 func (m *testMetadata) CancelUpload(ctx context.Context, repository, name, owner string) error {
-	return m.change(ctx, "CancelUpload", func() error { return m.Store.CancelUpload(ctx, repository, m.idOf(name), owner) })
+	return m.change(ctx, "CancelUpload", func() error {
+		return m.Store.CancelUpload(ctx, repository, m.idOf(name), owner)
+	})
 }
 
 func (m *testMetadata) CommitBlob(ctx context.Context, commit *proto.CommitBlob) error {

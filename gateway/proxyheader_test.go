@@ -38,7 +38,9 @@ func startProxied(t *testing.T, secured bool, trusted []netip.Prefix) *proxied {
 	p := &proxied{Server: httptest.NewUnstartedServer(nil)}
 	logger := zerolog.New(&p.log)
 	accounts := newMemoryAccounts(t, testPolicy)
-	handler := New(Config{Logger: logger, TrustedProxies: trusted, ProxyNotes: &p.notes, Auth: &login.AuthConfig{Accounts: accounts}}, newTestMetadata(t), newMemoryBlobs())
+	auth := &login.AuthConfig{Accounts: accounts}
+	cfg := Config{Logger: logger, TrustedProxies: trusted, ProxyNotes: &p.notes, Auth: auth}
+	handler := New(cfg, newTestMetadata(t), newMemoryBlobs())
 	p.Config = connection.NewServer(handler, nil, zerolog.Nop())
 	p.Listener = connection.NewListener(p.Listener, connection.ListenerConfig{MaxConnections: 10, PlainHTTP: !secured, TrustedProxies: trusted, ProxyNotes: &p.notes, Logger: logger})
 	if secured {

@@ -16,6 +16,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/errcode"
 	"github.com/atollregistry/atoll/gateway/oci/manifests"
 	"github.com/atollregistry/atoll/gateway/oci/reference"
+	"github.com/atollregistry/atoll/metadata"
 )
 
 // FuzzRequests sends arbitrary sequences of requests. Every response is valid, none is a 500, and no digest has other
@@ -161,6 +162,12 @@ func (s *fuzzedServer) request(text string) *http.Request {
 // checkDigests checks that everything stored has its digest, and everything referred to exists.
 func checkDigests(t *testing.T, records *testMetadata, blobs *memoryBlobs) {
 	t.Helper()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
 	check := func(digest string, content []byte) {
 		if algorithm, _, ok := reference.SplitDigest(digest); !ok || reference.DigestOf(algorithm, content) != digest {
 			t.Errorf("%d other bytes are kept as %q", len(content), digest)
@@ -168,9 +175,10 @@ func checkDigests(t *testing.T, records *testMetadata, blobs *memoryBlobs) {
 	}
 	for _, commit := range records.commits {
 		blob, err := records.Store.Blob(t.Context(), commit.Repository, commit.Digest)
-		if err != nil {
+		if metadata.IsAbsent(err) {
 			continue // It was refused, or has been deleted.
 		}
+		must(err)
 		content := []byte{}
 		for _, extent := range blob.Extents {
 			content = append(content, blobs.extents[string(extent.Id)]...)
@@ -178,16 +186,21 @@ func checkDigests(t *testing.T, records *testMetadata, blobs *memoryBlobs) {
 		check(commit.Digest, content)
 	}
 	const all = 100
-	repositories, _, _ := records.Store.Repositories(t.Context(), "", all)
+	repositories, _, err := records.Store.Repositories(t.Context(), "", all)
+	must(err)
 	for _, name := range repositories {
-		listed, _, _ := records.ListManifests(t.Context(), name, "", all)
+		listed, _, err := records.ListManifests(t.Context(), name, "", all)
+		must(err)
 		for _, entry := range listed {
 			digest := entry.Manifest.Digest
-			if manifest, _ := records.Store.Manifest(t.Context(), name, digest); !manifest.GetStoredAsBlob() {
+			manifest, err := records.Store.Manifest(t.Context(), name, digest)
+			must(err)
+			if !manifest.GetStoredAsBlob() {
 				check(digest, manifest.GetContent())
 			}
 		}
-		tags, _, _ := records.Store.Tags(t.Context(), name, "", all)
+		tags, _, err := records.Store.Tags(t.Context(), name, "", all)
+		must(err)
 		for _, tag := range tags {
 			if _, err := records.Store.ManifestByTag(t.Context(), name, tag); err != nil {
 				t.Errorf("tag %s of %s: %v", tag, name, err)

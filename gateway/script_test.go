@@ -92,7 +92,8 @@ type scriptRequest struct {
 
 func runScript(t *testing.T, file string, start func(*testing.T, http.Handler) *httptest.Server) {
 	content := filetest.Read(t, file)
-	s := &script{t: t, metadata: newTestMetadata(t), blobs: newMemoryBlobs(), texts: map[string]string{}, names: map[string]string{}}
+	s := &script{t: t, metadata: newTestMetadata(t), blobs: newMemoryBlobs(), texts: map[string]string{},
+		names: map[string]string{}}
 	s.blobs.extentBytes = 8
 	s.server = start(t, New(Config{Logger: zerolog.Nop()}, s.metadata, s.blobs))
 	s.client = s.server.Client()

@@ -40,7 +40,8 @@ func startHTTP2(t *testing.T, handler http.Handler) *httptest.Server {
 
 // TestPlainHTTPOnTLSPort: plain HTTP gets an error that says so.
 func TestPlainHTTPOnTLSPort(t *testing.T) {
-	address := startTLS(t, connection.NewServer(New(Config{}, newTestMetadata(t), newMemoryBlobs()), nil, zerolog.Nop())).Listener.Addr().String()
+	handler := New(Config{}, newTestMetadata(t), newMemoryBlobs())
+	address := startTLS(t, connection.NewServer(handler, nil, zerolog.Nop())).Listener.Addr().String()
 	ctx, cancel := context.WithTimeout(context.Background(), gatewaytest.Patience)
 	defer cancel()
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)

@@ -29,7 +29,8 @@ func mutants(ctx context.Context, o *options) (code int, err error) {
 		caught, err := runMutant(ctx, o, m)
 		if err != nil {
 			missed = append(missed, fmt.Errorf("mutant %s: %w", m.Name, err))
-			caught = "NOT CAUGHT: " + firstLine(err.Error())
+			firstLine, _, _ := strings.Cut(err.Error(), "\n")
+			caught = "NOT CAUGHT: " + firstLine
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\n", m.Name, m.Nemesis, caught)
 		if ctx.Err() != nil {
@@ -113,9 +114,4 @@ func kinds(anomalies []workload.Anomaly) string {
 		words = append(words, fmt.Sprintf("%s (%d)", kind, counts[kind]))
 	}
 	return strings.Join(words, ", ")
-}
-
-func firstLine(text string) string {
-	line, _, _ := strings.Cut(text, "\n")
-	return line
 }

@@ -79,24 +79,17 @@ func TestInlineExtentsAreNeverLost(t *testing.T) {
 	}
 	mixed := digestOf("mixed")
 	pushInline(t, s, mixed)
-	census := func(unhealthy ...string) (whole, degraded, lost uint64) {
-		t.Helper()
-		whole, degraded, lost, err := s.Census(t.Context(), func(id string) bool { return slices.Contains(unhealthy, id) })
-		if err != nil {
-			t.Fatal(err)
-		}
-		return whole, degraded, lost
-	}
 	for _, test := range []struct {
 		unhealthy []string
-		want      [3]uint64
+		want      BlobCensus
 	}{
-		{nil, [3]uint64{2, 0, 0}},
-		{[]string{"n1"}, [3]uint64{1, 1, 0}},
-		{[]string{"n1", "n2", "n3"}, [3]uint64{1, 0, 1}},
+		{nil, BlobCensus{Whole: 2}},
+		{[]string{"n1"}, BlobCensus{Whole: 1, Degraded: 1}},
+		{[]string{"n1", "n2", "n3"}, BlobCensus{Whole: 1, OutOfReach: 1}},
 	} {
-		if whole, degraded, lost := census(test.unhealthy...); [3]uint64{whole, degraded, lost} != test.want {
-			t.Errorf("without %v: %d whole, %d degraded, %d lost; want %v", test.unhealthy, whole, degraded, lost, test.want)
+		census, err := s.CountBlobs(t.Context(), func(id string) bool { return slices.Contains(test.unhealthy, id) })
+		if err != nil || census != test.want {
+			t.Errorf("without %v: %+v, not %+v (%v)", test.unhealthy, census, test.want, err)
 		}
 	}
 	losses, err := s.Losses(t.Context(), "n1", func(id string) bool { return id == "n2" })

@@ -189,12 +189,12 @@ func TestCensusCountsEveryBlobOnce(t *testing.T) {
 	}
 	check := func(unhealthy map[string]bool) {
 		t.Helper()
-		whole, degraded, lost, err := s.Census(t.Context(), func(id string) bool { return unhealthy[id] })
+		census, err := s.CountBlobs(t.Context(), func(id string) bool { return unhealthy[id] })
 		if err != nil {
 			t.Fatal(err)
 		}
 		expected := countBlobs(t, s, unhealthy)
-		if actual := [3]uint64{whole, degraded, lost}; actual != expected {
+		if actual := [3]uint64{census.Whole, census.Degraded, census.OutOfReach + census.Gone}; actual != expected {
 			t.Errorf("without %v: %d blobs, not %d", unhealthy, actual, expected)
 		}
 	}

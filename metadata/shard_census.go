@@ -17,12 +17,6 @@ type BlobCensus struct {
 	OutOfReach, Gone uint64
 }
 
-// Census is CountBlobs, with the blobs that are out of reach or gone as lost.
-func (s *Store) Census(ctx context.Context, unhealthy func(nodeID string) bool) (whole, degraded, lost uint64, err error) {
-	counts, err := s.CountBlobs(ctx, unhealthy)
-	return counts.Whole, counts.Degraded, counts.OutOfReach + counts.Gone, err
-}
-
 // CountBlobs counts the blobs in this node's state. Shards on removed nodes are gone. It reads only extents with a shard
 // missing or on an unhealthy node, so it is quick while all is well. It does not hold up changes, so the numbers may be
 // slightly off: they are for people.

@@ -175,18 +175,18 @@ func fillUploads(t *testing.T, s *Store, _ *localLog) {
 func TestLargeBatchIsSplit(t *testing.T) {
 	needtest.Slow(t, "makes megabytes of manifests")
 	t.Parallel()
-	_, one := openEmptyStore(t, StoreConfig{})
-	_, batched := openEmptyStore(t, StoreConfig{})
-	still(batched.machine) // to sync is a transaction, too
+	_, one := openStore(t, StoreConfig{})
+	batched := openMachine(t, copyState(t, one.machine, nil))
+	still(batched) // to sync is a transaction, too
 	var batch []consensus.Entry
 	for i := range transactionWork / (MaxInlineManifest >> 10) * 3 / 2 {
 		put := putOf("app", strings.Repeat(fmt.Sprintf("%08d", i), MaxInlineManifest/8), "latest")
-		batch = append(batch, entryOf(t, uint64(i+1), &proto.Command{
+		batch = append(batch, entryOf(t, one.last+uint64(i+1), &proto.Command{
 			RequestId: requestID(uint64(i)), TimeUnixMs: 1000, Body: &proto.Command_PutManifest{PutManifest: put},
 		}))
 	}
-	before := transactions(t, batched.machine)
-	results, err := batched.machine.Apply(batch)
+	before := transactions(t, batched)
+	results, err := batched.Apply(batch)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -197,11 +197,11 @@ func TestLargeBatchIsSplit(t *testing.T) {
 		}
 	}
 	_, hashOfOne := one.machine.StateHash()
-	if _, hash := batched.machine.StateHash(); !bytes.Equal(hash, hashOfOne) {
+	if _, hash := batched.StateHash(); !bytes.Equal(hash, hashOfOne) {
 		t.Errorf("state hash is %x, not %x", hash, hashOfOne)
 	}
-	if made := transactions(t, batched.machine) - before; made != 2 {
+	if made := transactions(t, batched) - before; made != 2 {
 		t.Errorf("the batch took %d transactions", made)
 	}
-	checkInvariants(t, batched.machine)
+	checkInvariants(t, batched)
 }

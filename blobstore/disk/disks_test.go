@@ -37,15 +37,7 @@ func openTestDisks(t *testing.T, cfg Config) *Disks {
 
 // store puts a shard on the disks.
 func store(s *disktest.Shard, all *Disks) error {
-	w, err := all.Create(s.Header)
-	if err != nil {
-		return err
-	}
-	defer w.Abort()
-	if err := w.Write(s.Data); err != nil {
-		return err
-	}
-	_, err = w.Commit(s.Trailer())
+	_, err := disktest.Write(all, s)
 	return err
 }
 

@@ -1,9 +1,7 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
-	"io/fs"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -31,22 +29,6 @@ func (s *site) alone(line string, says ...string) {
 	s.has("atoll "+line, fmt.Sprint(out, err), says...)
 }
 
-// filesBelow returns the contents of all files, by their paths.
-func filesBelow(t *testing.T, dir string) map[string][]byte {
-	t.Helper()
-	files := map[string][]byte{}
-	err := filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
-		if err == nil && !entry.IsDir() {
-			files[path], err = os.ReadFile(path)
-		}
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return files
-}
-
 func TestEncryptedBackups(t *testing.T) {
 	s, bucket, folder := startSite(t, 1), s3test.Start(t), t.TempDir()
 	key, wrong := filepath.Join(t.TempDir(), "key"), filepath.Join(t.TempDir(), "key")
@@ -63,10 +45,11 @@ func TestEncryptedBackups(t *testing.T) {
 		keyed := place + " --key-file " + key
 		s.atoll("backup --to "+keyed, "2 blobs", "2 of them new")
 		s.atoll("backup --blobs --to "+keyed, "0 of them new")
-		before := filesBelow(t, dir)
+		before := filetest.Tree(t, dir)
 		for path, content := range before {
 			for _, secret := range []string{"confidential", "hook-with-a-secret", image[7:], nodetest.Digest(layer)[7:], string(layer[:32]), "age1"} {
-				if strings.Contains(path, secret) || bytes.Contains(content, []byte(secret)) || !bytes.HasPrefix(content, []byte("age-encryption.org/v1")) {
+				if strings.Contains(path, secret) || strings.Contains(content, secret) ||
+					!strings.HasPrefix(content, "age-encryption.org/v1") {
 					t.Errorf("%s is not encrypted, or shows %q", path, secret)
 				}
 			}
@@ -80,7 +63,7 @@ func TestEncryptedBackups(t *testing.T) {
 			s.alone("backup list --from "+place+flag, says)
 			s.alone("backup check --from "+place+flag, says)
 		}
-		if after := filesBelow(t, dir); fmt.Sprint(after) != fmt.Sprint(before) {
+		if after := filetest.Tree(t, dir); fmt.Sprint(after) != fmt.Sprint(before) {
 			t.Errorf("a command without the key has changed %s", dir)
 		}
 		s.alone("backup list --from "+keyed, "manual, current")
@@ -88,8 +71,9 @@ func TestEncryptedBackups(t *testing.T) {
 
 		for path, content := range before {
 			if len(content) > layerBytes && strings.Contains(path, "/blobs/") {
-				content[len(content)/2] ^= 1
-				filetest.Write(t, path, content)
+				damaged := []byte(content)
+				damaged[len(damaged)/2] ^= 1
+				filetest.Write(t, path, damaged)
 			}
 		}
 		s.alone("backup check --from "+keyed, "confidential/app@"+nodetest.Digest(layer), "would leave out", "!would succeed")

@@ -114,7 +114,8 @@ func TestWhoReliesOnStaleLogins(t *testing.T) {
 		return strings.Contains(status, `reports: clients whose login fails have pulled as anonymous: "ci" from`)
 	})
 	records := filetest.Read(t, audit+s.Members[2].Config.Name)
-	s.has("the audit log", records, "taken for anonymous to pull base/app: the secret has expired", `"login":"ci"`, "!"+oldSecret)
+	s.has("the audit log", records, "taken for anonymous to pull base/app: the secret has expired", `"login":"ci"`,
+		"!"+oldSecret)
 }
 
 func TestCallsOfHarborsAPI(t *testing.T) {

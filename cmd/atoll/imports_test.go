@@ -41,7 +41,8 @@ var importRules = []importRule{
 	{from: `gateway/web`, to: `metadata|blobstore|gateway/(upstream|mirror|webhook)`, reason: "the web UI can do only what the API allows"},
 	{from: `gateway/transfer`, to: `metadata$|blobstore|gateway/(api|access/login)`, reason: "a copy sees this cluster as any client does, so permissions and quotas apply"},
 	{from: `cmd/atoll`, to: `metadata$|blobstore|consensus`, except: shared, reason: "commands ask a node, and open none of its stores"},
-	{from: `jepsen|cmd/bench`, to: anything, except: `jepsen|cmd/bench|consensus/util/\w+test`, tests: true, reason: "these judge atoll from outside, and must not share its mistakes"},
+	{from: `jepsen|cmd/bench`, to: anything, except: `jepsen|cmd/bench|consensus/util/\w+test`, tests: true,
+		reason: "these judge atoll from outside, and must not share its mistakes"},
 	{from: `consensus|metadata|blobstore|gateway|node|cmd/atoll`, to: harnesses + `|jepsen|deploy`, reason: "no test helper belongs in the program"},
 }
 

@@ -45,7 +45,8 @@ func TestTroublesOfProjects(t *testing.T) {
 	s.has("the problems", fmt.Sprint(status.Problems), "!secret")
 	s.atoll("project show secret-hook", "has refused 1 of its events")
 
-	s.has("the metrics", s.metrics(), `atoll_projects{visibility="private"} 6`, `atoll_projects{visibility="internal"} 1`, "atoll_project_webhooks 1",
+	s.has("the metrics", s.metrics(), `atoll_projects{visibility="private"} 6`,
+		`atoll_projects{visibility="internal"} 1`, "atoll_project_webhooks 1",
 		`atoll_projects_in_trouble{kind="quota"} 6`, `atoll_projects_in_trouble{kind="webhook"} 1`, "atoll_quota_warnings 0", "!secret-", "!atoll_webhook_")
 }
 

@@ -114,7 +114,8 @@ func TestWatchedCluster(t *testing.T) {
 	says("@n3 > read index@n3", spans)
 	says(" > GET tags@n3", spans)
 	for line := range strings.Lines(spans()) {
-		if strings.Contains(line, "Heartbeat") && !strings.Contains(line, " > GET api@") { // A status asks the nodes anew.
+		// A status asks the nodes anew.
+		if strings.Contains(line, "Heartbeat") && !strings.Contains(line, " > GET api@") {
 			t.Errorf("a regular heartbeat is traced: %s", line)
 		}
 	}

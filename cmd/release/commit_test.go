@@ -14,7 +14,8 @@ func TestVersionIsTheCommit(t *testing.T) {
 	needtest.Programs(t, "git")
 	t.Setenv("GOFLAGS", "-buildvcs=false")
 	sh := newShell(t)
-	dir := sh.run(`mkdir -p clone/{cmd/atoll,node/cluster/upgrade}; cp $TOP/node/cluster/upgrade/release.go clone/node/cluster/upgrade; cd clone
+	dir := sh.run(`mkdir -p clone/{cmd/atoll,node/cluster/upgrade}
+		cp $TOP/node/cluster/upgrade/release.go clone/node/cluster/upgrade; cd clone
 		printf 'module github.com/atollregistry/atoll\ngo 1.27\n' > go.mod
 		echo 'package main; import ("os"; "github.com/atollregistry/atoll/node/cluster/upgrade")
 			func main() { os.Stdout.WriteString(upgrade.Release()) }' > cmd/atoll/main.go

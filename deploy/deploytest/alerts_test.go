@@ -204,7 +204,7 @@ func TestAlertsOfZones(t *testing.T) {
 		check(t, err)
 	}
 	p.expect("three zones have no parity", "AtollZoneLossNotSurvived")
-	check(t, remote.AskAPI(t.Context(), n3.Config.Home(), "PUT", "/settings/redundancy?value=node", &struct{}{}))
+	check(t, remote.SendAPI(t.Context(), n3.Config.Home(), "PUT", "/settings/redundancy?value=node", nil, &struct{}{}))
 	n3.Crash()
 	p.expect("the operator accepts that, and a node dies", "AtollBlobsOutOfReach", "AtollNodeDown", "AtollScrapeFailing")
 }
@@ -368,7 +368,7 @@ func TestAlertsOfANode(t *testing.T) {
 	answer.Store(http.StatusServiceUnavailable)
 	push(t, c, "v3")
 	p.expect("then it fails", "AtollWebhookRefused", "AtollWebhookBehind")
-	check(t, remote.AskAPI(t.Context(), sound.Home(), "DELETE", "/webhooks/ci", &struct{}{}))
+	check(t, remote.SendAPI(t.Context(), sound.Home(), "DELETE", "/webhooks/ci", nil, &struct{}{}))
 
 	mend := other.On(".", registrytest.Status(http.StatusServiceUnavailable))
 	post("/mirrors/west/run", fields{})
@@ -395,9 +395,10 @@ func TestAlertsOfANode(t *testing.T) {
 	p.expect("an upstream withdraws a new image", "AtollImageWithdrawn")
 	post("/gates/bans", fields{"image": hijacked, "reason": "hijacked"})
 
-	check(t, remote.AskAPI(t.Context(), sound.Home(), "PUT", "/settings/advisories.source?value=no/feed", &struct{}{}))
+	check(t, remote.SendAPI(t.Context(), sound.Home(), "PUT", "/settings/advisories.source?value=no/feed", nil,
+		&struct{}{}))
 	p.expect("the advisories are to come from an image that is missing", "AtollAdvisoriesFailing")
-	check(t, remote.AskAPI(t.Context(), sound.Home(), "DELETE", "/settings/advisories.source", &struct{}{}))
+	check(t, remote.SendAPI(t.Context(), sound.Home(), "DELETE", "/settings/advisories.source", nil, &struct{}{}))
 
 	setPolicy("quotas: [{repositories: [app], tags: 3}]")
 	p.expect("a quota is used up", "AtollQuotaNearlyUsed")
@@ -637,9 +638,10 @@ func TestAlertOfOldAdvisories(t *testing.T) {
 
 	c := nodetest.Start(t, 1, func(cfg *settings.Config) { cfg.Capacity = capacity })
 	p, home := watch(t, c), c.Members[0].Config.Home()
-	check(t, remote.AskAPI(t.Context(), home, "PUT", "/settings/advisories.source?value="+url.QueryEscape(source.URL+"/Debian/all.zip"), &struct{}{}))
+	check(t, remote.SendAPI(t.Context(), home, "PUT",
+		"/settings/advisories.source?value="+url.QueryEscape(source.URL+"/Debian/all.zip"), nil, &struct{}{}))
 	p.expect("the newest advisory is years old", "AtollAdvisoriesOld")
-	check(t, remote.AskAPI(t.Context(), home, "PUT", "/settings/advisories.max-age?value=0", &struct{}{}))
+	check(t, remote.SendAPI(t.Context(), home, "PUT", "/settings/advisories.max-age?value=0", nil, &struct{}{}))
 	p.expect("advisories may have any age")
 }
 

@@ -13,6 +13,7 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
+	"github.com/atollregistry/atoll/consensus/util/bounded"
 	"github.com/atollregistry/atoll/consensus/util/loop"
 )
 
@@ -116,7 +117,7 @@ func Copy(ctx context.Context, source Source, target Target, selections []Select
 	c.reads, c.writes = patience{pause: c.RetryPause, stop: stop}, patience{pause: c.RetryPause, stop: stop}
 	c.BringsBack = c.BringsBack || c.SameRegistry
 	c.files, _ = source.(Files)
-	c.blobHomes, _ = lru.New[string, string](maxKnownBlobs) // fails only without a size
+	c.blobHomes = bounded.Cache[string, string](maxKnownBlobs)
 	c.kinds, c.report.Repositories = map[Kind]int{}, len(selections)
 
 	var progress sync.WaitGroup

@@ -6,6 +6,7 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
+	"github.com/atollregistry/atoll/consensus/util/bounded"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -29,9 +30,9 @@ type remembered struct {
 }
 
 func newMemory() *memory {
-	checks, _ := lru.New[question, remembered](maxChecks) // fails only without a size
-	contents, _ := lru.New[question, remembered](maxContents)
-	parts, _ := lru.New[blobName, bool](maxChecks)
+	checks := bounded.Cache[question, remembered](maxChecks)
+	contents := bounded.Cache[question, remembered](maxContents)
+	parts := bounded.Cache[blobName, bool](maxChecks)
 	return &memory{checks, contents, parts}
 }
 

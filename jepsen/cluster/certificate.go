@@ -25,7 +25,8 @@ const (
 // newAuthority returns the CA that signs the certificates that clients see.
 func newAuthority() *tls.Certificate {
 	return certtest.Issue(&x509.Certificate{
-		Subject: pkix.Name{CommonName: "jepsen"}, NotAfter: time.Now().Add(Forever), IsCA: true, BasicConstraintsValid: true,
+		Subject: pkix.Name{CommonName: "jepsen"}, NotAfter: time.Now().Add(Forever), IsCA: true,
+		BasicConstraintsValid: true,
 	}, nil)
 }
 

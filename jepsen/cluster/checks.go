@@ -126,7 +126,7 @@ func (c *Cluster) verifyWithout(ctx context.Context, without []*Node) error {
 	}
 	_, err := asked.command(ctx, dataTimeout, "cluster", "verify")
 	if err != nil {
-		err = fmt.Errorf("without %v: %w", namesOf(without), err)
+		err = fmt.Errorf("without %v: %w", NamesOf(without), err)
 	}
 	for _, n := range without {
 		err = errors.Join(err, n.Start())
@@ -134,8 +134,8 @@ func (c *Cluster) verifyWithout(ctx context.Context, without []*Node) error {
 	return errors.Join(err, c.WaitReady(ctx, SettleTimeout), c.WaitHealthy(ctx))
 }
 
-// names returns the nodes' names.
-func namesOf(nodes []*Node) []string {
+// NamesOf returns the nodes' names.
+func NamesOf(nodes []*Node) []string {
 	called := make([]string, len(nodes))
 	for i, n := range nodes {
 		called[i] = n.Name

@@ -47,7 +47,7 @@ func (c *Cluster) Snapshots(ctx context.Context, nodes ...*Node) (Snapshots, err
 		return nil
 	})
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("snapshots of %v: %w", namesOf(nodes), err), all.Remove())
+		return nil, errors.Join(fmt.Errorf("snapshots of %v: %w", NamesOf(nodes), err), all.Remove())
 	}
 	return all, nil
 }

@@ -81,7 +81,8 @@ func TestClockJumpsAndMonotonicTimeDoesNot(t *testing.T) {
 	ctx := limited(t)
 	server := httptest.NewTLSServer(nil) // whose certificate is good from 1970 to 2084
 	defer server.Close()
-	filetest.Write(t, certificate, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})))
+	encoded := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	filetest.Write(t, certificate, encoded)
 	filetest.Write(t, file, "876000h") // 100 years, which is there before main
 	cmd := exec.CommandContext(ctx, program, file, certificate)
 	cmd.Env = append(os.Environ(), ClockVariable+"="+file)

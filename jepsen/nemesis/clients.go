@@ -46,7 +46,7 @@ func blockRegistry(ctx context.Context, f *Field) error {
 	defer t.end()
 	before := f.Network.Counters()
 	var err error
-	for _, host := range append(namesOf(f.others(n)), f.ClientHost) {
+	for _, host := range append(cluster.NamesOf(f.others(n)), f.ClientHost) {
 		err = errors.Join(err, f.Network.SetLink(host, n.Name, netlab.Link{BlockedPort: cluster.ClientPort}))
 	}
 	if err == nil {

@@ -154,7 +154,7 @@ func (f *Field) voters(ctx context.Context) ([]*cluster.Node, error) {
 			return told == nil || !told.Voter
 		})
 		if want := min(len(all), 3); len(voters) < want {
-			return fmt.Errorf("only %v do", namesOf(voters))
+			return fmt.Errorf("only %v do", cluster.NamesOf(voters))
 		}
 		return nil
 	})

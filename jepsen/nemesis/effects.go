@@ -32,7 +32,7 @@ type fault struct {
 
 // begin records the beginning of a fault. The caller reports effects by saw, and calls end.
 func (f *Field) begin(kind string, nodes ...*cluster.Node) *fault {
-	return f.beginOn(kind, strings.Join(namesOf(nodes), ","))
+	return f.beginOn(kind, strings.Join(cluster.NamesOf(nodes), ","))
 }
 
 // beginOn is begin for a target that need not be a node.
@@ -58,14 +58,6 @@ func (t *fault) end() {
 	}
 	t.close(effect)
 	t.field.Log("effect of %s of %s: %s", t.kind, t.target, effect)
-}
-
-func namesOf(nodes []*cluster.Node) []string {
-	names := make([]string, len(nodes))
-	for i, n := range nodes {
-		names[i] = n.Name
-	}
-	return names
 }
 
 // view returns the status as a ready node sees it that is none of but. It waits for such a node, even after the end of ctx, and

@@ -416,7 +416,8 @@ func (f *Field) follower(ctx context.Context) *cluster.Node {
 // that their data may be lost.
 func (f *Field) readableWithout(ctx context.Context, timeout time.Duration, nodes ...*cluster.Node) error {
 	ctx = context.WithoutCancel(ctx)
-	return f.Cluster.Eventually(ctx, timeout, fmt.Sprintf("all blobs can be read without %v", namesOf(nodes)), func() error {
+	what := fmt.Sprintf("all blobs can be read without %v", cluster.NamesOf(nodes))
+	return f.Cluster.Eventually(ctx, timeout, what, func() error {
 		status, err := f.Cluster.View(ctx, nodes...)
 		if err != nil {
 			return err

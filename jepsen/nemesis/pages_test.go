@@ -136,7 +136,8 @@ func TestRot(t *testing.T) {
 		t.Errorf("%d times anywhere, %d times only in pages in use", strewn, only)
 	}
 	filetest.Write(t, path, string(testTree()))
-	if words, err := f.cutTree(path); err != nil || words == "" || len(filetest.Read(t, path)) > 7*testPage+pageHeader+108 {
+	if words, err := f.cutTree(path); err != nil || words == "" ||
+		len(filetest.Read(t, path)) > 7*testPage+pageHeader+108 {
 		t.Errorf("%q, %v", words, err)
 	}
 	filetest.Write(t, path, "no tree")

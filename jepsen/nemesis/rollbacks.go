@@ -144,7 +144,7 @@ func rollbackAll(ctx context.Context, f *Field) (err error) {
 			return err
 		}
 		marks, snapshots = append(marks, mark), append(snapshots, more...)
-		t.saw("%v were copied after %s", namesOf(nodes), mark)
+		t.saw("%v were copied after %s", cluster.NamesOf(nodes), mark)
 	}
 	if _, err := f.Cluster.PushMark(ctx); err != nil { // No snapshot has this one.
 		return err

@@ -54,7 +54,8 @@ func TestSwap(t *testing.T) {
 	if filetest.Read(t, a) != "two" || filetest.Read(t, b) != "one" {
 		t.Error("the files did not change places")
 	}
-	if err := swap(a, filepath.Join(dir, "none"), aside); !errors.Is(err, os.ErrNotExist) || filetest.Read(t, a) != "two" {
+	if err := swap(a, filepath.Join(dir, "none"), aside); !errors.Is(err, os.ErrNotExist) ||
+		filetest.Read(t, a) != "two" {
 		t.Errorf("swapped with nothing: %v", err)
 	}
 	filetest.Write(t, filepath.Join(dir, "folder", "file"), "") // no file takes a folder's place

@@ -16,11 +16,7 @@ rules:
 
 func compileText(t testing.TB, text string) *Compiled {
 	t.Helper()
-	parsed, err := Parse([]byte(text))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return Compile(parsed)
+	return Compile(mustParse(t, text))
 }
 
 func TestDirectoriesIgnoreCase(t *testing.T) {

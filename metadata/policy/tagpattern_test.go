@@ -6,18 +6,7 @@ import (
 	"testing"
 
 	pb "google.golang.org/protobuf/proto"
-
-	"github.com/atollregistry/atoll/proto"
 )
-
-func mustParsePolicy(t *testing.T, text string) *proto.Policy {
-	t.Helper()
-	p, err := Parse([]byte(text))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return p
-}
 
 func TestPrefixedPatterns(t *testing.T) {
 	tags := strings.Fields("1.2.0 v1.2.0 1.2.0_build.5 1.2.0-rc.1 1.2 01.2.0 release-1 pre-release-1 main maintenance")
@@ -56,7 +45,7 @@ func TestDoubts(t *testing.T) {
 		`["team/.*"], tags: ["*"]`:                                            `"team/.*" is no regular expression`,
 		`[other], tags: ["release-*"]`:                                        "matches no tag in other",
 	} {
-		doubts := NewDoubts(mustParsePolicy(t, "{rules: [], immutable: [{repositories: "+rule+"}]}"))
+		doubts := NewDoubts(mustParse(t, "{rules: [], immutable: [{repositories: "+rule+"}]}"))
 		if doubts.Enter("team/app") {
 			_ = doubts.See("1.2.0") && doubts.See("release-1")
 		}
@@ -68,8 +57,8 @@ func TestDoubts(t *testing.T) {
 
 func TestRetentionByLabelsAndGroups(t *testing.T) {
 	const text = `{rules: [], retention: [{repositories: [app], expire-by-label: true, keep: {newest-of: [{tags: ["pr-*"], newest: 2}], labels: [keep, "stage=prod*"]}}]}`
-	p := mustParsePolicy(t, text)
-	again := mustParsePolicy(t, string(Format(p)))
+	p := mustParse(t, text)
+	again := mustParse(t, string(Format(p)))
 	if p.Text, again.Text = nil, nil; !pb.Equal(p, again) {
 		t.Errorf("formatted, it is %v", again)
 	}
@@ -91,7 +80,7 @@ func TestRetentionByLabelsAndGroups(t *testing.T) {
 }
 
 func TestGain(t *testing.T) {
-	by := func(rule string) *Compiled { return Compile(mustParsePolicy(t, "rules: [{"+rule+"}]")) }
+	by := func(rule string) *Compiled { return Compile(mustParse(t, "rules: [{"+rule+"}]")) }
 	earlier, ann := by(`subjects: ["group:a"], repositories: ["team/**"], rights: [push]`), Subject{Kind: User, Name: "ann", Groups: []string{"a"}}
 	for rule, want := range map[string]string{
 		`subjects: [authenticated], repositories: ["team/app"], rights: [pull]`: "",

@@ -11,6 +11,7 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
+	"github.com/atollregistry/atoll/consensus/util/bounded"
 	"github.com/atollregistry/atoll/consensus/util/loop"
 	"github.com/atollregistry/atoll/node/cluster/upgrade"
 	"github.com/atollregistry/atoll/node/edge/edgewire"
@@ -72,7 +73,7 @@ func (p *process) runSession(ctx context.Context, who *identity) (next *identity
 	}
 	s := &session{process: p, reviewDue: make(chan struct{}, 1), doomed: make(chan []string, 1), stopWarming: func() {}}
 	s.renewalDue, s.wanted = make(chan struct{}, 1), make(chan []string, 1)
-	s.grants, _ = lru.New[grantKey, recentGrant](maxRecentGrants) // The size is positive.
+	s.grants = bounded.Cache[grantKey, recentGrant](maxRecentGrants)
 	if s.recorder, err = openRecorder(p.folder, p.cfg.Log); err != nil {
 		return nil, err
 	}

@@ -167,7 +167,8 @@ func (v *visitor) inspect(name string) {
 		width  int64
 	}{{"dark", 390}, {"light", 1280}} {
 		media := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: way.scheme}}}
-		if _, err := chromedp.Call[emulation.SetEmulatedMediaParams, cdp.Empty](v.Context, emulation.SetEmulatedMedia, media); err != nil {
+		_, err := chromedp.Call[emulation.SetEmulatedMediaParams, cdp.Empty](v.Context, emulation.SetEmulatedMedia, media)
+		if err != nil {
 			v.t.Fatal(err)
 		}
 		v.do(chromedp.EmulateViewport(way.width, 900))

@@ -21,7 +21,7 @@ func TestPagesOfMirrorsAndCopies(t *testing.T) {
 	awaitState := func(want string) {
 		c.Eventually(FormTimeout, "the mirror is "+want, func() error {
 			var mirror struct{ State string }
-			err := remote.AskAPI(t.Context(), m.Config.Home(), "GET", "/mirrors/west", &mirror)
+			err := remote.SendAPI(t.Context(), m.Config.Home(), "GET", "/mirrors/west", nil, &mirror)
 			if err == nil && mirror.State != want {
 				err = fmt.Errorf("it is %s", mirror.State)
 			}

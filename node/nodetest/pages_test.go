@@ -314,7 +314,8 @@ func testKeyboard(v *visitor) {
 
 // testNoScripts does without scripts what others do with them.
 func testNoScripts(v *visitor) {
-	if _, err := chromedp.Call[emulation.SetScriptExecutionDisabledParams, cdp.Empty](v.Context, emulation.SetScriptExecutionDisabled, emulation.SetScriptExecutionDisabledParams{Value: true}); err != nil {
+	if _, err := chromedp.Call[emulation.SetScriptExecutionDisabledParams, cdp.Empty](v.Context,
+		emulation.SetScriptExecutionDisabled, emulation.SetScriptExecutionDisabledParams{Value: true}); err != nil {
 		v.t.Fatal(err)
 	}
 	v.logIn("root")

@@ -102,7 +102,8 @@ func triesVisibility(s *projectSite) {
 
 // triesStream changes who may pull while a reader follows the events.
 func triesStream(s *projectSite) {
-	request := requesttest.New(s.t, http.MethodGet, s.node.URL()+"/api/v1/events?after=now&follow=true&action=tag_moved", nil)
+	request := requesttest.New(s.t, http.MethodGet,
+		s.node.URL()+"/api/v1/events?after=now&follow=true&action=tag_moved", nil)
 	request.Header = s.logins["ann"].Clone()
 	response, err := (&http.Client{Timeout: 5 * requestTimeout, Transport: &http.Transport{DisableKeepAlives: true}}).Do(request)
 	if err != nil {

@@ -95,7 +95,8 @@ func startRoles(t *testing.T, configure ...func(*settings.Config)) *roleTest {
 // ask puts a request, and returns the answer's status and body.
 func (x *roleTest) ask(method, path, body string, header http.Header) (int, string) {
 	x.t.Helper()
-	request := requesttest.New(x.t, method, x.node.URL()+x.values.Replace(path), strings.NewReader(x.values.Replace(body)))
+	request := requesttest.New(x.t, method, x.node.URL()+x.values.Replace(path),
+		strings.NewReader(x.values.Replace(body)))
 	request.Header = header.Clone()
 	switch {
 	case strings.HasPrefix(path, "/api/") && body != "":

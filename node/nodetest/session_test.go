@@ -121,7 +121,8 @@ func TestBannerLogoutAndIdleTimeInABrowser(t *testing.T) {
 	v.want(http.StatusOK, v.open("login"), banner)
 	v.inspect("login-banner")
 	v.press("main a.button")
-	if query, err := chromedp.Run(v.Context, chromedp.Evaluate[string](`location.search`)); !strings.Contains(query, "prompt=login") {
+	query, err := chromedp.Run(v.Context, chromedp.Evaluate[string](`location.search`))
+	if !strings.Contains(query, "prompt=login") {
 		t.Errorf("the issuer is asked with %s: %v", query, err)
 	}
 	v.want(http.StatusOK, v.press("[value=yes]"), "Log out")

@@ -17,7 +17,8 @@ func managesUpstreamsOnPage(t *testing.T, r cachedRegistry) {
 	v.inspect("upstreams")
 	v.fill("#add [name=name]", "second")
 	v.want(200, v.press("[value=add]"), "Upstream saved", "second")
-	v.want(200, v.sendIn("[aria-label='Change docker.io']", "[value=save]", "ttl", "2s"), "is saved, but whoever may push library/own")
+	v.want(200, v.sendIn("[aria-label='Change docker.io']", "[value=save]", "ttl", "2s"),
+		"is saved, but whoever may push library/own")
 	if u := r.m.node.Metadata().LocalUpstream("docker.io"); u.GetTtlMs() != 2000 || u.GetPassword() != "s3cret" || u.GetCa() == "" || !u.GetDefault() {
 		t.Errorf("saved as %v", u)
 	}

@@ -100,7 +100,7 @@ func TestWebhookAfterRestore(t *testing.T) {
 	}
 	delete(hook, "name") // The backup has left its URL and its header out.
 	must(nil, remote.SendAPI(t.Context(), to.Config.Home(), "PATCH", "/webhooks/ci", hook, &struct{}{}))
-	must(nil, remote.AskAPI(t.Context(), to.Config.Home(), "POST", "/webhooks/ci/resume", &struct{}{}))
+	must(nil, remote.SendAPI(t.Context(), to.Config.Home(), "POST", "/webhooks/ci/resume", nil, &struct{}{}))
 	select {
 	case first := <-events:
 		if !strings.Contains(first, `"tag":"new"`) || !strings.HasPrefix(first, "s3cret") {

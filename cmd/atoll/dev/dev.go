@@ -98,7 +98,8 @@ models and signatures. That turns on --auth, unless you give --auth=false.`,
 				cfg.edges = &edges
 			}
 			cfg.executable, cfg.out = executable, cmd.OutOrStdout()
-			return newCluster(cfg).Run(cmd.Context())
+			nodes := &cluster{cfg: cfg, report: newReporter(cfg.out, cfg.json), parent: os.Getppid()}
+			return nodes.Run(cmd.Context())
 		},
 	}
 	flags := cmd.Flags()
@@ -128,10 +129,6 @@ type cluster struct {
 	// edges start once the nodes are ready. releaseEdges is releaseChildren for them.
 	edges        []*clusterEdge
 	releaseEdges func()
-}
-
-func newCluster(cfg options) *cluster {
-	return &cluster{cfg: cfg, report: newReporter(cfg.out, cfg.json), parent: os.Getppid()}
 }
 
 // Run runs the cluster until ctx ends, and returns when all nodes have stopped.

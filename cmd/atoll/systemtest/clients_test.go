@@ -153,7 +153,8 @@ func containersTool(t *testing.T, name string) (run func(args ...string) string)
 	dir := t.TempDir()
 	config := filepath.Join(dir, "containers.conf")
 	// Not the locks in shared memory, which all processes of the machine have.
-	filetest.Write(t, config, "[engine]\nlock_type = \"file\"\nevents_logger = \"none\"\ncgroup_manager = \"cgroupfs\"\n")
+	filetest.Write(t, config,
+		"[engine]\nlock_type = \"file\"\nevents_logger = \"none\"\ncgroup_manager = \"cgroupfs\"\n")
 	argv := []string{"env", "CONTAINERS_CONF=" + config, "XDG_RUNTIME_DIR=" + dir, "BUILDAH_ISOLATION=chroot",
 		name, "--storage-driver=vfs", "--root=" + filepath.Join(dir, "root"), "--runroot=" + filepath.Join(dir, "run")}
 	if name == "podman" {

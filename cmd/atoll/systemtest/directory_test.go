@@ -26,7 +26,8 @@ func loginAtoll(t *testing.T, c *loginCluster) {
 	}
 	begin := func(authorize func(*http.Request)) string {
 		t.Helper()
-		r := requesttest.New(t, http.MethodPost, registry+"/api/v1/me/sessions", bytes.NewReader([]byte(`{"client": "a test"}`)))
+		r := requesttest.New(t, http.MethodPost, registry+"/api/v1/me/sessions",
+			bytes.NewReader([]byte(`{"client": "a test"}`)))
 		r.Header.Set("Content-Type", "application/json")
 		authorize(r)
 		response, err := c.transport.RoundTrip(r)

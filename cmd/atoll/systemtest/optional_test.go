@@ -90,7 +90,8 @@ func fillShare(t *testing.T, share string) {
 	hash, err := bcrypt.GenerateFromPassword([]byte("old password"), bcrypt.MinCost)
 	must(t, err)
 	credentials := "[default]\naws_access_key_id=atoll\naws_secret_access_key=secret\n"
-	for name, content := range map[string]string{"ca.pem": ca, "secret": "secret", "htpasswd": "ann:" + string(hash), "credentials": credentials} {
+	files := map[string]string{"ca.pem": ca, "secret": "secret", "htpasswd": "ann:" + string(hash), "credentials": credentials}
+	for name, content := range files {
 		must(t, os.WriteFile(filepath.Join(share, name), []byte(content), 0o600))
 	}
 	must(t, errors.Join(os.Mkdir(filepath.Join(share, "passwords"), 0o700), os.Mkdir(filepath.Join(share, "backups"), 0o700)))

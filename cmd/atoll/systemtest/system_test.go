@@ -184,7 +184,8 @@ func startDev(t *testing.T, dir string, args ...string) *devCluster {
 // startDevOf is startDev with another build of atoll, and the environment for its nodes.
 func startDevOf(t *testing.T, program string, env []string, dir string, args ...string) *devCluster {
 	t.Helper()
-	c := &devCluster{t: t, dir: dir, port: devPort(t, dir), out: &filetest.Log{}, done: make(chan struct{}), byHand: map[string]handStarted{}}
+	c := &devCluster{t: t, dir: dir, port: devPort(t, dir), out: &filetest.Log{}, done: make(chan struct{}),
+		byHand: map[string]handStarted{}}
 	args = append([]string{"dev", "--data=" + dir, "--listen=127.0.0.1:" + strconv.Itoa(c.port)}, args...)
 	c.cmd = exec.Command(program, args...)
 	c.cmd.Env = env

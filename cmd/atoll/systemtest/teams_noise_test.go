@@ -40,7 +40,8 @@ func noisesOf(build, scratch *team, large oneBlobImage, allNodes []string) []noi
 			return err
 		}, "ask an operator to raise limits.uploads", "256 uploads at once; robot:build+bot in project build had 25"},
 		{"failed logins", 30, func(ctx context.Context, job int) error {
-			stale := &team{name: fmt.Sprint("job", job), secret: rand.Text(), client: scratch.client, nodes: scratch.nodes}
+			stale := &team{name: fmt.Sprint("job", job), secret: rand.Text(), client: scratch.client,
+				nodes: scratch.nodes}
 			return stale.do(ctx, "GET", "/v2/", nil)
 		}, "the limit is fixed at 10 a minute", ""},
 		{"slow pulls", 3 * 1100, func(ctx context.Context, _ int) error {

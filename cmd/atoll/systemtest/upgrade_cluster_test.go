@@ -74,7 +74,8 @@ func planCluster(t *testing.T, nodes int) *releasedCluster {
 	for i := 1; i <= nodes; i++ {
 		name := fmt.Sprintf("n%d", i)
 		c.spare = append(c.spare, &releasedNode{
-			name: name, data: filepath.Join(dir, name), registry: address(i), cluster: address(100 + i), operations: address(200 + i), log: &filetest.Log{},
+			name: name, data: filepath.Join(dir, name), registry: address(i), cluster: address(100 + i),
+			operations: address(200 + i), log: &filetest.Log{},
 		})
 	}
 	t.Cleanup(c.end)

@@ -93,7 +93,8 @@ func TestReceiverOfTheManual(t *testing.T) {
 	page := filetest.Read(t, "../../../docs/webhooks.md")
 	port, secret := proctest.FreePort(t), filepath.Join(t.TempDir(), "secret")
 	script := regexp.MustCompile("(?s)```python\n(.*?)```").FindStringSubmatch(page)[1]
-	receiver, out := exec.CommandContext(t.Context(), "python3", "-c", strings.Replace(script, `"", 8080`, fmt.Sprint(`"127.0.0.1", `, port), 1)), &filetest.Log{}
+	script = strings.Replace(script, `"", 8080`, fmt.Sprint(`"127.0.0.1", `, port), 1)
+	receiver, out := exec.CommandContext(t.Context(), "python3", "-c", script), &filetest.Log{}
 	receiver.Env, receiver.Stdout = append(os.Environ(), "SECRET=s3cret"), out
 	if err := errors.Join(os.WriteFile(secret, []byte("s3cret\r\n"), 0o600), receiver.Start()); err != nil {
 		t.Fatal(err)

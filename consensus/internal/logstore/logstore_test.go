@@ -8,13 +8,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/atollregistry/atoll/consensus/internal/life"
+	"github.com/atollregistry/atoll/consensus/internal/logtest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/consensus/util/waittest"
 )
@@ -270,35 +270,6 @@ func TestStableStore(t *testing.T) {
 	}
 }
 
-// faultyLog hangs or fails on demand, from the given moment on.
-type faultyLog struct {
-	Disk
-	err  atomic.Pointer[error]
-	hang atomic.Pointer[chan struct{}]
-}
-
-func (f *faultyLog) fault() error {
-	if hang := f.hang.Load(); hang != nil {
-		<-*hang
-	}
-	if err := f.err.Load(); err != nil {
-		return *err
-	}
-	return nil
-}
-
-func (f *faultyLog) StoreLogs(logs []*raft.Log) error {
-	return errors.Join(f.fault(), f.Disk.StoreLogs(logs))
-}
-
-func (f *faultyLog) DeleteRange(from, to uint64) error {
-	return errors.Join(f.fault(), f.Disk.DeleteRange(from, to))
-}
-
-func (f *faultyLog) Set(key, value []byte) error {
-	return errors.Join(f.fault(), f.Disk.Set(key, value))
-}
-
 func TestFailedWriteNeverReturns(t *testing.T) {
 	writes := map[string]func(s *Store){
 		"append": func(s *Store) { _ = s.StoreLog(entries(2, 2, 1)[0]) },
@@ -309,15 +280,15 @@ func TestFailedWriteNeverReturns(t *testing.T) {
 	for name, write := range writes {
 		for _, hangs := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s hangs=%v", name, hangs), func(t *testing.T) {
-				faulty := &faultyLog{}
+				faulty := &logtest.Faulty{}
 				s, life := testStorage(t, t.TempDir(), func(d Disk) Disk { faulty.Disk = d; return faulty })
 				_ = s.StoreLogs(entries(1, 1, 1))
 				want, release := eio, make(chan struct{})
 				if hangs {
 					want = ErrLogWriteTimeout
-					faulty.hang.Store(&release)
+					faulty.Hang.Store(&release)
 				} else {
-					faulty.err.Store(&eio)
+					faulty.Err.Store(&eio)
 				}
 				ended := make(chan struct{})
 				go func() {

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
+	"github.com/atollregistry/atoll/consensus/util/bounded"
 )
 
 const (
@@ -33,7 +33,7 @@ type standIn struct {
 }
 
 // standIns are by host and port. All dialers share them, since a command makes several clients.
-var standIns, _ = lru.New[string, standIn](rememberedNames) // It fails only for a size below 1.
+var standIns = bounded.Cache[string, standIn](rememberedNames)
 
 // Within is the same for Network.Within.
 func Within(timeout time.Duration) Func { return Network{}.Within(timeout) }

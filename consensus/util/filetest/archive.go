@@ -11,6 +11,15 @@ import (
 // Tar returns an archive of files, given as pairs of a name and its content. The content "-> TARGET" makes a symbolic
 // link, and "=> TARGET" a hard one. Files in a folder named bin are executable.
 func Tar(pairs ...string) []byte {
+	archive, err := TryTar(pairs...)
+	if err != nil {
+		panic(err)
+	}
+	return archive
+}
+
+// TryTar is Tar for names that an archive may be unable to hold.
+func TryTar(pairs ...string) ([]byte, error) {
 	var archive bytes.Buffer // Writing to it can't fail.
 	writer := tar.NewWriter(&archive)
 	for i := 0; i < len(pairs); i += 2 {
@@ -25,11 +34,13 @@ func Tar(pairs ...string) []byte {
 		if strings.Contains(header.Name, "bin/") {
 			header.Mode = 0o755
 		}
-		_ = writer.WriteHeader(header)
-		_, _ = io.WriteString(writer, content)
+		if err := writer.WriteHeader(header); err != nil {
+			return nil, err
+		}
+		_, _ = io.WriteString(writer, content) // It has the size of its header.
 	}
-	_ = writer.Close()
-	return archive.Bytes()
+	err := writer.Close()
+	return archive.Bytes(), err
 }
 
 // Gzip returns the compressed form of content.

@@ -1,4 +1,5 @@
-// Package filetest reads and writes the files of tests, and fails the test if that does not work.
+// Package filetest reads and writes the files of tests, and fails the test if that does not work. It also makes
+// content for them, and collects logs.
 package filetest
 
 import (

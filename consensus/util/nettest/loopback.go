@@ -6,6 +6,7 @@ import (
 	"net"
 	"sync"
 	"testing"
+	"time"
 )
 
 // Listen opens a real port on the loopback interface, until the test ends.
@@ -22,7 +23,8 @@ func Listen(t testing.TB) net.Listener {
 // Dial connects to a real port, until the test ends.
 func Dial(t testing.TB, address string) net.Conn {
 	t.Helper()
-	conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)
+	dialer := net.Dialer{Timeout: 30 * time.Second}
+	conn, err := dialer.DialContext(t.Context(), "tcp", address)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,13 +21,15 @@ type chain struct{ leaf, middle, root, key string }
 
 func newChain() chain {
 	issue := func(name string, issuer *tls.Certificate) *tls.Certificate {
-		template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, IsCA: name != "leaf", BasicConstraintsValid: true}
+		template := &x509.Certificate{Subject: pkix.Name{CommonName: name}, IsCA: name != "leaf",
+			BasicConstraintsValid: true}
 		return certtest.Issue(template, issuer)
 	}
 	root := issue("root", nil)
 	middle := issue("middle", root)
 	leaf := issue("leaf", middle)
-	return chain{root: certtest.PEM(root), middle: certtest.PEM(middle), leaf: certtest.PEM(leaf), key: certtest.KeyPEM(leaf)}
+	return chain{root: certtest.PEM(root), middle: certtest.PEM(middle), leaf: certtest.PEM(leaf),
+		key: certtest.KeyPEM(leaf)}
 }
 
 func derOf(text string) string {

@@ -46,7 +46,8 @@ access to dn.subtree="`+slapdtest.GroupBase+`" by users read
 access to * by * read`)
 	cfg := of(t, slapd, "ldaps://"+slapd.TLS)
 	cfg.BindDN = "" // Only who has logged in sees groups.
-	if who, err := open(t, cfg).LogIn("ann", "password of ann"); err != nil || !slices.Equal(who.Groups, withDNs("Staff", "developers", "unix")) {
+	who, err := open(t, cfg).LogIn("ann", "password of ann")
+	if err != nil || !slices.Equal(who.Groups, withDNs("Staff", "developers", "unix")) {
 		t.Errorf("%+v, %v", who, err)
 	}
 	cfg.GroupBase = "ou=nowhere" // A search for groups would fail.

@@ -7,7 +7,6 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
-	"github.com/atollregistry/atoll/consensus/util/bounded"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/oci/refusal"
 	"github.com/atollregistry/atoll/metadata"
@@ -26,11 +25,6 @@ type certificateLogin struct {
 // certificateLogins remembers when each was last logged.
 type certificateLogins struct {
 	seen *lru.Cache[certificateLogin, time.Time]
-}
-
-func newCertificateLogins() certificateLogins {
-	seen := bounded.Cache[certificateLogin, time.Time](maxProven)
-	return certificateLogins{seen}
 }
 
 // isNew reports whether to log the login, and records that it was.

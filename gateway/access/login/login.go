@@ -17,6 +17,7 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/sync/singleflight"
 
+	"github.com/atollregistry/atoll/consensus/util/bounded"
 	"github.com/atollregistry/atoll/consensus/util/share"
 	"github.com/atollregistry/atoll/gateway/limit"
 	"github.com/atollregistry/atoll/gateway/oci/refusal"
@@ -246,7 +247,8 @@ func New(cfg AuthConfig, logins, failed limit.Metrics, now func() time.Time) *Lo
 	}
 	a := &Logins{
 		AuthConfig: cfg, Tokens: NewTokens(cfg.Accounts.TokenKeys, cfg.Service, now), issuers: make(map[string]*issuer), now: now,
-		Hasher: newHasher(logins, now), throttle: newThrottle(failed), certificates: newCertificateLogins(),
+		Hasher: newHasher(logins, now), throttle: newThrottle(failed),
+		certificates: certificateLogins{bounded.Cache[certificateLogin, time.Time](maxProven)},
 	}
 	a.Hasher.cost = func() int { return max(metadata.PasswordCost, cfg.Htpasswd.maxCost()) }
 	for _, known := range cfg.Issuers {

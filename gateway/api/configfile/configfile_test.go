@@ -48,7 +48,8 @@ func TestSecretsAreNeverWritten(t *testing.T) {
 
 func TestTheManualHasEveryKey(t *testing.T) {
 	page := filetest.Read(t, "../../../docs/apply.md")
-	source := ConfigSource{Text: regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(page)[1], Values: map[string]string{}}
+	source := ConfigSource{Text: regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(page)[1],
+		Values: map[string]string{}}
 	for _, reference := range Read(source).References {
 		source.Values[reference] = "a"
 	}

@@ -3,10 +3,6 @@ package contents
 import (
 	"context"
 	"encoding/json"
-
-	lru "github.com/hashicorp/golang-lru/v2"
-
-	"github.com/atollregistry/atoll/consensus/util/bounded"
 )
 
 const (
@@ -24,10 +20,6 @@ type unpacked struct {
 	answer []byte
 	// blobs are the digests of those files.
 	blobs []string
-}
-
-func newUnpacked() *lru.Cache[unpackedKey, unpacked] {
-	return bounded.Cache[unpackedKey, unpacked](rememberedArtifacts)
 }
 
 func (c *Contents) remember(key unpackedKey, a *Artifact, blobs []string) {

@@ -39,7 +39,8 @@ func chartArchive(files ...string) string {
 
 func TestChartFiles(t *testing.T) {
 	r := open(t, nil)
-	archive := chartArchive("shop/charts/db/values.yaml", "of another", "shop/charts/db/README.md", "of another", "shop/values.yaml", "a: <b>", "shop/README.md", "# Shop")
+	archive := chartArchive("shop/charts/db/values.yaml", "of another", "shop/charts/db/README.md", "of another",
+		"shop/values.yaml", "a: <b>", "shop/README.md", "# Shop")
 	image := r.showArtifact(chartType, `{"name":"shop","version":"1.0.0"}`, chartArchiveType, archive)
 	if a := image.Artifact; image.Kind != "chart" || a.Chart.Name != "shop" || a.Values != "a: <b>" || a.Readme != "# Shop" || a.Problems != nil || a.Files[0].SaveAs != "chart.tgz" {
 		t.Errorf("%s: %+v", image.Kind, a)
@@ -59,9 +60,11 @@ func TestChartFiles(t *testing.T) {
 
 // These take so long on a slow machine that the API might name the time as the limit, so they are read without one.
 func TestChartBombs(t *testing.T) {
+	large := chartArchive("shop/zeros", string(make([]byte, maxChartBytes)), "shop/README.md", "late")
+	crowded := chartArchive(append(slices.Repeat([]string{"shop/a", ""}, maxChartEntries), "shop/README.md", "late")...)
 	for archive, problem := range map[string]string{
-		chartArchive("shop/zeros", string(make([]byte, maxChartBytes)), "shop/README.md", "late"):                 "unpacks to more than",
-		chartArchive(append(slices.Repeat([]string{"shop/a", ""}, maxChartEntries), "shop/README.md", "late")...): "more than 10000 files",
+		large:   "unpacks to more than",
+		crowded: "more than 10000 files",
 	} {
 		var a Artifact
 		if err := a.readChartArchive(t.Context(), []byte(archive)); err == nil || !strings.Contains(err.Error(), problem) || a.Readme != "" {
@@ -70,7 +73,8 @@ func TestChartBombs(t *testing.T) {
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := new(Artifact).readChartArchive(ended, []byte(chartArchive("shop/README.md", "late"))); !errors.Is(err, context.Canceled) {
+	late := []byte(chartArchive("shop/README.md", "late"))
+	if err := new(Artifact).readChartArchive(ended, late); !errors.Is(err, context.Canceled) {
 		t.Errorf("after the time is up: %v", err)
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
+	"github.com/atollregistry/atoll/consensus/util/bounded"
 	"github.com/atollregistry/atoll/consensus/util/share"
 	"github.com/atollregistry/atoll/gateway/access/audit"
 	"github.com/atollregistry/atoll/gateway/api"
@@ -89,7 +90,9 @@ func (cfg RoutesConfig) Register(a *api.API) {
 	c := &Contents{
 		api: a, store: cfg.Store, blobs: cfg.Blobs, trail: trail{cfg.Log}, admit: &cfg.Admit, refuser: cfg.Refuser,
 		verifier: cfg.Verifier, inventory: cfg.Inventory, gates: cfg.Gates, findings: cfg.Findings, platforms: newKnownPlatforms(),
-		turns: share.NewPool("answers about images", atOnce), unpacking: share.NewPool("unpacked artifacts", unpackedAtOnce), unpacked: newUnpacked(),
+		turns:     share.NewPool("answers about images", atOnce),
+		unpacking: share.NewPool("unpacked artifacts", unpackedAtOnce),
+		unpacked:  bounded.Cache[unpackedKey, unpacked](rememberedArtifacts),
 	}
 	g := api.Group{API: a, Store: c.store, Trail: c.trail, Explain: explain}
 	ListRepositories.Handle(g, g.Searching(c.listRepositories))

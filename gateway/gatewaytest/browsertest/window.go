@@ -96,5 +96,7 @@ func (w *Window) TakeFaults() []string {
 func (w *Window) AllowRequestsTo(address string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.faults = slices.DeleteFunc(w.faults, func(fault string) bool { return strings.HasPrefix(fault, "request to "+address) })
+	w.faults = slices.DeleteFunc(w.faults, func(fault string) bool {
+		return strings.HasPrefix(fault, "request to "+address)
+	})
 }

@@ -65,7 +65,8 @@ func Start(t *testing.T) *Issuer {
 	}
 	i := &Issuer{key: key, codes: make(map[string]request), Told: map[string]any{}, Asked: map[string]any{}}
 	public := jose.JSONWebKey{Key: &key.PublicKey, KeyID: "1", Algorithm: "RS256", Use: "sig"}
-	public.Certificates = []*x509.Certificate{certtest.IssueFor(key, &x509.Certificate{}, nil).Leaf} // Many issuers publish one.
+	// Many issuers publish one.
+	public.Certificates = []*x509.Certificate{certtest.IssueFor(key, &x509.Certificate{}, nil).Leaf}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /.well-known/openid-configuration", i.answer(func(*http.Request) (int, any) {
 		return http.StatusOK, map[string]any{

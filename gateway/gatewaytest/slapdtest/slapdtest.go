@@ -159,7 +159,8 @@ func StartWith(t *testing.T, moreEntries, settings string) *Directory {
 		needtest.Missing(t, "slapd is not installed")
 	}
 	dir := t.TempDir()
-	d := &Directory{t: t, Plain: nettest.FreeAddress(t), TLS: nettest.FreeAddress(t), CA: filepath.Join(dir, "cert"), PasswordFile: filepath.Join(dir, "password")}
+	d := &Directory{t: t, Plain: nettest.FreeAddress(t), TLS: nettest.FreeAddress(t), CA: filepath.Join(dir, "cert"),
+		PasswordFile: filepath.Join(dir, "password")}
 	if err := os.Mkdir(filepath.Join(dir, "data"), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -214,8 +215,9 @@ func (d *Directory) Stop() {
 // makeCertificate returns a certificate for an address that verifies itself, and its key, as PEM.
 func makeCertificate(address net.IP) (cert, key string) {
 	certificate := certtest.Issue(&x509.Certificate{
-		Subject: pkix.Name{CommonName: "directory"}, IPAddresses: []net.IP{address}, NotBefore: time.Now().Add(-time.Hour),
-		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
+		Subject: pkix.Name{CommonName: "directory"}, IPAddresses: []net.IP{address},
+		NotBefore: time.Now().Add(-time.Hour),
+		IsCA:      true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
 	}, nil)
 	return certtest.PEM(certificate), certtest.KeyPEM(certificate)
 }

@@ -59,7 +59,9 @@ func askName(t *testing.T, address string, certificates ...tls.Certificate) (str
 	t.Helper()
 	config := &tls.Config{InsecureSkipVerify: true}
 	if len(certificates) > 0 {
-		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &certificates[0], nil }
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return &certificates[0], nil
+		}
 	}
 	transport := &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}
 	client := http.Client{Transport: transport, Timeout: gatewaytest.Patience}

@@ -43,7 +43,8 @@ func issueFor(key crypto.Signer, name string, ca *holder) *holder {
 		template.KeyUsage = x509.KeyUsageCertSign | x509.KeyUsageCRLSign
 	}
 	ca = cmp.Or(ca, &holder{template, key})
-	return &holder{certtest.IssueFor(key, template, &tls.Certificate{Leaf: ca.Certificate, PrivateKey: ca.key}).Leaf, key}
+	issuer := &tls.Certificate{Leaf: ca.Certificate, PrivateKey: ca.key}
+	return &holder{certtest.IssueFor(key, template, issuer).Leaf, key}
 }
 
 // revocationListOf returns a list in PEM. One with a higher number is newer. scope is the DER of an issuing distribution point.

@@ -10,6 +10,8 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 	"oras.land/oras-go/v2/registry/remote/auth"
+
+	"github.com/atollregistry/atoll/consensus/util/bounded"
 )
 
 // A login that is given for a rate limit must not open its account's private repositories. So a request with that login follows one
@@ -39,7 +41,7 @@ func newPublicCheck(cfg Config) (*publicCheck, error) {
 	}
 	cfg.User, cfg.Password, cfg.ReadPassword = "", "", nil
 	anonymous, err := New(cfg)
-	seen, _ := lru.New[string, time.Time](maxPublic) // It fails only without a size.
+	seen := bounded.Cache[string, time.Time](maxPublic)
 	return &publicCheck{anonymous, seen}, err
 }
 

@@ -21,15 +21,12 @@ func (r *run) insist(ctx context.Context, what string, step func() error) error 
 	return nil
 }
 
-func (r *run) post(ctx context.Context, s *site, path string, request map[string]any) error {
-	return s.leadingNode(ctx).call(ctx, r.admin, http.MethodPost, path, request, nil)
-}
-
 // promote swaps the roles while the clients work, and then stops them. It counts only if a fault has lasted throughout.
 func (r *run) promote(ctx context.Context, force bool, proof string) error {
 	before := r.damage()
 	err := r.insist(ctx, fmt.Sprintf("the standby is promoted (force: %t)", force), func() error {
-		return r.post(ctx, r.standby, "/standby/promote", map[string]any{"force": force})
+		request := map[string]any{"force": force}
+		return r.standby.leadingNode(ctx).call(ctx, r.admin, http.MethodPost, "/standby/promote", request, nil)
 	})
 	if err != nil {
 		return err

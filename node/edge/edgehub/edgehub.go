@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 
+	"github.com/atollregistry/atoll/consensus/util/bounded"
 	"github.com/atollregistry/atoll/gateway"
 	"github.com/atollregistry/atoll/gateway/access/audit"
 	"github.com/atollregistry/atoll/gateway/api"
@@ -65,7 +66,7 @@ func New(cfg Config) *Hub {
 		presence: presence{groups: map[string]map[string]*sighting{}}, reviews: semaphore.NewWeighted(reviewsAtOnce), ended: ending.Done(), End: end,
 		refusals: rate.NewLimiter(refusalsPerSecond, refusalBurst),
 	}
-	h.passes, _ = lru.New[string, verifiedPass](maxEdges) // The size is positive.
+	h.passes = bounded.Cache[string, verifiedPass](maxEdges)
 	h.route("POST "+edgewire.PathEnroll, h.enroll)
 	h.route("POST "+edgewire.PathReport, h.report)
 	h.Handle("POST "+edgewire.PathRenew, answering(h.renew))

@@ -108,7 +108,7 @@ func explain(err error) string {
 	return err.Error()
 }
 
-// Host returns the host name or address in the URL of a path.
+// Host returns the host name or address in the URL of a path, or nothing if the URL is malformed.
 func Host(address string) string {
 	parsed, err := url.Parse(address)
 	if err != nil {

@@ -2,7 +2,6 @@ package timeline
 
 import (
 	"context"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -37,10 +36,6 @@ type contact struct{ last, lost heartbeat }
 type heartbeat struct {
 	at      time.Time
 	closing bool
-}
-
-func newMemory(stopped time.Time) *memory {
-	return &memory{process: rand.Uint64(), stopped: stopped, started: time.Now(), lastQuorum: stopped}
 }
 
 // remember takes one look.

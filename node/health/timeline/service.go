@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -58,7 +59,8 @@ type Service struct {
 // New must be called before the node applies new commands, since the state's clock tells when it last ran.
 func New(cfg Config) *Service {
 	stopped, _ := cfg.Store.LocalClock() // A damaged state ends the node.
-	return &Service{Config: cfg, memory: newMemory(stopped), traffic: newTraffic(), refills: make(chan refillNews)}
+	remembered := &memory{process: rand.Uint64(), stopped: stopped, started: time.Now(), lastQuorum: stopped}
+	return &Service{Config: cfg, memory: remembered, traffic: newTraffic(), refills: make(chan refillNews)}
 }
 
 // Run keeps this node's memory up to date until ctx ends.

@@ -16,13 +16,8 @@ func Call[In, Out any](ctx context.Context, where string, op api.Op[In, Out], in
 	return op.Call(ctx, Sender(where), in)
 }
 
-// AskAPI puts a question to the API of a registry, or of the node with a data folder, whose socket has the same. path comes
-// after api.Prefix. Errors: those of Ask.
-func AskAPI(ctx context.Context, where, method, path string, into any) error {
-	return SendAPI(ctx, where, method, path, nil, into)
-}
-
-// SendAPI is AskAPI with a body, which is sent as JSON.
+// SendAPI sends a request to the API of a registry, or of the node with a data folder, whose socket has the same. path
+// comes after api.Prefix, and a body is sent as JSON. Errors: those of Ask.
 func SendAPI(ctx context.Context, where, method, path string, body, into any) error {
 	if IsServer(where) {
 		return Ask(ctx, where, method, path, body, into)

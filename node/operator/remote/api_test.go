@@ -29,8 +29,8 @@ func answers(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// TestAskAPI asks a registry as nobody, and a node by its socket: both answer alike.
-func TestAskAPI(t *testing.T) {
+// TestSendAPI asks a registry as nobody, and a node by its socket: both answer alike.
+func TestSendAPI(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	server := httptest.NewServer(http.HandlerFunc(answers))
 	t.Cleanup(server.Close)
@@ -45,19 +45,21 @@ func TestAskAPI(t *testing.T) {
 
 	for _, where := range []string{server.URL, dir} {
 		var list struct{ Items []string }
-		if err := AskAPI(t.Context(), where, http.MethodGet, "/repositories?search=a", &list); err != nil || len(list.Items) != 1 {
+		err := SendAPI(t.Context(), where, http.MethodGet, "/repositories?search=a", nil, &list)
+		if err != nil || len(list.Items) != 1 {
 			t.Errorf("%s: %+v, %v", where, list, err)
 		}
 		var refused *api.Error
-		if err := AskAPI(t.Context(), where, http.MethodGet, "/image", &list); !errors.As(err, &refused) || refused.Code != "manifest_unknown" || refused.Status != http.StatusNotFound {
+		err = SendAPI(t.Context(), where, http.MethodGet, "/image", nil, &list)
+		if !errors.As(err, &refused) || refused.Code != "manifest_unknown" || refused.Status != http.StatusNotFound {
 			t.Errorf("%s: an image that there is not: %v", where, err)
 		}
 	}
-	if err := AskAPI(t.Context(), server.URL, http.MethodGet, "/secret", nil); !errors.Is(err, ErrNoLogin) {
+	if err := SendAPI(t.Context(), server.URL, http.MethodGet, "/secret", nil, nil); !errors.Is(err, ErrNoLogin) {
 		t.Errorf("what takes a login: %v", err)
 	}
 	for _, where := range []string{server.URL, dir} {
-		err := AskAPI(t.Context(), where, http.MethodGet, "/newer", nil)
+		err := SendAPI(t.Context(), where, http.MethodGet, "/newer", nil, nil)
 		if !errors.Is(err, client.ErrNoRoute) || api.StatusOf(err) == http.StatusNotFound {
 			t.Errorf("%s: a route that the API lacks: %v", where, err)
 		}
@@ -66,7 +68,8 @@ func TestAskAPI(t *testing.T) {
 		t.Errorf("a route that the socket lacks: %v", err)
 	}
 	node.Close()
-	if err := AskAPI(t.Context(), dir, http.MethodGet, "/repositories", nil); !errors.Is(err, syscall.ECONNREFUSED) {
+	err = SendAPI(t.Context(), dir, http.MethodGet, "/repositories", nil, nil)
+	if !errors.Is(err, syscall.ECONNREFUSED) {
 		t.Errorf("a node that has ended: %v", err)
 	}
 	if err := Keep(server.URL, Login{Secret: "old"}); err != nil {
@@ -75,7 +78,8 @@ func TestAskAPI(t *testing.T) {
 	if servers := Servers(); len(servers) != 1 || servers[0] != server.URL {
 		t.Errorf("logins are kept for %q", servers)
 	}
-	if err := AskAPI(t.Context(), server.URL, http.MethodGet, "/secret", nil); err == nil || !strings.Contains(err.Error(), "may be no atoll registry") {
+	err = SendAPI(t.Context(), server.URL, http.MethodGet, "/secret", nil, nil)
+	if err == nil || !strings.Contains(err.Error(), "may be no atoll registry") {
 		t.Errorf("with a login: %v", err)
 	}
 }

@@ -12,8 +12,10 @@ import (
 	"sync"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/util/bounded"
 	"github.com/atollregistry/atoll/gateway/advisories"
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/api/packages"
@@ -53,8 +55,9 @@ type Finder struct {
 	// loading has room for one load, which needs much of the disk and a core.
 	loading chan struct{}
 	// emptyDir makes Dir, without what an earlier process has left there.
-	emptyDir  func() error
-	documents documentCache
+	emptyDir func() error
+	// documents are kept by the digest of their blob.
+	documents *lru.Cache[string, document]
 
 	mu    sync.Mutex
 	feeds map[string]*feed
@@ -62,7 +65,8 @@ type Finder struct {
 
 // New returns a Finder. It holds nothing until a feed is active.
 func New(cfg Config) *Finder {
-	f := &Finder{Config: cfg, loading: make(chan struct{}, 1), feeds: map[string]*feed{}, documents: newDocumentCache()}
+	documents := bounded.Cache[string, document](cachedDocuments)
+	f := &Finder{Config: cfg, loading: make(chan struct{}, 1), feeds: map[string]*feed{}, documents: documents}
 	f.emptyDir = onceUntilSuccess(f.makeDir)
 	return f
 }

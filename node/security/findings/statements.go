@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"github.com/atollregistry/atoll/gateway/api/vulnerabilities"
 	"github.com/atollregistry/atoll/metadata"
 	"github.com/atollregistry/atoll/metadata/attachment"
@@ -36,14 +34,6 @@ type document struct {
 	statements []vexStatement
 	bytes      int
 	fault      error
-}
-
-// documentCache has documents by the digest of their blob.
-type documentCache = *lru.Cache[string, document]
-
-func newDocumentCache() documentCache {
-	cache, _ := lru.New[string, document](cachedDocuments) // It fails only for a size below 1.
-	return cache
 }
 
 // said is a statement with the attestation that it came in.

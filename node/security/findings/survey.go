@@ -10,6 +10,7 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
+	"github.com/atollregistry/atoll/consensus/util/bounded"
 	"github.com/atollregistry/atoll/consensus/util/loop"
 	"github.com/atollregistry/atoll/gateway/advisories"
 	"github.com/atollregistry/atoll/gateway/api/packages"
@@ -74,7 +75,7 @@ type flawKey struct {
 }
 
 func newSurvey() *survey {
-	images, _ := lru.New[summaryKey, *summary](maxSummaries) // It fails only for a size below 1.
+	images := bounded.Cache[summaryKey, *summary](maxSummaries)
 	return &survey{images: images, numbers: map[flawKey]uint32{}, subtotals: map[string]subtotal{}, ordered: map[string]bool{}}
 }
 

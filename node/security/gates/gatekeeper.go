@@ -13,6 +13,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/util/bounded"
 	"github.com/atollregistry/atoll/consensus/util/loop"
 	"github.com/atollregistry/atoll/consensus/util/share"
 	"github.com/atollregistry/atoll/gateway/mirror"
@@ -81,7 +82,7 @@ func New(cfg Config) *Keeper {
 		},
 		verifying: share.NewPool("verifications for gates", maxVerifying), reading: share.NewPool("reads for gates", maxVerifying),
 	}
-	k.kinds, _ = lru.New[string, bool](knownKinds) // It fails only for a size below 1.
+	k.kinds = bounded.Cache[string, bool](knownKinds)
 	return k
 }
 

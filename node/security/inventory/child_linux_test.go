@@ -54,7 +54,8 @@ func TestBombsEndOnlyTheChild(t *testing.T) {
 	// The race detector has its own memory, and its own way to fail without it.
 	if build, _ := debug.ReadBuildInfo(); !slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
 		listBy(t, small, filetest.Tar("a", "b")) // The limit also holds for later layers.
-		read(small, sourceOf(filetest.Tar("a.jar", zipOf("b.jar", strings.Repeat("0", 160<<20)))), "more than 128 MiB of memory", true)
+		read(small, sourceOf(filetest.Tar("a.jar", zipOf("b.jar", strings.Repeat("0", 160<<20)))),
+			"more than 128 MiB of memory", true)
 	}
 
 	var nothing bytes.Buffer // Members of gzip without content never reach a limit of size.
@@ -69,7 +70,8 @@ func TestBombsEndOnlyTheChild(t *testing.T) {
 	if reason := listOf(t, huge.Bytes()).GetIncomplete(); !strings.Contains(reason, "when it is unpacked") {
 		t.Errorf("a file of 1 TiB: %q", reason)
 	}
-	partly := listOf(t, filetest.Tar("a/package.json", npm("a", "1"), "b/package.json", npm("b", "1")+strings.Repeat(" ", 17<<20)))
+	partly := listOf(t, filetest.Tar("a/package.json", npm("a", "1"), "b/package.json",
+		npm("b", "1")+strings.Repeat(" ", 17<<20)))
 	if !strings.Contains(partly.GetIncomplete(), "/b/package.json was not read") || len(partly.GetFiles()[0].GetPackages()) != 1 {
 		t.Errorf("a large package.json: %v", partly)
 	}
@@ -79,7 +81,8 @@ func TestOneChildReadsManyLayers(t *testing.T) {
 	t.Parallel()
 	c := newChild(t)
 	// What follows the end of an archive must not pass for the next layer.
-	listBy(t, c, append(filetest.Tar("a/package.json", npm("a", "1"), ".wh.gone", ""), strings.Repeat("0 0\n", 1<<20)...))
+	listBy(t, c, append(filetest.Tar("a/package.json", npm("a", "1"), ".wh.gone", ""),
+		strings.Repeat("0 0\n", 1<<20)...))
 	first := c.process
 	c.endIfIdle(c.lastRead.Add(childIdleTime / 2))
 	second := listBy(t, c, filetest.Tar("b/package.json", npm("b", "1")))

@@ -27,7 +27,8 @@ func summary(contents *packages.Contents) string {
 
 func TestLaterLayers(t *testing.T) {
 	t.Parallel()
-	base := listOf(t, filetest.Tar("./app/a/package.json", npm("a", "1"), "app/ab/package.json", npm("ab", "1"), "lib/b/package.json", npm("b", "1"),
+	base := listOf(t, filetest.Tar("./app/a/package.json", npm("a", "1"), "app/ab/package.json", npm("ab", "1"),
+		"lib/b/package.json", npm("b", "1"),
 		"var/lib/dpkg/info/node-b:all.list", "/usr/lib/b\n/usr/lib/b/package.json\n"))
 	for _, test := range []struct {
 		name  string
@@ -62,7 +63,8 @@ func TestEveryTypeIsFound(t *testing.T) {
 	t.Parallel()
 	samples := strings.TrimSpace(output(t, "go", "list", "-m", "-f", "{{.Dir}}", "github.com/google/osv-scalibr")) + "/extractor/filesystem"
 	encoder, _ := zstd.NewWriter(nil)
-	contents := fold(t, filetest.Tar("etc/os-release", "-> ../usr/lib/os-release", "usr/lib/os-release", "ID=rhel\nVERSION_ID=\"9.1\"\n"), encoder.EncodeAll(filetest.Tar(
+	contents := fold(t, filetest.Tar("etc/os-release", "-> ../usr/lib/os-release", "usr/lib/os-release",
+		"ID=rhel\nVERSION_ID=\"9.1\"\n"), encoder.EncodeAll(filetest.Tar(
 		"usr/share/buildinfo/content-sets.json", `{"content_sets":["baseos"]}`,
 		"var/lib/dpkg/status.d/libssl3", "Package: libssl3\nSource: openssl (3.0.1-1)\nVersion: 3.0.1-1+b1\nArchitecture: amd64\n",
 		"var/lib/dpkg/status.d/libssl3.md5sums", "00  app/package.json\n",
@@ -96,7 +98,9 @@ func TestEveryTypeIsFound(t *testing.T) {
 
 	// rpm has three formats, and says who owns a file in each.
 	for _, name := range []string{"Packages", "Packages.db", "rpmdb.sqlite"} {
-		contents := fold(t, filetest.Tar("usr/bin/bash", fileAt(t, samples, "language/rust/cargoauditable/testdata/no_deps/no_deps"), "var/lib/rpm/"+name, fileAt(t, samples, "os/rpm/testdata", name)))
+		program := fileAt(t, samples, "language/rust/cargoauditable/testdata/no_deps/no_deps")
+		contents := fold(t, filetest.Tar("usr/bin/bash", program,
+			"var/lib/rpm/"+name, fileAt(t, samples, "os/rpm/testdata", name)))
 		if all := contents.Packages; len(all) < 100 || all[0].Type != packages.Cargo || !strings.HasPrefix(all[0].Owner, "bash") || all[50].SourceName == "" {
 			t.Errorf("%s: %.300s", name, summary(contents))
 		}

@@ -38,7 +38,8 @@ func TestWhichPackagesArePrivate(t *testing.T) {
 func TestABuildKeepsTheContentSetsOfItsBase(t *testing.T) {
 	t.Parallel()
 	built := func(sets string) []byte {
-		return filetest.Tar("etc/os-release", "ID=rhel\n", "usr/share/buildinfo/content-sets.json", `{"content_sets":[`+sets+`]}`)
+		return filetest.Tar("etc/os-release", "ID=rhel\n", "usr/share/buildinfo/content-sets.json",
+			`{"content_sets":[`+sets+`]}`)
 	}
 	if got := fold(t, built(`"a"`), built(`"b"`), built("")).System.ContentSets; !slices.Equal(got, []string{"a", "b"}) {
 		t.Errorf("got %q", got)

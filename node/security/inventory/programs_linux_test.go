@@ -49,9 +49,10 @@ func TestEveryProgramIsAccountedFor(t *testing.T) {
 	for want, layer := range map[string][]string{
 		"": {"bin/start", "#!/bin/sh", "a.o", elf, "a.docx", classes, "man.1.gz", "\x1f\x8b", "bin/node", "#!/bin/sh node.js/v1.2.3", "release", "1"},
 		"program/bin/a program/lib/b.so program/lib/c.so": {"bin/a", elf, "lib/b.so", elf, "lib/c.so", "=> lib/b.so"},
-		"archive/a archive/b.tgz archive/c":               {"a", classes, "b.tgz", "\x1f\x8b", "c", string(filetest.Tar("d", ""))},
-		"archive/store unread/a.jar":                      {"store", classes, "a.jar", "=> store"},
-		"program/bin/nginx":                               {"bin/nginx", elf},
+		"archive/a archive/b.tgz archive/c": {"a", classes, "b.tgz", "\x1f\x8b", "c",
+			string(filetest.Tar("d", ""))},
+		"archive/store unread/a.jar": {"store", classes, "a.jar", "=> store"},
+		"program/bin/nginx":          {"bin/nginx", elf},
 
 		"python@3.12.1 program/bin/python3.9": {
 			"lib/libpython3.12.so.1.0", elf + "3.2.0\x0013.12.9\x003.12.1\x00", "bin/python3.12", elf, "lib/python3.12/lib-dynload/a.so", elf, "bin/python3.9", elf,
@@ -94,7 +95,8 @@ func TestEveryProgramIsAccountedFor(t *testing.T) {
 func TestOnlyTheDistributionAccountsForItsFiles(t *testing.T) {
 	t.Parallel()
 	installed := func(maintainer, folder string) []byte {
-		return filetest.Tar("etc/os-release", "ID=debian", folder+"/a", elf, folder+"/package.json", npm("tar", "1"), folder+"/b/package.json", "{",
+		return filetest.Tar("etc/os-release", "ID=debian", folder+"/a", elf, folder+"/package.json", npm("tar", "1"),
+			folder+"/b/package.json", "{",
 			"var/lib/dpkg/status", "Package: app\nStatus: install ok installed\nVersion: 1-1\nMaintainer: "+maintainer+"\n",
 			"var/lib/dpkg/info/app.list", fmt.Sprintf("/%s/a\n/%[1]s/package.json\n/%[1]s/b/package.json\n", folder))
 	}
@@ -106,7 +108,8 @@ func TestOnlyTheDistributionAccountsForItsFiles(t *testing.T) {
 		"program/lib/a": {own, filetest.Tar("lib/a", elf+"changed")},
 		"tar@1 program/lib/a unread/lib/b/package.json": {installed("Ann Lee <a@example.com>", "lib")},
 		"tar@1 program/opt/a unread/opt/b/package.json": {installed("<a@debian.org>", "opt")},
-		"program/app": {filetest.Tar("lib/libc.so", elf, "app", elf, "var/lib/chisel/manifest.wall", string(encoder.EncodeAll([]byte(wall), nil)))},
+		"program/app": {filetest.Tar("lib/libc.so", elf, "app", elf, "var/lib/chisel/manifest.wall",
+			string(encoder.EncodeAll([]byte(wall), nil)))},
 		"program/bin/b": {filetest.Tar("bin/a", elf, "bin/b", elf,
 			"usr/lib/apk/db/installed", "P:a\nV:1\nc:"+strings.Repeat("0", 40)+"\nF:bin\nR:a\n\nP:b\nV:1\nF:bin\nR:b\n\n")},
 	} {

@@ -15,6 +15,7 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
+	"github.com/atollregistry/atoll/consensus/util/bounded"
 	"github.com/atollregistry/atoll/consensus/util/share"
 	"github.com/atollregistry/atoll/gateway/oci/smallblob"
 	"github.com/atollregistry/atoll/metadata"
@@ -57,8 +58,8 @@ type Verifier struct {
 
 // New returns a verifier.
 func New(store Store, blobs smallblob.Source) *Verifier {
-	results, _ := lru.New[cacheKey, *Result](cachedResults) // It fails only for a size below 1.
-	places, _ := lru.New[cacheKey, place](cachedPlaces)
+	results := bounded.Cache[cacheKey, *Result](cachedResults)
+	places := bounded.Cache[cacheKey, place](cachedPlaces)
 	return &Verifier{store: store, blobs: blobs, results: results, places: places, memory: share.NewPool("bytes of signatures and attestations", 2*maxAttestationBytes), metrics: newMetrics()}
 }
 

@@ -55,7 +55,7 @@ func await(cmd *cobra.Command, t target, image *edges.WarmImage, timeout time.Du
 
 // follow returns the last progress. counted is false if the deadline came while edges were missing from it.
 func follow(cmd *cobra.Command, t target, image *edges.WarmImage, deadline time.Time) (last *edges.WarmProgress, counted bool, err error) {
-	bar := newBar(cmd.ErrOrStderr())
+	bar := &bar{cmd.ErrOrStderr(), tty.Is(cmd.ErrOrStderr()), time.Now()}
 	defer bar.clear()
 	query := edges.ImageQuery{Group: t.group, Repository: image.Repository, Reference: image.Digest}
 	// When a node dies, its edges are missing from the count until they have reported to another.
@@ -86,10 +86,6 @@ type bar struct {
 	w        io.Writer
 	terminal bool
 	printed  time.Time
-}
-
-func newBar(w io.Writer) *bar {
-	return &bar{w, tty.Is(w), time.Now()}
 }
 
 func (b *bar) show(p *edges.WarmProgress) {

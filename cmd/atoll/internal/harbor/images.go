@@ -14,6 +14,7 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
+	"github.com/atollregistry/atoll/consensus/util/bounded"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/gateway/transfer/live"
 	"github.com/atollregistry/atoll/gateway/transfer/outbound"
@@ -64,7 +65,7 @@ func (c *Client) Images(ctx context.Context, storage transfer.Files, tell func(n
 	}
 	s.catalog = sync.OnceValues(func() (*catalog, error) { return s.readCatalog(ctx) })
 	s.allDigests = sync.OnceValues(func() ([]string, error) { return s.readAllDigests(ctx) })
-	s.listings, _ = lru.New[string, *listing](maxListings) // fails only without a size
+	s.listings = bounded.Cache[string, *listing](maxListings)
 	s.Source, err = live.New(c.base.String(), c)
 	return s, err
 }

@@ -15,6 +15,7 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
+	"github.com/atollregistry/atoll/consensus/util/bounded"
 	"github.com/atollregistry/atoll/gateway/transfer/outbound"
 )
 
@@ -38,8 +39,8 @@ type session struct {
 // logIn begins a session. If that fails, requests carry the password, and their answers say what is wrong.
 func (c *Client) logIn(ctx context.Context) *session {
 	s := &session{}
-	s.tokens, _ = lru.New[string, string](maxListings) // fails only without a size
-	jar, _ := cookiejar.New(nil)                       // never fails
+	s.tokens = bounded.Cache[string, string](maxListings)
+	jar, _ := cookiejar.New(nil) // never fails
 	first, err := c.knock(c.request(ctx, http.MethodGet, "/c/login"))
 	if err != nil || first.Header.Get(csrfHeader) == "" {
 		return s

@@ -18,6 +18,7 @@ import (
 	"github.com/atollregistry/atoll/cmd/atoll/input"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/direct"
 	"github.com/atollregistry/atoll/cmd/atoll/internal/imagename"
+	"github.com/atollregistry/atoll/cmd/atoll/internal/tty"
 	"github.com/atollregistry/atoll/gateway/oci/reference"
 	"github.com/atollregistry/atoll/gateway/transfer"
 	"github.com/atollregistry/atoll/node/operator/remote"
@@ -70,7 +71,7 @@ func (o *options) run(cmd *cobra.Command, text string) error {
 	if len(platforms) == 0 || err != nil {
 		return fmt.Errorf("--platform %q is no platform: write one like linux/arm64", o.platform)
 	}
-	shown := newProgress(cmd.ErrOrStderr())
+	shown := &progress{out: cmd.ErrOrStderr(), terminal: tty.Is(cmd.ErrOrStderr())}
 	from := &source{repository: image.Repository, progress: shown}
 	release, err := o.connect(cmd, from)
 	if err != nil {

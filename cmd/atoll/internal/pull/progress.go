@@ -10,7 +10,6 @@ import (
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/cmd/atoll/input"
-	"github.com/atollregistry/atoll/cmd/atoll/internal/tty"
 	"github.com/atollregistry/atoll/consensus/util/loop"
 )
 
@@ -25,10 +24,6 @@ type progress struct {
 
 	mu  sync.Mutex
 	out io.Writer
-}
-
-func newProgress(out io.Writer) *progress {
-	return &progress{out: out, terminal: tty.Is(out)}
 }
 
 // print replaces a terminal's unfinished line.

@@ -19,6 +19,7 @@ import (
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/backup"
 	"github.com/atollregistry/atoll/node/cluster/identity"
+	"github.com/atollregistry/atoll/node/health/clientpath"
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
@@ -69,7 +70,7 @@ func (f *founder) run(cmd *cobra.Command, _ []string) (err error) {
 	switch {
 	case f.clusterID == "":
 		err = f.prepare(ctx)
-	case hostOf(f.cfg.Registry.PublicURL) != f.host:
+	case clientpath.Host(f.cfg.Registry.PublicURL) != f.host:
 		err = f.otherName()
 	default:
 		f.checkBackups(ctx)

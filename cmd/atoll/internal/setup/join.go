@@ -18,6 +18,7 @@ import (
 	"github.com/atollregistry/atoll/consensus/util/textfile"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/cluster/identity"
+	"github.com/atollregistry/atoll/node/health/clientpath"
 	"github.com/atollregistry/atoll/node/operator/remote"
 	"github.com/atollregistry/atoll/node/settings"
 	atoll "github.com/atollregistry/atoll/proto"
@@ -149,7 +150,7 @@ func (j *joiner) prepare(ctx context.Context) error {
 	if cluster.Settings["zone"] != "" && j.cfg.Zone == "" {
 		j.report(warning, "the member has a zone, and this machine has none: give it with --zone")
 	}
-	memberHost := hostOf("//" + j.member)
+	memberHost := clientpath.Host("//" + j.member)
 	if err := j.planAddresses(ctx, memberHost, resolve(ctx, memberHost)); err != nil {
 		return err
 	}

@@ -7,12 +7,13 @@ import (
 	"errors"
 	"net"
 	"net/netip"
-	"net/url"
 	"os"
 	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/atollregistry/atoll/node/health/clientpath"
 )
 
 // planAddresses decides how nodes and clients reach this machine. member is the host that it joins, if any.
@@ -20,10 +21,10 @@ func (m *machine) planAddresses(ctx context.Context, member string, neighbours [
 	if m.cfg, err = m.plan.load(); err != nil {
 		return err
 	}
-	m.nodeHost = cmp.Or(m.nodeHost, hostOf("//"+m.cfg.Cluster.Address))
+	m.nodeHost = cmp.Or(m.nodeHost, clientpath.Host("//"+m.cfg.Cluster.Address))
 	if m.nodeHost == "" {
 		hostname, _ := os.Hostname() // The node's name stands in for it.
-		candidates := candidateNames(hostname, m.cfg.Name, hostOf(m.cfg.Registry.PublicURL), member)
+		candidates := candidateNames(hostname, m.cfg.Name, clientpath.Host(m.cfg.Registry.PublicURL), member)
 		if m.nodeHost, err = findHost(ctx, candidates, neighbours); err != nil {
 			return err
 		}
@@ -138,15 +139,7 @@ func httpsURL(host, listen string) string {
 	return "https://" + strings.TrimSuffix(net.JoinHostPort(host, portOf(listen)), ":443")
 }
 
-// hostOf and portOf return nothing for a malformed setting, which checkPlan reports.
-func hostOf(address string) string {
-	parsed, err := url.Parse(address)
-	if err != nil {
-		return ""
-	}
-	return parsed.Hostname()
-}
-
+// portOf returns nothing for a malformed setting, which checkPlan reports.
 func portOf(address string) string {
 	_, port, _ := net.SplitHostPort(address)
 	return port

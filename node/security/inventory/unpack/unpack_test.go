@@ -30,9 +30,10 @@ func TestLimits(t *testing.T) {
 	}
 	whole := filetest.Gzip(filetest.Tar("a", strings.Repeat("some text ", 1000)))
 	for want, layer := range map[string][]byte{
-		"":                               filetest.Tar(many(10, "%d.txt", "")...),
-		"more than 10 entries":           filetest.Tar(many(11, "%d.txt", "")...),
-		"more than 1 MiB when":           filetest.Gzip(filetest.Tar(many(3, "%d.txt", strings.Repeat("0", 400<<10))...)),
+		"":                     filetest.Tar(many(10, "%d.txt", "")...),
+		"more than 10 entries": filetest.Tar(many(11, "%d.txt", "")...),
+		"more than 1 MiB when": filetest.Gzip(
+			filetest.Tar(many(3, "%d.txt", strings.Repeat("0", 400<<10))...)),
 		"more than 2 packages":           filetest.Tar(many(3, "%d/package.json", `{"name":"a","version":"1"}`)...),
 		"more than 3 whiteouts":          filetest.Tar(many(4, ".wh.%d", "")...),
 		"a path of more than":            filetest.Tar(strings.Repeat("a/", 3000)+"b", ""),
@@ -64,7 +65,10 @@ func FuzzFiles(f *testing.F) {
 	f.Add("bin/a", "\x7fELF")
 	s := spoolFor(f, 1<<20)
 	f.Fuzz(func(t *testing.T, name, content string) {
-		layer := filetest.Tar("app/package.json", `{"name":"a","version":"1"}`, name, content)
+		layer, err := filetest.TryTar("app/package.json", `{"name":"a","version":"1"}`, name, content)
+		if err != nil {
+			t.Skip(err)
+		}
 		list, err := read(t.Context(), bytes.NewReader(layer), s, defaultLimits)
 		if err != nil {
 			t.Fatal(err)
