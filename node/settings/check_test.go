@@ -58,6 +58,8 @@ func TestConfigCheck(t *testing.T) {
 		"not this machine's":       {func(c *Config) { c.Cluster.Listen = "192.0.2.1:5100" }, "cluster.listen: listen tcp"},
 		"no way into a cluster":    {func(c *Config) { c.Bootstrap = false }, "this node has no certificate yet"},
 		"no token":                 {func(c *Config) { c.Bootstrap, c.TokenFile = false, "/nowhere/token" }, "token-file: open /nowhere/token"},
+		"empty token":              {func(c *Config) { c.Bootstrap, c.TokenFile = false, file("\n") }, "is empty"},
+		"empty token of a founder": {func(c *Config) { c.TokenFile = file("\n") }, ""},
 		"certificates of nodes":    {func(c *Config) { c.Cluster.CA, c.Cluster.Cert, c.Cluster.Key = "/nowhere", "/nowhere", "/nowhere" }, "cluster.ca: "},
 		"another node's data": {func(c *Config) {
 			c.Data = []string{t.TempDir()}

@@ -39,6 +39,9 @@ func (c *Config) JoinToken() (*identity.Token, error) {
 		if text, err = textfile.Word(content); err != nil {
 			return nil, fmt.Errorf("%s: %w", source, err)
 		}
+		if text == "" && !c.Bootstrap { // The first node may have the same settings as those that will join it.
+			return nil, fmt.Errorf("token-file %s %w", source, textfile.ErrNoSecret)
+		}
 	}
 	if text == "" {
 		return nil, nil

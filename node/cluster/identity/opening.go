@@ -13,6 +13,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"github.com/atollregistry/atoll/consensus/util/textfile"
 	"github.com/atollregistry/atoll/metadata/seal"
 	"github.com/atollregistry/atoll/node/datafolder"
 )
@@ -113,7 +114,8 @@ func (o *KeyringOpener) first(ctx context.Context, saved savedIdentity) (savedId
 // that the certificate has expired, or the authority was replaced.
 func (o *KeyringOpener) later(ctx context.Context, saved savedIdentity) (savedIdentity, error) {
 	token, err := o.Token()
-	if err != nil && !errors.Is(err, fs.ErrNotExist) { // A token's file may be removed after the join.
+	// A token's file may be removed or emptied after the join.
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, textfile.ErrNoSecret) {
 		o.Log.Warn().Err(err).Msg("could not read the join token: starting with the certificate that this node has")
 	}
 	if err != nil || token == nil {
