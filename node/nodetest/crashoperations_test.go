@@ -113,19 +113,9 @@ func (x *crashTrial) scrub() (found uint64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	err = x.until(x.victim, "all nodes have scrubbed", func() error {
-		scrubs, err := remote.Call(context.Background(), via, cluster.GetScrub, api.None{})
-		if err != nil {
-			return err
-		}
-		found = 0
-		for _, s := range *scrubs {
-			if s.Error != "" || s.Running {
-				return fmt.Errorf("%+v", s)
-			}
-			found += s.Last.Damaged + s.Last.Missing
-		}
-		return nil
+	err = x.until(x.victim, "all nodes have scrubbed", func() (err error) {
+		found, err = foundByScrubs(via)
+		return err
 	})
 	return found, err
 }

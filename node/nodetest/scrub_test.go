@@ -13,6 +13,21 @@ import (
 	"github.com/atollregistry/atoll/node/operator/remote"
 )
 
+// foundByScrubs returns how many shards the nodes' last scrubs found damaged or missing. It fails while one runs.
+func foundByScrubs(via string) (found uint64, err error) {
+	scrubs, err := remote.Call(context.Background(), via, cluster.GetScrub, api.None{})
+	if err != nil {
+		return 0, err
+	}
+	for _, s := range *scrubs {
+		if s.Error != "" || s.Running {
+			return 0, fmt.Errorf("%+v", s)
+		}
+		found += s.Last.Damaged + s.Last.Missing
+	}
+	return found, nil
+}
+
 // scrubAll has all members read all their shards, and returns how many they found
 // damaged or missing.
 func (c *Cluster) scrubAll() (found uint64) {
@@ -21,19 +36,9 @@ func (c *Cluster) scrubAll() (found uint64) {
 	if _, err := remote.Call(context.Background(), via, cluster.StartScrub, api.None{}); err != nil {
 		c.t.Fatal(err)
 	}
-	c.Eventually(settleTimeout, "all nodes have scrubbed", func() error {
-		scrubs, err := remote.Call(context.Background(), via, cluster.GetScrub, api.None{})
-		if err != nil {
-			return err
-		}
-		found = 0
-		for _, s := range *scrubs {
-			if s.Error != "" || s.Running {
-				return fmt.Errorf("%+v", s)
-			}
-			found += s.Last.Damaged + s.Last.Missing
-		}
-		return nil
+	c.Eventually(settleTimeout, "all nodes have scrubbed", func() (err error) {
+		found, err = foundByScrubs(via)
+		return err
 	})
 	return found
 }

@@ -108,13 +108,6 @@ const (
 // minTokenLife is the lifetime that clients assume.
 const minTokenLife = time.Minute
 
-func defaultAuth() AuthConfig {
-	return AuthConfig{
-		Enabled: true, Service: "atoll", TokenLife: 30 * time.Minute, LoginLife: time.Hour,
-		SessionLife: DefaultSessionLife, RefusePasswords: RefuseNobody,
-	}
-}
-
 func (c *AuthConfig) validate() (faults []error) {
 	fault := func(format string, args ...any) { faults = append(faults, fmt.Errorf(format, args...)) }
 	if c.Service == "" || strings.ContainsAny(c.Service, `"\`) || strings.ContainsFunc(c.Service, func(r rune) bool { return r <= ' ' || r > '~' }) {

@@ -39,10 +39,6 @@ type S3Config struct {
 
 const timeOfDay = "15:04"
 
-func defaultBackup() BackupConfig {
-	return BackupConfig{Every: 24 * time.Hour, At: "02:00", Keep: 7, Reread: 30 * 24 * time.Hour}
-}
-
 // Next returns the first time of the schedule after a moment. It is the same on all nodes, and after every restart.
 func (c BackupConfig) Next(after time.Time) time.Time {
 	at, _ := time.Parse(timeOfDay, c.At) // validate has checked it

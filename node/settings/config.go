@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/atollregistry/atoll/gateway/redirect"
+	"github.com/atollregistry/atoll/metadata"
 )
 
 // Config is everything an operator can set on a node. The koanf tags are the keys of the
@@ -267,15 +268,20 @@ func DefaultConfig() Config {
 			Listen: fmt.Sprintf(":%d", DefaultRegistryPort), Redirect: string(redirect.RedirectAuto),
 			RedirectMinBytes: 1 << 20, RedirectTTL: 10 * time.Minute,
 		},
-		Auth:       defaultAuth(),
+		Auth: AuthConfig{
+			Enabled: true, Service: "atoll", TokenLife: 30 * time.Minute, LoginLife: time.Hour,
+			SessionLife: DefaultSessionLife, RefusePasswords: RefuseNobody,
+		},
 		Cluster:    ClusterConfig{Listen: fmt.Sprintf(":%d", DefaultClusterPort), ElectionTimeout: DefaultElectionTimeout},
 		Operations: OperationsConfig{Listen: fmt.Sprintf("127.0.0.1:%d", DefaultOperationsPort)},
 		Limits:     LimitsConfig{Uploads: 256, Pulls: 1024, UploadsPerAccount: 1000, BufferBytes: 64 << 20},
 		Collect:    CollectConfig{Grace: 24 * time.Hour, Events: DefaultEvents, Interval: time.Minute},
-		Retention:  defaultRetention(),
-		Backup:     defaultBackup(),
-		Tracing:    TracingConfig{Percent: 100},
-		Scrub:      ScrubConfig{Period: 14 * 24 * time.Hour, BytesPerSecond: 64 << 20},
-		Log:        LogConfig{Level: "info", Format: "json"},
+		Retention: RetentionConfig{
+			History: metadata.DefaultHistoryAge, Trail: metadata.DefaultTrailAge, Notice: metadata.DefaultNotice,
+		},
+		Backup:  BackupConfig{Every: 24 * time.Hour, At: "02:00", Keep: 7, Reread: 30 * 24 * time.Hour},
+		Tracing: TracingConfig{Percent: 100},
+		Scrub:   ScrubConfig{Period: 14 * 24 * time.Hour, BytesPerSecond: 64 << 20},
+		Log:     LogConfig{Level: "info", Format: "json"},
 	}
 }

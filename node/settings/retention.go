@@ -3,8 +3,6 @@ package settings
 import (
 	"fmt"
 	"time"
-
-	"github.com/atollregistry/atoll/metadata"
 )
 
 // RetentionConfig has values that count until the cluster's settings of the same names are set.
@@ -15,10 +13,6 @@ type RetentionConfig struct {
 	Trail time.Duration `koanf:"trail"`
 	// Notice is how long something is on show before a rule deletes it.
 	Notice time.Duration `koanf:"notice"`
-}
-
-func defaultRetention() RetentionConfig {
-	return RetentionConfig{History: metadata.DefaultHistoryAge, Trail: metadata.DefaultTrailAge, Notice: metadata.DefaultNotice}
 }
 
 func (c RetentionConfig) validate() (faults []error) {

@@ -2,12 +2,10 @@ package gates
 
 import (
 	"context"
-	"slices"
 	"strings"
 
 	"github.com/atollregistry/atoll/gateway/api"
 	"github.com/atollregistry/atoll/gateway/oci/reference"
-	"github.com/atollregistry/atoll/gateway/transfer/layout"
 	"github.com/atollregistry/atoll/proto"
 )
 
@@ -43,9 +41,4 @@ func (r *routes) onlyReleases(ctx context.Context, repository string, ruling *pr
 	}
 	seen, _ := r.store.LocalSightings(ctx, repository) // A damaged state ends the node.
 	return len(seen) > 0
-}
-
-func addReach(ban *proto.Ruling, reach *layout.BanReach) {
-	ban.Parts = slices.Compact(slices.Sorted(slices.Values(append(ban.Parts, reach.Parts...))))
-	ban.Derived = reach.Derived()
 }

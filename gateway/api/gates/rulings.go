@@ -162,7 +162,8 @@ func (r *routes) draft(ctx context.Context, ban bool, in NewRuling) (ruling *pro
 		return nil, nil, err
 	}
 	if in.Reach != nil {
-		addReach(ruling, in.Reach)
+		ruling.Parts = slices.Compact(slices.Sorted(slices.Values(append(ruling.Parts, in.Reach.Parts...))))
+		ruling.Derived = in.Reach.Derived()
 	} else if !found && !r.onlyReleases(ctx, repository, ruling) {
 		warnings = append(warnings, "no repository that you may pull from has this digest: if it is that of an index, its platforms are included only where it arrives")
 	}

@@ -89,10 +89,10 @@ func (p *push) plan(ctx context.Context, trial *diagnosis.Trial) error {
 }
 
 func (p *push) store(ctx context.Context) error {
-	if err := p.begin(ctx); err != nil {
+	if err := p.advance(ctx, http.MethodPost, p.url("blobs/uploads/")); err != nil {
 		return err
 	}
-	if err := p.fill(ctx); err != nil || p.obstacle != "" {
+	if err := p.advance(ctx, http.MethodPatch, p.location.String()); err != nil || p.obstacle != "" {
 		return err
 	}
 	ctx, cancel := uninterrupted(ctx) // Otherwise the removal could overtake this request.

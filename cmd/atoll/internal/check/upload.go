@@ -40,14 +40,6 @@ func (u *upload) content() io.ReadCloser {
 
 func (u *upload) url(path string) string { return u.client.URL() + "/v2/" + u.repository + "/" + path }
 
-func (u *upload) begin(ctx context.Context) error {
-	return u.advance(ctx, http.MethodPost, u.url("blobs/uploads/"))
-}
-
-func (u *upload) fill(ctx context.Context) error {
-	return u.advance(ctx, http.MethodPatch, u.location.String())
-}
-
 func (u *upload) advance(ctx context.Context, method, to string) error {
 	response, err := u.send(ctx, method, to)
 	if err != nil {
