@@ -3,6 +3,7 @@ package api
 import (
 	"fmt"
 	"net/http"
+	"unicode/utf8"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
@@ -74,8 +75,12 @@ func (w releasingWriter) WriteHeader(status int) {
 // Unwrap is for http.ResponseController.
 func (w releasingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// cost estimates the memory that a body takes, and refuses one with too many values.
+// cost estimates the memory that a body takes, and refuses one with too many values. It also refuses bytes that are
+// not UTF-8, which the decoder would replace without a word.
 func (r Route) cost(body []byte) (int64, error) {
+	if !utf8.Valid(body) {
+		return 0, Invalid("the request's body is not UTF-8, so nothing was changed: send it as UTF-8")
+	}
 	most := maxValues
 	if r.Needs == NeedsOperate {
 		most = maxOperatorValues

@@ -58,6 +58,15 @@ var largeBodies = []struct {
 	{"most members", members(`{"subject":"user:a","role":"owner"}`, policy.MaxMembers), 200, ""},
 }
 
+func TestBodyThatIsNotUTF8IsRefused(t *testing.T) {
+	w := httptest.NewRecorder()
+	body := members("{\"subject\":\"group:B\xfcro\",\"role\":\"owner\"}", 1)
+	teamAPI(t).ServeHTTP(w, post(t, "bob", "/teams", strings.NewReader(body)))
+	if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "not UTF-8") {
+		t.Errorf("status %d: %s", w.Code, w.Body)
+	}
+}
+
 func TestLargeBodiesGetShortAnswers(t *testing.T) {
 	a := teamAPI(t)
 	for _, test := range largeBodies {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/atollregistry/atoll/consensus/util/textfile"
 )
@@ -42,11 +43,14 @@ func Lookalikes(text string) (faults []error) {
 	number := 0
 	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
 		number++
+		isUTF8 := utf8.ValidString(line)
 		line, _, _ = strings.Cut(strings.TrimRight(line, "\r\n"), "#") // Browsers end the lines of a form with CR LF.
 		odd := strings.IndexFunc(line, isInvisible)
 		switch {
 		case len(faults) == maxLookalikes:
 			return faults
+		case !isUTF8:
+			faults = append(faults, fmt.Errorf("line %d is not UTF-8: save the file as UTF-8", number))
 		case textfile.IsFence(line):
 			faults = append(faults, textfile.FenceError(number))
 		case odd >= 0 && line[odd] == '\t':

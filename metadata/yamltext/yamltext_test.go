@@ -10,6 +10,7 @@ func TestExplain(t *testing.T) {
 	failure := errors.New("failure")
 	for text, want := range map[string]string{
 		"a:\n\tb: c\n":              "line 2 has a tab: use spaces\nfailure",
+		"a: b\nc: d # B\xfcro":      "line 2 is not UTF-8: save the file as UTF-8\nfailure",
 		"a:\u00a0b":                 "line 1 has an invisible character or a special space (U+00A0): use a plain space\nfailure",
 		"a: b\n  ```\n":             "line 2 is a code fence of a Markdown page: remove it\nfailure",
 		"~~~yaml\na: b":             "line 1 is a code fence of a Markdown page: remove it\nfailure",

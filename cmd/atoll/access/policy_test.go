@@ -2,8 +2,10 @@ package access
 
 import (
 	"bytes"
+	"fmt"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/atollregistry/atoll/cmd/atoll/cli"
 	"github.com/atollregistry/atoll/gateway/api/access"
@@ -77,5 +79,13 @@ func TestReadPolicyForms(t *testing.T) {
 		if got, err := cli.ReadText(strings.NewReader(content), "policy", "-", maxPolicyInput); got != text || err != nil {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}
+	}
+	const latin1 = "rules: []\n# B\xfcro\n"
+	_, err := cli.ReadText(strings.NewReader(latin1), "policy", "-", maxPolicyInput)
+	if !strings.Contains(fmt.Sprint(err), "line 2 is not UTF-8") {
+		t.Errorf("Latin-1: %v", err)
+	}
+	if got, err := cli.ReadOptional(strings.NewReader(latin1), "--ca", "-", 100); err != nil || !utf8.ValidString(got) {
+		t.Errorf("certificates with a description in Latin-1 can't be sent: %q, %v", got, err)
 	}
 }

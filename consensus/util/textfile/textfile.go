@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"golang.org/x/text/encoding"
 	utf "golang.org/x/text/encoding/unicode"
@@ -72,6 +74,12 @@ func Decode(content []byte) (string, error) {
 		return "", fmt.Errorf("line %d: it contains a NUL, so it is UTF-16 without a byte-order mark, or no text: save it as UTF-8", lineAfter(before))
 	}
 	return text, nil
+}
+
+// LineNotUTF8 returns the number of the first line that is not UTF-8, or 0. Decode keeps such bytes, since files of
+// certificates and passwords may have them in lines that nobody reads.
+func LineNotUTF8(text string) int {
+	return 1 + slices.IndexFunc(strings.Split(text, "\n"), func(line string) bool { return !utf8.ValidString(line) })
 }
 
 // lineAfter returns the number of the line that follows, or continues, the text.

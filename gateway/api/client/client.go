@@ -6,6 +6,8 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -79,7 +81,13 @@ func NoticeRequest(request *http.Request) {
 func (c Client) Call(ctx context.Context, method, path string, body, into any) error {
 	var content bytes.Buffer
 	if body != nil {
-		if err := json.NewEncoder(&content).Encode(body); err != nil {
+		// By default, JSON would replace the bytes that are not UTF-8, and so change a password or a name.
+		err := jsonv2.MarshalWrite(&content, body, json.DefaultOptionsV1(), jsontext.AllowInvalidUTF8(false))
+		if _, is := errors.AsType[*json.SyntaxError](err); is {
+			return api.Invalid("a text that you gave is not UTF-8, so nothing was sent: " +
+				"save its file as UTF-8, or type it in a terminal that uses UTF-8")
+		}
+		if err != nil {
 			return fmt.Errorf("ask %s: %w", c.Name, err)
 		}
 	}

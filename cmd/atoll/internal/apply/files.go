@@ -29,6 +29,7 @@ func load(stdin io.Reader, paths []string) ([]configfile.ConfigSource, error) {
 	files, err := readAll(stdin, paths)
 	for i := range files {
 		resolve(&files[i], configfile.Read(files[i]).References)
+		files[i].Name = strings.ToValidUTF8(files[i].Name, "?") // From here on it is only shown.
 	}
 	return files, err
 }
@@ -111,11 +112,8 @@ func read(stdin io.Reader, name string) (file configfile.ConfigSource, err error
 	if err != nil {
 		return file, fmt.Errorf("%s: %w", file.Name, err)
 	}
-	number := 0
-	for line := range strings.Lines(file.Text) { // JSON would replace such bytes without a word.
-		if number++; !utf8.ValidString(line) {
-			return file, fmt.Errorf("%s:%d: this line is not UTF-8: save the file as UTF-8", file.Name, number)
-		}
+	if number := textfile.LineNotUTF8(file.Text); number > 0 {
+		return file, fmt.Errorf("%s:%d: this line is not UTF-8: save the file as UTF-8", file.Name, number)
 	}
 	return file, nil
 }

@@ -94,7 +94,7 @@ func (f *settingFlags) complete(cmd *cobra.Command, _ []string) error {
 // readFile returns the text of a file. Binary certificates (DER), which notation takes and Windows exports, become PEM.
 func readFile(stdin io.Reader, flag, path string) (string, error) {
 	if path == "-" {
-		return cli.ReadText(stdin, flag, path, maxFileBytes)
+		return cli.ReadOptional(stdin, flag, path, maxFileBytes)
 	}
 	content, err := textfile.Read(path)
 	if err != nil {
@@ -107,7 +107,7 @@ func readFile(stdin io.Reader, flag, path string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("read %s %s: %w", flag, path, err)
 	}
-	return text, nil
+	return strings.ToValidUTF8(text, "?"), nil // OpenSSL's descriptions may be in Latin-1.
 }
 
 func save[In any](cmd *cobra.Command, op api.Op[In, signers.Signer], in In) error {
