@@ -23,6 +23,7 @@ import (
 
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus/util/filetest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/listener/connection"
 	"github.com/atollregistry/atoll/gateway/oci/reference"
 	"github.com/atollregistry/atoll/metadata"
@@ -139,10 +140,14 @@ func runScript(t *testing.T, file string, start func(*testing.T, http.Handler) *
 // startServer serves a handler as a node does.
 func startServer(t *testing.T, handler http.Handler) *httptest.Server {
 	t.Helper()
-	server := httptest.NewUnstartedServer(nil)
-	server.Config = connection.NewServer(handler, nil, zerolog.Nop())
-	server.Listener = connection.NewListener(server.Listener, connection.ListenerConfig{MaxConnections: 1 << 16, PlainHTTP: true})
+	listener, err := nettest.SocketsOf(t, "gateway").Listen("127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	listener = connection.NewListener(listener, connection.ListenerConfig{MaxConnections: 1 << 16, PlainHTTP: true})
+	server := &httptest.Server{Listener: listener, Config: connection.NewServer(handler, nil, zerolog.Nop())}
 	server.Start()
+	server.Client().Transport.(*http.Transport).DialContext = nettest.SocketsOf(t, "client").Dial
 	t.Cleanup(server.Close)
 	return server
 }

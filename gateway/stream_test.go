@@ -21,13 +21,14 @@ import (
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/needtest"
+	"github.com/atollregistry/atoll/consensus/util/nettest"
 	"github.com/atollregistry/atoll/gateway/gatewaytest"
 	"github.com/atollregistry/atoll/gateway/listener/connection"
 	"github.com/atollregistry/atoll/gateway/oci/reference"
 	"github.com/atollregistry/atoll/proto"
 )
 
-// registry is a gateway on real TCP with a store without Raft, and blobs in memory.
+// registry is a gateway on real TCP, or on the network of virtual time, with a store without Raft, and blobs in memory.
 type registry struct {
 	t        *testing.T
 	metadata *testMetadata
@@ -82,7 +83,7 @@ func (r *registry) want(status int, method, path string, body io.Reader, header 
 // dial opens a connection and sends text.
 func (r *registry) dial(text string) (net.Conn, *bufio.Reader) {
 	r.t.Helper()
-	conn, err := (&net.Dialer{}).DialContext(context.Background(), "tcp", r.server.Listener.Addr().String())
+	conn, err := nettest.SocketsOf(r.t, "client").Dial(r.t.Context(), "tcp", r.server.Listener.Addr().String())
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -214,18 +215,20 @@ func TestRefusalOverHTTP2(t *testing.T) {
 
 // TestUnwantedBody: an unwanted body delays the response no longer than a client may be silent.
 func TestUnwantedBody(t *testing.T) {
-	r := newRegistry(t, Config{IdleTimeout: 200 * time.Millisecond})
-	for _, line := range []string{"GET /v2/", "POST /v2/a/blobs/uploads/"} {
-		_, reader := r.dial(line + " HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n")
-		response, err := http.ReadResponse(reader, nil)
-		if err != nil {
-			t.Fatalf("%s: %v", line, err)
+	nettest.Run(t, func(t *testing.T) {
+		r := newRegistry(t, Config{IdleTimeout: 200 * time.Millisecond})
+		for _, line := range []string{"GET /v2/", "POST /v2/a/blobs/uploads/"} {
+			_, reader := r.dial(line + " HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n")
+			response, err := http.ReadResponse(reader, nil)
+			if err != nil {
+				t.Fatalf("%s: %v", line, err)
+			}
+			_ = response.Body.Close()
+			if response.StatusCode >= 300 {
+				t.Errorf("%s: got %d", line, response.StatusCode)
+			}
 		}
-		_ = response.Body.Close()
-		if response.StatusCode >= 300 {
-			t.Errorf("%s: got %d", line, response.StatusCode)
-		}
-	}
+	})
 }
 
 // TestReadErrorBeforeTheFirstByte: the error is the response, without the blob's headers. TestReadErrorInTheMiddle: the
@@ -273,61 +276,63 @@ func TestReadErrorInTheMiddle(t *testing.T) {
 
 // TestSilentSender: a client that stops sending is told so, and nothing is stored.
 func TestSilentSender(t *testing.T) {
-	t.Parallel()
-	r := newRegistry(t, Config{IdleTimeout: 100 * time.Millisecond, ManifestTimeout: 100 * time.Millisecond})
-	r.want(http.StatusAccepted, http.MethodPost, "/v2/a/blobs/uploads/", nil)
-	for _, line := range []string{"PATCH /v2/a/blobs/uploads/upload-1", "PUT /v2/a/blobs/uploads/upload-1?digest=" + someDigest, "PUT /v2/a/manifests/latest"} {
-		_, reader := r.dial(line + " HTTP/1.1\r\nHost: a\r\nContent-Length: 1000\r\n\r\nhello")
-		response, err := http.ReadResponse(reader, nil)
-		if err != nil {
-			t.Fatalf("%s: %v", line, err)
+	nettest.Run(t, func(t *testing.T) {
+		r := newRegistry(t, Config{IdleTimeout: 100 * time.Millisecond, ManifestTimeout: 100 * time.Millisecond})
+		r.want(http.StatusAccepted, http.MethodPost, "/v2/a/blobs/uploads/", nil)
+		for _, line := range []string{"PATCH /v2/a/blobs/uploads/upload-1", "PUT /v2/a/blobs/uploads/upload-1?digest=" + someDigest, "PUT /v2/a/manifests/latest"} {
+			_, reader := r.dial(line + " HTTP/1.1\r\nHost: a\r\nContent-Length: 1000\r\n\r\nhello")
+			response, err := http.ReadResponse(reader, nil)
+			if err != nil {
+				t.Fatalf("%s: %v", line, err)
+			}
+			_ = response.Body.Close()
+			if response.StatusCode != http.StatusRequestTimeout {
+				t.Errorf("%s: got %d", line, response.StatusCode)
+			}
 		}
-		_ = response.Body.Close()
-		if response.StatusCode != http.StatusRequestTimeout {
-			t.Errorf("%s: got %d", line, response.StatusCode)
+		if upload := r.metadata.upload("upload-1"); upload == nil || upload.Size != 0 {
+			t.Errorf("something was stored: %v", upload)
 		}
-	}
-	if upload := r.metadata.upload("upload-1"); upload == nil || upload.Size != 0 {
-		t.Errorf("something was stored: %v", upload)
-	}
+	})
 }
 
 // TestSlowSenderIsNotSilent: a transfer may exceed the idle time-out as long as it makes progress. A manifest, which
 // waits in memory, has its own time-out.
 func TestSlowSenderIsNotSilent(t *testing.T) {
-	needtest.Long(t, "waits for a timeout on the real clock")
-	r := newRegistry(t, Config{IdleTimeout: 3 * time.Second, ManifestTimeout: 600 * time.Millisecond})
-	r.want(http.StatusAccepted, http.MethodPost, "/v2/a/blobs/uploads/", nil)
-	// 35 writes, one every 100 ms: longer than the idle time-out.
-	chunk := fmt.Sprintf("%x\r\n%s\r\n", minProgress/2, strings.Repeat("x", minProgress/2))
-	trickle := func(request string) int {
-		conn, reader := r.dial(request)
-		ticker := time.NewTicker(100 * time.Millisecond)
-		defer ticker.Stop()
-		for range 35 {
-			<-ticker.C
-			if _, err := io.WriteString(conn, chunk); err != nil {
-				break
+	nettest.Run(t, func(t *testing.T) {
+		r := newRegistry(t, Config{IdleTimeout: 3 * time.Second, ManifestTimeout: 600 * time.Millisecond})
+		r.want(http.StatusAccepted, http.MethodPost, "/v2/a/blobs/uploads/", nil)
+		// 35 writes, one every 100 ms: longer than the idle time-out.
+		chunk := fmt.Sprintf("%x\r\n%s\r\n", minProgress/2, strings.Repeat("x", minProgress/2))
+		trickle := func(request string) int {
+			conn, reader := r.dial(request)
+			ticker := time.NewTicker(100 * time.Millisecond)
+			defer ticker.Stop()
+			for range 35 {
+				<-ticker.C
+				if _, err := io.WriteString(conn, chunk); err != nil {
+					break
+				}
 			}
+			_, _ = io.WriteString(conn, "0\r\n\r\n")
+			response, err := http.ReadResponse(reader, nil)
+			if err != nil {
+				t.Fatalf("%s: %v", request, err)
+			}
+			_ = response.Body.Close()
+			return response.StatusCode
 		}
-		_, _ = io.WriteString(conn, "0\r\n\r\n")
-		response, err := http.ReadResponse(reader, nil)
-		if err != nil {
-			t.Fatalf("%s: %v", request, err)
+		const chunked = " HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n"
+		if status := trickle("PATCH /v2/a/blobs/uploads/upload-1" + chunked); status != http.StatusAccepted {
+			t.Errorf("upload: got %d", status)
 		}
-		_ = response.Body.Close()
-		return response.StatusCode
-	}
-	const chunked = " HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n"
-	if status := trickle("PATCH /v2/a/blobs/uploads/upload-1" + chunked); status != http.StatusAccepted {
-		t.Errorf("upload: got %d", status)
-	}
-	if status := trickle("PUT /v2/a/manifests/latest" + chunked); status != http.StatusRequestTimeout {
-		t.Errorf("manifest: got %d", status)
-	}
-	if upload := r.metadata.upload("upload-1"); upload.Size != 35*(minProgress/2) {
-		t.Errorf("%d bytes were stored", upload.Size)
-	}
+		if status := trickle("PUT /v2/a/manifests/latest" + chunked); status != http.StatusRequestTimeout {
+			t.Errorf("manifest: got %d", status)
+		}
+		if upload := r.metadata.upload("upload-1"); upload.Size != 35*(minProgress/2) {
+			t.Errorf("%d bytes were stored", upload.Size)
+		}
+	})
 }
 
 // TestTricklingSender: a client that sends a byte now and then counts as silent.
