@@ -48,7 +48,7 @@ func (a *API) readBody(route Route, precheck func(huma.Context) error) func(huma
 			a.explain(ctx.Context(), err).Write(w)
 			return
 		}
-		release, err := a.bodies.Read(r, ctx.Operation().MaxBodyBytes, route.cost)
+		release, err := a.bodies.Read(r, ctx.Operation().MaxBodyBytes, route.checkBody)
 		if err != nil {
 			a.explain(ctx.Context(), err).Write(w)
 			return
@@ -75,9 +75,9 @@ func (w releasingWriter) WriteHeader(status int) {
 // Unwrap is for http.ResponseController.
 func (w releasingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// cost estimates the memory that a body takes, and refuses one with too many values. It also refuses bytes that are
-// not UTF-8, which the decoder would replace without a word.
-func (r Route) cost(body []byte) (int64, error) {
+// checkBody refuses a body with too many values, or with bytes that are not UTF-8, which the decoder would replace
+// without a word. For any other, it estimates the memory that it takes.
+func (r Route) checkBody(body []byte) (memoryBytes int64, _ error) {
 	if !utf8.Valid(body) {
 		return 0, Invalid("the request's body is not UTF-8, so nothing was changed: send it as UTF-8")
 	}

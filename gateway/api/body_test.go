@@ -88,7 +88,7 @@ func FuzzBody(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body string) {
 		a := teamAPI(t)
-		reserved, _ := Route{}.cost([]byte(body)) // A refused body reserves nothing.
+		reserved, _ := Route{}.checkBody([]byte(body)) // A refused body reserves nothing.
 		alloctest.Limit(t, 3*(len(body)+int(reserved)))
 		w := httptest.NewRecorder()
 		a.ServeHTTP(w, post(t, "bob", "/teams", strings.NewReader(body)))
