@@ -87,7 +87,7 @@ func TestInlineExtentsAreNeverLost(t *testing.T) {
 		{[]string{"n1"}, BlobCensus{Whole: 1, Degraded: 1}},
 		{[]string{"n1", "n2", "n3"}, BlobCensus{Whole: 1, OutOfReach: 1}},
 	} {
-		census, err := s.CountBlobs(t.Context(), func(id string) bool { return slices.Contains(test.unhealthy, id) })
+		census, err := s.CountBlobs(t.Context(), func(id string) bool { return slices.Contains(test.unhealthy, id) }, nil)
 		if err != nil || census != test.want {
 			t.Errorf("without %v: %+v, not %+v (%v)", test.unhealthy, census, test.want, err)
 		}

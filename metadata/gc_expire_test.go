@@ -189,7 +189,7 @@ func TestCensusCountsEveryBlobOnce(t *testing.T) {
 	}
 	check := func(unhealthy map[string]bool) {
 		t.Helper()
-		census, err := s.CountBlobs(t.Context(), func(id string) bool { return unhealthy[id] })
+		census, err := s.CountBlobs(t.Context(), func(id string) bool { return unhealthy[id] }, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -58,7 +58,7 @@ func TestLayerStates(t *testing.T) {
 		t.Errorf("a list without its bytes: %v", err)
 	}
 	list := extentOf("list", 9, "n1", "n2", "n3")
-	before, err := s.CountBlobs(ctx, func(string) bool { return false })
+	before, err := s.CountBlobs(ctx, func(string) bool { return false }, nil)
 	must(errors.Join(err, s.PutLayerState(ctx, &proto.PutLayerState{Digest: old, State: state, Extents: []*proto.Extent{list}})))
 	if err := s.PutLayerState(ctx, &proto.PutLayerState{Digest: old, State: backlog[0].State}); !errors.Is(err, ErrChanged) {
 		t.Errorf("a second reader: %v", err)
@@ -69,7 +69,7 @@ func TestLayerStates(t *testing.T) {
 	for number, holder := range list.GetHolders() {
 		must(s.ReportShards(ctx, []*proto.ShardRef{{ExtentId: list.GetId(), ShardNumber: uint32(number), NodeId: holder}}))
 	}
-	after, err := s.CountBlobs(ctx, func(string) bool { return false })
+	after, err := s.CountBlobs(ctx, func(string) bool { return false }, nil)
 	lost, _, lostErr := s.LocalLostLists(nil)
 	if must(errors.Join(err, lostErr)); after != before || len(lost) != 1 || lost[0] != old {
 		t.Errorf("blobs were %+v and are %+v; lost lists: %q", before, after, lost)

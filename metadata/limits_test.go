@@ -146,7 +146,7 @@ func (m *limitsMeasure) reads() {
 func (m *limitsMeasure) rounds() {
 	ctx, store := m.b.Context(), m.crowd.store
 	count := func(sick string) {
-		_, err := store.CountBlobs(ctx, func(id string) bool { return id == sick })
+		_, err := store.CountBlobs(ctx, func(id string) bool { return id == sick }, nil)
 		m.must(err)
 	}
 	m.table.add("look for what has expired, µs", microseconds(medianOf(101, func() {

@@ -19,14 +19,8 @@ type BlobCensus struct {
 
 // CountBlobs counts the blobs in this node's state. Shards on removed nodes are gone. It reads only extents with a shard
 // missing or on an unhealthy node, so it is quick while all is well. It does not hold up changes, so the numbers may be
-// slightly off: they are for people.
-func (s *Store) CountBlobs(ctx context.Context, unhealthy func(nodeID string) bool) (BlobCensus, error) {
-	return s.CountBlobsAndDisks(ctx, unhealthy, nil)
-}
-
-// CountBlobsAndDisks is CountBlobs for a cluster in which some nodes lack a disk. Their missing shards may be on that, so they are not
-// gone.
-func (s *Store) CountBlobsAndDisks(ctx context.Context, unhealthy func(nodeID string) bool, lacksDisk map[string]bool) (counts BlobCensus, err error) {
+// slightly off: they are for people. The missing shards of a node that lacks a disk may be on that, so they are not gone.
+func (s *Store) CountBlobs(ctx context.Context, unhealthy func(nodeID string) bool, lacksDisk map[string]bool) (counts BlobCensus, err error) {
 	census := &census{lacksDisk: lacksDisk, bad: map[string]bool{"": true}, gone: map[string]bool{"": true}}
 	sources := []censusSource{{bucket: bucketDegraded}}
 	for _, node := range s.LocalNodes() {

@@ -54,7 +54,7 @@ func TestCountBlobsTellsGoneFromOutOfReach(t *testing.T) {
 	s := storeWithExtents(t, []string{"n1", "n2", "n3"}, []string{"n1", "n3", "n4"}, []string{"n3", "n4", "n5"})
 	check := func(want BlobCensus) {
 		t.Helper()
-		if got, err := s.CountBlobs(t.Context(), func(id string) bool { return id == "n1" || id == "n2" }); err != nil || got != want {
+		if got, err := s.CountBlobs(t.Context(), func(id string) bool { return id == "n1" || id == "n2" }, nil); err != nil || got != want {
 			t.Errorf("%+v, %v; want %+v", got, err, want)
 		}
 	}

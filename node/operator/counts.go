@@ -44,7 +44,7 @@ func (o *Operations) counts() *Counts {
 
 // CountBlobs counts the blobs by how many of their shards are on nodes that answer.
 func CountBlobs(ctx context.Context, store *metadata.Store, peers *peers.Watcher) (cluster.BlobCounts, error) {
-	counts, err := store.CountBlobsAndDisks(ctx, func(nodeID string) bool { return !peers.HasItsShards(nodeID) }, peers.LackingDisks())
+	counts, err := store.CountBlobs(ctx, func(nodeID string) bool { return !peers.HasItsShards(nodeID) }, peers.LackingDisks())
 	if err != nil {
 		return cluster.BlobCounts{}, fmt.Errorf("count blobs: %w", err)
 	}
