@@ -71,6 +71,19 @@ func TestUntaggedImagesGetNotice(t *testing.T) {
 	s.atoll("image list shop/web --untagged", runs, moved)
 }
 
+// For many tags, the command lists all that runs instead of asking about each.
+func TestDeletingManyTagsAsksAboutWhatRuns(t *testing.T) {
+	s := startSite(t, 1)
+	image := index(s.push("shop/web", "stable"))
+	for i := range 120 {
+		s.http(201, "PUT", fmt.Sprint("/v2/shop/web/manifests/build-", i), image)
+	}
+	s.atoll(s.reportOf("HOST/shop/web@"+sum(image)+" web", "HOST/shop/web:build-77 nightly"))
+	s.refused("delete shop/web:build-*", "--yes")
+	s.has("stderr", s.warnings("delete shop/web:build-* --dry-run"), "runs at prod: nightly", "!prod: web")
+	s.has("stderr", s.warnings("delete shop/web:build-* --dry-run --forever"), "runs at prod: nightly", "runs at prod: web")
+}
+
 func TestDeletingWhatRunsIsConfirmed(t *testing.T) {
 	s := startSite(t, 1)
 	runs, idle := s.push("shop/web", "stable"), s.push("shop/web", "stable")
