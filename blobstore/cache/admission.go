@@ -1,16 +1,8 @@
 package cache
 
-import "time"
-
-const (
-	// A piece that is requested twice within askWindow is kept. maxAsks bounds the pieces whose last request is
-	// remembered; so many whole pieces are 128 GiB.
-	askWindow = 10 * time.Minute
-	maxAsks   = 1 << 15
-	// openRangePieces is how many pieces are kept from the start of a range that runs from within a blob to its end.
-	// containerd asks for each chunk in this way and hangs up when it has it. What was sent in vain is the next chunk.
-	openRangePieces = 16
-)
+// openRangePieces is how many pieces are kept from the start of a range that runs from within a blob to its end.
+// containerd asks for each chunk in this way and hangs up when it has it. What was sent in vain is the next chunk.
+const openRangePieces = 16
 
 // pieceID names a piece, whether or not the cache has it.
 type pieceID struct {
@@ -28,9 +20,10 @@ func (c *Cache) acquire(r *reader, offset uint64) (*piece, *fill) {
 	if p == nil || p.fill != nil {
 		c.countMiss(r)
 	}
+	if !r.request.Background {
+		c.countRequest(pieceID{r.blob.digest, offset}, p)
+	}
 	if p == nil {
-		c.status.Passed++
-		c.asks.Add(pieceID{r.blob.digest, offset}, c.now())
 		return nil, nil
 	}
 	c.use(p)
@@ -38,6 +31,17 @@ func (c *Cache) acquire(r *reader, offset uint64) (*piece, *fill) {
 		c.admit(r, next, maxFillsAhead)
 	}
 	return p, p.fill
+}
+
+// countRequest raises the demand for a piece. p is nil if it passes the cache. The caller holds the lock.
+func (c *Cache) countRequest(id pieceID, p *piece) {
+	if p != nil {
+		p.demand = p.demand.raised(c.now())
+		return
+	}
+	c.status.Passed++
+	earlier, _ := c.absent.Peek(id)
+	c.absent.Add(id, earlier.raised(c.now()))
 }
 
 // admit returns the piece at an offset. If there is none, it begins to fill one, provided that the piece is worth
@@ -51,29 +55,47 @@ func (c *Cache) admit(r *reader, offset uint64, fills int) *piece {
 		return p
 	}
 	size, id := min(c.pieceBytes, b.size-offset), pieceID{b.digest, offset}
-	shared := b.isWanted(offset, offset+size, r)
-	last, asked := c.asks.Peek(id)
-	again := asked && c.now().Sub(last) < askWindow
-	chunk := r.request.Offset > 0 && r.end == b.size && offset < r.request.Offset+openRangePieces*c.pieceBytes
-	if !(r.request.Worthy || shared || again || chunk) || !c.makeRoom(b, size, shared) {
+	earlier, _ := c.absent.Peek(id)
+	awaiting := b.awaiting(offset, offset+size, r)
+	claim := earlier.at(c.now()) + awaiting
+	if r.expectsRequest(offset) {
+		claim++
+	}
+	isWorthKeeping := r.request.Worthy || claim > 0 && !r.request.Background
+	if !isWorthKeeping || !c.wear.permits(size, r.request.Background) || !c.makeRoom(b, size, claim, awaiting > 0) {
 		return nil
 	}
 	c.countMiss(r)
-	c.asks.Add(id, c.now())
-	if r.request.FillSource != nil {
-		return c.beginFill(b, offset, r.request.FillSource)
+	source := r.request.FillSource
+	if source == nil {
+		source = r.request.Source
 	}
-	return c.beginFill(b, offset, r.request.Source)
+	p := c.beginFill(b, offset, source)
+	c.wear.written += size
+	return p
 }
 
-// isWanted reports whether a reader besides one has yet to read bytes between two offsets. The caller holds the lock.
-func (b *blob) isWanted(from, to uint64, besides *reader) bool {
+// expectsRequest reports whether the kind of this request foretells another one for the piece at an offset.
+func (r *reader) expectsRequest(offset uint64) bool {
+	if r.request.Background {
+		return r.request.Worthy
+	}
+	isOpenRange := r.request.Offset > 0 && r.end == r.blob.size
+	return isOpenRange && offset < r.request.Offset+openRangePieces*r.cache.pieceBytes
+}
+
+// awaiting counts the clients besides a reader that have yet to read bytes between two offsets, up to maxRequests. The
+// caller holds the lock.
+func (b *blob) awaiting(from, to uint64, besides *reader) (clients int) {
 	for r := range b.readers {
-		if r != besides && r.reached < to && from < r.end {
-			return true
+		if r != besides && !r.request.Background && r.reached < to && from < r.end {
+			clients++
+		}
+		if clients == maxRequests {
+			break
 		}
 	}
-	return false
+	return clients
 }
 
 // countMiss counts a request that needs the source, unless it was counted before. The caller holds the lock.
@@ -96,5 +118,6 @@ func (c *Cache) leave(r *reader) {
 		c.status.Hits++
 	}
 	delete(r.blob.readers, r)
+	c.readers--
 	c.forgetIfEmpty(r.blob)
 }

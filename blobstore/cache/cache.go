@@ -2,8 +2,9 @@
 // names a source that has the same bytes, so anything here may be dropped at any time.
 //
 // A reader (reader.go) goes through its range piece by piece. It takes a piece from its file (file.go) if there is one.
-// A piece that is worth keeping (admission.go) and finds room (space.go) is fetched once for all readers (fill.go). All
-// other bytes pass straight from the source to the client. ../DESIGN.md has the invariants and the failure cases.
+// A piece that is worth keeping (admission.go, demand.go) and finds room (space.go, wear.go) is fetched once for all
+// readers (fill.go). All other bytes pass straight from the source to the client. ../DESIGN.md has the invariants and
+// the failure cases.
 package cache
 
 import (
@@ -11,6 +12,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"regexp"
 	"sync"
 	"sync/atomic"
@@ -30,10 +32,18 @@ type Config struct {
 	Dir string
 	// Bytes bounds the size of the cache.
 	Bytes uint64
+	// Pieces bounds how many pieces readers add, and so the memory of the index. 0 means no bound.
+	Pieces int
+	// DailyBytes returns how much readers may write to the cache in a day. It may be nil for no bound.
+	DailyBytes func() uint64
+	// Ceiling returns a further bound on the size, which may change, and to which pinned blobs don't yield. It may be nil.
+	Ceiling func() uint64
 	// Room returns the free bytes of the file system that may be used. While it fails, no pieces enter the cache.
 	Room func() (uint64, error)
 	// RequireSpace fails unless so many bytes may be written now. It is called for every piece.
 	RequireSpace func(bytes int) error
+	// NoteFault is told of each write that the disk refuses. It may be nil.
+	NoteFault func(error)
 	// IsDeleted reports whether a blob is known to exist no more. Run drops the pieces of such blobs. It may be nil.
 	IsDeleted func(digest string) bool
 	Logger    zerolog.Logger
@@ -50,7 +60,10 @@ type Request struct {
 	Size, Offset, Length uint64
 	// Worthy means that the pieces should be kept even if nobody else has asked for them.
 	Worthy bool
-	Source Source
+	// Background means that the node reads for itself, which does not count as a request. It adds pieces only if they
+	// are Worthy, which then says that clients are expected to ask for them soon.
+	Background bool
+	Source     Source
 	// FillSource, if set, is read in place of Source for the pieces that are kept.
 	FillSource Source
 }
@@ -60,6 +73,8 @@ type Status struct {
 	// Blobs have at least one piece here. Bytes is the size of all pieces, including those being filled and dropped ones
 	// that are still being read, and LimitBytes how large that may be now.
 	Blobs, Bytes, LimitBytes uint64
+	// WritableBytes is what is left of Config.DailyBytes.
+	WritableBytes uint64
 	// Each request counts once. Hits found all that they read in the cache. Joins did not, but began while another
 	// request for the same bytes was running, and so shared its fills. Misses are all others.
 	Hits, Joins, Misses uint64
@@ -67,6 +82,23 @@ type Status struct {
 	// longer wanted when their fill ended; Failed those whose source or disk failed; Evicted those that made room; and
 	// Rotten those found corrupt.
 	Fills, Passed, Abandoned, Failed, Evicted, Rotten uint64
+}
+
+// Add adds the status of another cache.
+func (s *Status) Add(other Status) {
+	s.Blobs += other.Blobs
+	s.Bytes += other.Bytes
+	s.LimitBytes += other.LimitBytes
+	s.WritableBytes += other.WritableBytes
+	s.Hits += other.Hits
+	s.Joins += other.Joins
+	s.Misses += other.Misses
+	s.Fills += other.Fills
+	s.Passed += other.Passed
+	s.Abandoned += other.Abandoned
+	s.Failed += other.Failed
+	s.Evicted += other.Evicted
+	s.Rotten += other.Rotten
 }
 
 // Cache caches pieces of blobs. It is safe for concurrent use.
@@ -84,13 +116,23 @@ type Cache struct {
 	stop context.CancelFunc
 	work sync.WaitGroup
 
+	// adapting is held by Load and Adapt, and guards mustLoad, which says that the folder may have other files than the index.
+	adapting sync.Mutex
+	mustLoad bool
+
 	mu sync.Mutex // guards what follows, and is never held while a disk or a source is used
 	// blobs have pieces or readers. The key is the digest.
 	blobs map[string]*blob
-	// idle has the pieces without users, least recently used first.
-	idle list.List
-	// asks has the time of the last request for pieces that were not here.
-	asks *simplelru.LRU[pieceID, time.Time]
+	// pieces counts those of all blobs.
+	pieces int
+	// idle has the pieces without users, least recently used first, and idleBytes is their size.
+	idle      list.List
+	idleBytes uint64
+	// absent has the demand for pieces that are not here.
+	absent *simplelru.LRU[pieceID, demand]
+	// readers counts those of all blobs.
+	readers int
+	wear    wear
 	// pinned has the digests of the blobs that are not evicted for others.
 	pinned map[string]bool
 	// trash has the dropped pieces whose files are still to be deleted.
@@ -115,19 +157,32 @@ type blob struct {
 	readers map[*reader]struct{}
 }
 
-// Open opens a cache, including what an earlier process has left in its folder.
+// New returns a cache without touching its disk. It is empty and takes no pieces until Load or Adapt has succeeded.
+func New(cfg Config) *Cache { return newCache(cfg, pieceBytes) }
+
+func newCache(cfg Config, pieceBytes uint64) *Cache {
+	c := &Cache{
+		cfg: cfg, now: time.Now, pieceBytes: pieceBytes, calls: systemCalls, blobs: make(map[string]*blob),
+		mustLoad: true, paused: true,
+	}
+	c.absent, _ = simplelru.NewLRU[pieceID, demand](maxAbsentPieces, nil) // The size is valid.
+	c.ctx, c.stop = context.WithCancel(context.Background())
+	return c
+}
+
+// Open opens a cache with what an earlier process has left in its folder.
 func Open(cfg Config) (*Cache, error) { return open(cfg, pieceBytes) }
 
-func open(cfg Config, pieceBytes uint64) (c *Cache, err error) {
-	c = &Cache{cfg: cfg, now: time.Now, pieceBytes: pieceBytes, calls: systemCalls, blobs: make(map[string]*blob)}
-	if c.asks, err = simplelru.NewLRU[pieceID, time.Time](maxAsks, nil); err == nil {
-		err = c.load()
+func open(cfg Config, pieceBytes uint64) (*Cache, error) {
+	c := newCache(cfg, pieceBytes)
+	err := os.MkdirAll(c.folder(), 0o700)
+	if err == nil {
+		err = c.Load()
 	}
 	if err != nil {
+		c.Close()
 		return nil, fmt.Errorf("open cache %s: %w", cfg.Dir, err)
 	}
-	c.ctx, c.stop = context.WithCancel(context.Background())
-	c.adapt()
 	return c, nil
 }
 
@@ -137,6 +192,33 @@ var isDigest = regexp.MustCompile(`^(sha256:[0-9a-f]{64}|sha512:[0-9a-f]{128})$`
 // without a digest; then the caller has to bypass the cache. The reader must be closed, and is for one goroutine. Its
 // WriteTo hands files to a Sender.
 func (c *Cache) Open(ctx context.Context, r Request) io.ReadCloser {
+	if opened := c.openReader(ctx, r); opened != nil {
+		return opened
+	}
+	return nil
+}
+
+// Fetch adds the piece that begins at the request's offset, and reports whether the cache then has it. It reads nothing
+// from the source if the piece is not admitted.
+func (c *Cache) Fetch(ctx context.Context, r Request) bool {
+	r.Length = min(c.pieceBytes, r.Size-min(r.Size, r.Offset))
+	if r.Length == 0 || r.Offset%c.pieceBytes != 0 {
+		return false
+	}
+	opened := c.openReader(ctx, r)
+	if opened == nil {
+		return false
+	}
+	defer func() { _ = opened.Close() }() // It never fails.
+	p, running := c.acquire(opened, r.Offset)
+	if p == nil {
+		return false
+	}
+	defer opened.release(p)
+	return running == nil || running.await(ctx)
+}
+
+func (c *Cache) openReader(ctx context.Context, r Request) *reader {
 	if !isDigest(r.Digest) || r.Offset > r.Size || r.Length > r.Size-r.Offset {
 		return nil
 	}
@@ -148,8 +230,10 @@ func (c *Cache) Open(ctx context.Context, r Request) io.ReadCloser {
 		return nil
 	}
 	opened := &reader{cache: c, ctx: ctx, request: r, blob: b, position: r.Offset, until: r.Offset, reached: r.Offset, end: r.Offset + r.Length}
-	opened.joins = b.isWanted(opened.position, opened.end, opened)
+	opened.joins = b.awaiting(opened.position, opened.end, opened) > 0
+	opened.counted = r.Background
 	b.readers[opened] = struct{}{}
+	c.readers++
 	return opened
 }
 
@@ -180,14 +264,23 @@ func (c *Cache) Has(digest string) bool {
 func (c *Cache) Takes(size uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return !c.paused && !c.isBypassed() && min(size, c.pieceBytes) <= c.status.LimitBytes
+	return !c.paused && !c.isBypassed() && min(size, c.pieceBytes) <= min(c.status.LimitBytes, c.wear.left())
+}
+
+// IsRead reports whether any reader is open.
+func (c *Cache) IsRead() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.readers > 0
 }
 
 // Status returns the cache's status.
 func (c *Cache) Status() Status {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.status
+	status := c.status
+	status.WritableBytes = c.wear.left()
+	return status
 }
 
 // Close ends running fills and waits for them. Readers can go on, but begin no more fills.

@@ -36,7 +36,7 @@ func TestSecondPullFills(t *testing.T) {
 func TestRangesFillTheirPieces(t *testing.T) {
 	r, b := start(t, 100), newBlob(1, 8*unit, false)
 	r.client(b, 2*unit+5, 2*unit+10).finish(plain)
-	r.pass(askWindow)
+	r.pass(halfLife)
 	for i := range 3 {
 		r.client(b, 2*unit+i, 2*unit+10).finish(plain)
 	}
@@ -192,7 +192,7 @@ func TestRandomClients(t *testing.T) {
 	all.Wait()
 	r.work.Wait()
 	r.cfg.Bytes = 0
-	r.adapt()
+	r.Adapt()
 	if s := r.Status(); s.Bytes+s.Blobs > 0 || s.Hits+s.Joins+s.Misses != 800 || len(r.blobs)+len(r.files()) > 0 {
 		t.Errorf("an emptied cache has %+v, %d blobs and the files %v", s, len(r.blobs), r.files())
 	}

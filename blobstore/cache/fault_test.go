@@ -103,7 +103,7 @@ func TestSourceFails(t *testing.T) {
 		}
 		c.Close()
 		r.want(Status{Misses: 2, Failed: 2})
-		if r.adapt(); len(r.files()) > 0 {
+		if r.Adapt(); len(r.files()) > 0 {
 			t.Errorf("%s: %v are left", name, r.files())
 		}
 	}
@@ -121,7 +121,7 @@ func TestDiskRefuses(t *testing.T) {
 		r.pull(b, b, b)
 		r.want(Status{Misses: 3, Failed: 1, Passed: 2})
 		r.cfg = sound
-		r.adapt()
+		r.Adapt()
 		if r.pull(b); !r.Has(b.digest) {
 			t.Errorf("the cache does not recover: %+v", r.Status())
 		}
@@ -137,7 +137,7 @@ func TestDiskHangs(t *testing.T) {
 			t.Errorf("a pull took %s", time.Since(began))
 		}
 		for i := range byte(maxFills) {
-			r.adapt()
+			r.Adapt()
 			r.pull(newBlob(i, 10, true))
 		}
 		close(released)

@@ -115,8 +115,12 @@ func (f *fill) disk(do func() error) error {
 	f.diskSince.Store(new(time.Now()))
 	defer f.diskSince.Store(nil)
 	err := do()
-	if err != nil {
-		f.cache.pause()
+	if err == nil {
+		return nil
+	}
+	f.cache.pause()
+	if f.cache.cfg.NoteFault != nil {
+		f.cache.cfg.NoteFault(err)
 	}
 	return err
 }

@@ -36,12 +36,21 @@ func parseFileName(text string) (n fileName, ok bool) {
 	return n, err == nil && isDigest(n.digest) && n.offset < n.blobBytes && n.String() == text
 }
 
-// load adds the pieces in the folder, oldest first, and deletes all other files. It reads no content: that is checked
-// when it is sent.
-func (c *Cache) load() error {
-	if err := os.MkdirAll(c.folder(), 0o700); err != nil {
-		return err
+// Load is Adapt for a new cache. It reads the folder even if the disk takes no writes, since that may have the last copy
+// of a blob. It fails with fs.ErrNotExist if there is no folder yet.
+func (c *Cache) Load() error {
+	defer c.Adapt()
+	c.adapting.Lock()
+	defer c.adapting.Unlock()
+	if !c.mustLoad {
+		return nil
 	}
+	return c.load()
+}
+
+// load replaces the idle pieces by those in the folder, oldest first, and deletes all other files. It reads no content:
+// that is checked when it is sent. The cache is paused meanwhile.
+func (c *Cache) load() error {
 	wholeBlobs, err := listFiles(c.cfg.Dir)
 	if err != nil {
 		return err
@@ -50,22 +59,44 @@ func (c *Cache) load() error {
 		c.unlink(filepath.Join(c.cfg.Dir, file.name))
 	}
 	files, err := listFiles(c.folder())
+	if err != nil {
+		return err
+	}
+	for _, name := range c.index(files) {
+		c.unlink(filepath.Join(c.folder(), name))
+	}
+	c.mustLoad = false
+	return nil
+}
+
+// index replaces the idle pieces by those in some files, and returns the names of the files that it has no use for.
+func (c *Cache) index(files []listedFile) (useless []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.idle.Len() > 0 {
+		c.drop(oldest(&c.idle))
+	}
+	c.trash = nil // The files that are still there are adopted or deleted below.
 	for i, file := range files {
 		files[i] = listedFile{} // The names take half as much memory as the index.
 		if !c.adopt(file) {
-			c.unlink(filepath.Join(c.folder(), file.name))
+			useless = append(useless, file.name)
 		}
 	}
-	return err
+	return useless
 }
 
-// adopt adds the piece in a file, unless the file is unfinished, a duplicate or no piece at all.
+// adopt adds the piece in a file, unless the file is unfinished, a duplicate or no piece at all. The caller holds the
+// lock.
 func (c *Cache) adopt(file listedFile) bool {
 	n, ok := parseFileName(file.name)
 	if !ok {
 		return false
 	}
 	c.serial = max(c.serial, n.serial)
+	if p, _ := c.held(n.digest, n.offset); p != nil && p.name() == n { // It is in use.
+		return true
+	}
 	if n.offset%c.pieceBytes != 0 || file.size != fileBytes(min(c.pieceBytes, n.blobBytes-n.offset)) {
 		return false
 	}
@@ -122,8 +153,12 @@ func (c *Cache) emptyTrash() {
 	}
 }
 
-func (c *Cache) unlink(path string) {
-	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+// unlink reports whether a file is gone.
+func (c *Cache) unlink(path string) bool {
+	err := os.Remove(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		c.cfg.Logger.Warn().Err(err).Msg("cannot delete a file of the cache")
+		return false
 	}
+	return true
 }

@@ -22,6 +22,7 @@ type piece struct {
 	users           int
 	inCache, inBlob *list.Element
 	used            time.Time
+	demand          demand
 	// checked is when the whole file was last known to be intact, and modified its time of modification then.
 	checked, modified time.Time
 	dropped           bool
@@ -33,6 +34,10 @@ func (c *Cache) add(b *blob, offset, serial uint64) *piece {
 	if len(b.pieces) == 0 {
 		c.status.Blobs++
 	}
+	id := pieceID{b.digest, offset}
+	p.demand, _ = c.absent.Peek(id)
+	c.absent.Remove(id)
+	c.pieces++
 	b.pieces[offset] = p
 	b.bytes += p.size
 	c.status.Bytes += p.size
@@ -44,6 +49,7 @@ func (c *Cache) use(p *piece) {
 	if p.users++; p.users == 1 {
 		c.idle.Remove(p.inCache)
 		p.blob.idle.Remove(p.inBlob)
+		c.idleBytes -= p.size
 	}
 }
 
@@ -57,6 +63,7 @@ func (c *Cache) release(p *piece) {
 		c.trash = append(c.trash, p)
 	default:
 		p.inCache, p.inBlob, p.used = c.idle.PushBack(p), p.blob.idle.PushBack(p), c.now()
+		c.idleBytes += p.size
 	}
 }
 
@@ -69,6 +76,10 @@ func (c *Cache) drop(p *piece) {
 	p.dropped = true
 	c.release(p)
 	b := p.blob
+	if p.demand.requests > 0 {
+		c.absent.Add(pieceID{b.digest, p.offset}, p.demand)
+	}
+	c.pieces--
 	delete(b.pieces, p.offset)
 	b.bytes -= p.size
 	if p.fill == nil {

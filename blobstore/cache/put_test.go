@@ -22,10 +22,10 @@ func TestPinnedBlobsGiveWayLast(t *testing.T) {
 		}
 	}
 	room = 0 // Each time, the cache gives up half of its bytes.
-	if c.adapt(); !c.Has(pinned) || c.Has(newer) {
+	if c.Adapt(); !c.Has(pinned) || c.Has(newer) {
 		t.Errorf("the cache has %v, want only the pinned blob", c.Digests())
 	}
-	if c.adapt(); c.Has(pinned) {
+	if c.Adapt(); c.Has(pinned) {
 		t.Error("the pinned blob stays on a disk that is still full")
 	}
 }

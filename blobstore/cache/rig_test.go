@@ -69,12 +69,12 @@ func (r *rig) files() []string {
 	return files
 }
 
-// want waits for all fills, and compares the status besides its limit.
+// want waits for all fills, and compares the status besides its limits.
 func (r *rig) want(want Status) {
 	r.t.Helper()
 	r.work.Wait()
 	got := r.Status()
-	if got.LimitBytes = 0; got != want {
+	if got.LimitBytes, got.WritableBytes = 0, 0; got != want {
 		r.t.Errorf("the status is\n%+v, want\n%+v", got, want)
 	}
 }
@@ -111,6 +111,13 @@ func (b *testBlob) request(from, to int) Request {
 			return io.NopCloser(source), nil
 		},
 	}
+}
+
+// pushed returns the request with which a home fetches a piece of a new blob.
+func (b *testBlob) pushed(piece int) Request {
+	request := b.request(piece*unit, len(b.content))
+	request.Worthy, request.Background = true, true
+	return request
 }
 
 // client reads a range, and fails at the first wrong byte.

@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"context"
 	"maps"
+	"math"
 	"os"
 	"slices"
 	"time"
@@ -28,7 +29,7 @@ const (
 // Run adapts the cache to the free space and drops deleted blobs, until ctx ends. If the disk hangs, it leaves a
 // goroutine behind.
 func (c *Cache) Run(ctx context.Context) {
-	go every(ctx, roomInterval, c.adapt)
+	go every(ctx, roomInterval, c.Adapt)
 	every(ctx, purgeInterval, c.purge)
 }
 
@@ -38,26 +39,89 @@ func every(ctx context.Context, interval time.Duration, do func()) {
 	}
 }
 
-// adapt sets the cache's limit by the free space, and evicts what exceeds it. It creates the folder again if somebody
-// has deleted it.
-func (c *Cache) adapt() {
+// Adapt sets the cache's limit by the free space, and evicts what exceeds it. It creates the folder again if somebody
+// has deleted it. After a fault of the disk it reads the folder again, since another disk may have been mounted there.
+// It does nothing while an earlier call is running.
+func (c *Cache) Adapt() {
+	if !c.adapting.TryLock() {
+		return
+	}
+	defer c.adapting.Unlock()
 	room, err := c.cfg.Room()
 	if err == nil {
 		err = os.MkdirAll(c.folder(), 0o700)
 	}
-	c.mu.Lock()
-	if c.paused = err != nil; !c.paused {
-		c.status.LimitBytes = min(c.cfg.Bytes, (room+c.status.Bytes)/roomShare)
-		c.evictUnpinned(0)
-		for c.status.Bytes > c.status.LimitBytes && c.idle.Len() > 0 {
-			c.evict(oldest(&c.idle))
-		}
+	if err == nil && c.mustLoad {
+		err = c.load()
 	}
-	c.mu.Unlock()
+	if c.mustLoad = err != nil; c.mustLoad {
+		c.pause()
+	} else {
+		c.limitTo(room, orUnbounded(c.cfg.Ceiling), orUnbounded(c.cfg.DailyBytes))
+	}
 	c.emptyTrash()
 }
 
-// pause keeps new pieces out until the next adapt.
+// orUnbounded returns the value of a bound that may be nil.
+func orUnbounded(bound func() uint64) uint64 {
+	if bound == nil {
+		return math.MaxUint64
+	}
+	return bound()
+}
+
+// limitTo sets the limits for a disk that has so many bytes free, evicts what exceeds them, and lets pieces enter.
+func (c *Cache) limitTo(room, ceiling, dailyBytes uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.paused = false
+	c.wear.allow(dailyBytes, c.now())
+	limitWithPinned := min(c.cfg.Bytes, (room+c.status.Bytes)/roomShare)
+	c.status.LimitBytes = min(limitWithPinned, ceiling)
+	c.evictUnpinned(0)
+	for c.status.Bytes > limitWithPinned && c.idle.Len() > 0 {
+		c.evict(oldest(&c.idle))
+	}
+}
+
+// SpareBytes returns how much GiveWay can free now: the pieces that are neither in use nor pinned.
+func (c *Cache) SpareBytes() uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	spare := c.idleBytes
+	for digest := range c.pinned {
+		if b := c.blobs[digest]; b != nil {
+			spare -= min(spare, b.complete)
+		}
+	}
+	return spare
+}
+
+// GiveWay deletes the file of one piece, for a writer that lacks room on the disk, and reports whether it could. No
+// pieces enter until the next Adapt.
+func (c *Cache) GiveWay() bool {
+	p := c.takeSpare()
+	return p != nil && c.unlink(c.path(p))
+}
+
+// takeSpare takes a piece out of the trash, or else out of the cache. It returns nil if there is none to spare.
+func (c *Cache) takeSpare() *piece {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.trash) == 0 {
+		p := c.oldestUnpinned()
+		if p == nil {
+			return nil
+		}
+		c.evict(p)
+	}
+	c.paused = true
+	p := c.trash[0]
+	c.trash = c.trash[1:]
+	return p
+}
+
+// pause keeps new pieces out until the next Adapt.
 func (c *Cache) pause() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -81,11 +145,11 @@ func (c *Cache) purge() {
 	}
 }
 
-// makeRoom evicts pieces until a blob's new piece fits, and reports whether it does. shared says that several readers
-// want the piece now. The caller holds the lock.
-func (c *Cache) makeRoom(b *blob, size uint64, shared bool) bool {
-	for c.status.Bytes+size > c.status.LimitBytes {
-		victim := c.victim(b, shared)
+// makeRoom evicts pieces until a blob's new piece with a claim fits, and reports whether it does. shared says that
+// several readers want the piece now. The caller holds the lock.
+func (c *Cache) makeRoom(b *blob, size uint64, claim int, shared bool) bool {
+	for c.status.Bytes+size > c.status.LimitBytes || c.cfg.Pieces > 0 && c.pieces >= c.cfg.Pieces {
+		victim := c.victim(b, claim, shared)
 		if victim == nil || size > c.status.LimitBytes {
 			return false
 		}
@@ -95,10 +159,14 @@ func (c *Cache) makeRoom(b *blob, size uint64, shared bool) bool {
 }
 
 // victim returns the piece that gives way to a new one of a blob, or nil. The caller holds the lock.
-func (c *Cache) victim(b *blob, shared bool) *piece {
+func (c *Cache) victim(b *blob, claim int, shared bool) *piece {
 	p := c.oldestUnpinned()
+	if p == nil {
+		return nil
+	}
+	mayGrow := b.bytes < c.status.LimitBytes/blobShare || c.now().Sub(p.used) >= staleAfter
 	switch {
-	case p == nil, b.bytes < c.status.LimitBytes/blobShare, c.now().Sub(p.used) >= staleAfter:
+	case mayGrow && p.demand.yieldsTo(claim, c.now()):
 		return p
 	case shared && !c.pinned[b.digest]: // The blob's pieces are a window that moves along with its readers.
 		return oldest(&b.idle)

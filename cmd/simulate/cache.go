@@ -1,19 +1,16 @@
 package main
 
-import (
-	"container/list"
-	"time"
-)
+import "container/list"
 
-// cacheModel is what a node's cache keeps, by the rules of blobstore/cache: a blob stays if it is
-// worth it, or asked for a second time within a while; what was not used for longest goes first. It
-// knows of one pull at a time, which is all that these rules need. It treats a blob as one piece,
-// since the simulated clients pull whole blobs that are small beside the cache.
+// cacheModel is what a node's cache keeps, by the rules of blobstore/cache: a blob enters if it is worthy or was asked
+// for before, and evicts the least recently used ones if those were asked for less often. It knows of one pull at a
+// time, and treats a blob as one piece, since the simulated clients pull whole blobs that are small beside the cache.
+// Requests don't fade, since no simulation lasts as long as that takes.
 type cacheModel struct {
 	limit, held uint64
 	byDigest    map[string]*list.Element
 	order       *list.List // of cachedBlob, the one used last in front
-	asked       map[string]time.Duration
+	requests    map[string]int
 }
 
 type cachedBlob struct {
@@ -21,37 +18,41 @@ type cachedBlob struct {
 	size   uint64
 }
 
-// cacheWindow is the longest time between two requests of which the second has a blob kept.
-const cacheWindow = 10 * time.Minute
+// maxRequests is how many requests for a blob count. With so many, it evicts any other.
+const maxRequests = 8
 
 func newCacheModel(limit uint64) *cacheModel {
-	return &cacheModel{limit: limit, byDigest: make(map[string]*list.Element), order: list.New(), asked: make(map[string]time.Duration)}
+	return &cacheModel{limit: limit, byDigest: map[string]*list.Element{}, order: list.New(), requests: map[string]int{}}
 }
 
 // has says whether a blob is there.
 func (c *cacheModel) has(digest string) bool { return c.byDigest[digest] != nil }
 
 // pull has a blob read through the cache, and says whether it was there.
-func (c *cacheModel) pull(digest string, size uint64, worthy bool, now time.Duration) (hit bool) {
+func (c *cacheModel) pull(digest string, size uint64, worthy bool) (hit bool) {
+	earlier := c.requests[digest]
+	c.requests[digest] = min(earlier+1, maxRequests)
 	if element := c.byDigest[digest]; element != nil {
 		c.order.MoveToFront(element)
 		return true
 	}
-	last, known := c.asked[digest]
-	c.asked[digest] = now
-	if worthy || known && now-last < cacheWindow {
-		c.keep(digest, size)
+	if worthy || earlier > 0 {
+		c.keep(digest, size, earlier)
 	}
 	return false
 }
 
-// keep has a blob stay, and drops others for it.
-func (c *cacheModel) keep(digest string, size uint64) {
+// keep adds a blob with a claim of so many requests, if others give way to that.
+func (c *cacheModel) keep(digest string, size uint64, claim int) {
+	for c.held+size > c.limit {
+		oldest := c.order.Back().Value.(cachedBlob)
+		if claim <= c.requests[oldest.digest] && claim < maxRequests {
+			return
+		}
+		c.order.Remove(c.order.Back())
+		delete(c.byDigest, oldest.digest)
+		c.held -= oldest.size
+	}
 	c.byDigest[digest] = c.order.PushFront(cachedBlob{digest, size})
 	c.held += size
-	for c.held > c.limit {
-		gone := c.order.Remove(c.order.Back()).(cachedBlob)
-		delete(c.byDigest, gone.digest)
-		c.held -= gone.size
-	}
 }

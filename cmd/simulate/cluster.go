@@ -83,7 +83,7 @@ func (c *cluster) home(asked int, l *layer) int {
 
 // serve has a node send a blob to a client, from its cache or through it, where it stays at once if it is worthy or, with
 // eager, this is a home.
-func (c *cluster) serve(at int, l *layer, worthy, eager bool, now time.Duration) {
+func (c *cluster) serve(at int, l *layer, worthy, eager bool) {
 	n := c.nodes[at]
 	n.load.toClients += l.size
 	if mirroredAt(l, n.info.ID) {
@@ -94,7 +94,7 @@ func (c *cluster) serve(at int, l *layer, worthy, eager bool, now time.Duration)
 		c.fetch(at, l)
 		return
 	}
-	if n.cache.pull(l.digest, l.size, worthy || eager && c.home(at, l) == at, now) {
+	if n.cache.pull(l.digest, l.size, worthy || eager && c.home(at, l) == at) {
 		n.load.cached += l.size
 		return
 	}

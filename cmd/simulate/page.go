@@ -13,10 +13,10 @@ var pageText string
 
 // policies are what the page compares, the one of atoll first.
 var policies = []policy{
-	{name: "atoll's", redirect: true, hot: true},
-	{name: "homes keep what they are asked for once", redirect: true, hot: true, eager: true},
-	{name: "nothing is hot", redirect: true},
-	{name: "no redirects"},
+	{name: "atoll's", redirect: true, hot: true, eager: true},
+	{name: "homes cache at the second request", redirect: true, hot: true},
+	{name: "nothing is hot", redirect: true, eager: true},
+	{name: "no redirects", eager: true},
 }
 
 // sizes are the clusters of the page, by number of nodes.

@@ -147,7 +147,7 @@ func (r *rollout) fill(at int, l *layer) *filling {
 			return
 		}
 		f.whole = true
-		r.nodes[at].cache.keep(l.digest, l.size)
+		r.nodes[at].cache.keep(l.digest, l.size, maxRequests)
 		for _, done := range f.waiting {
 			done()
 		}

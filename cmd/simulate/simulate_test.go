@@ -38,7 +38,7 @@ func TestCacheModel(t *testing.T) {
 		digest := fmt.Sprintf("sha256:%064d", number)
 		size, worthy := uint64(1000+number*2500), random.IntN(4) == 0
 		hit := real.Has(digest)
-		if got := model.pull(digest, size, worthy, time.Duration(i)); got != hit {
+		if got := model.pull(digest, size, worthy); got != hit {
 			t.Fatalf("pull %d of blob %d: the model says %t, the cache %t", i, number, got, hit)
 		}
 		if hit {

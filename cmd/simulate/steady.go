@@ -9,7 +9,7 @@ import (
 const (
 	steadyPulls = 100_000 // of images; as many again, before, fill the caches
 	steadyEvery = 50 * time.Millisecond
-	cacheBytes  = 32 << 30 // a node's, the default of cache-bytes
+	cacheBytes  = 32 << 30 // a node's, which is small beside the images
 	linkBytes   = 1.25e9   // what a node's network carries in a second, each way: 10 Gbit/s
 	diskBytes   = 1e9      // what a node's disk reads in a second
 )
@@ -74,7 +74,7 @@ func (c *cluster) pull(at int, l *layer, p policy, now time.Duration) (redirecte
 		redirected = to != at
 		at = to
 	}
-	c.serve(at, l, worthy, p.eager, now)
+	c.serve(at, l, worthy, p.eager)
 	return redirected
 }
 
