@@ -114,7 +114,7 @@ func (w *directWriter) allocateRun(offset int64) {
 		return
 	}
 	w.allocated = offset + runBytes
-	if w.disk.RequireSpace(crowdWriters*runBytes) == nil {
+	if free, _, err := w.disk.room(); err == nil && free > crowdWriters*runBytes {
 		_ = linux.Allocate(w.file, offset, runBytes) // The write does not depend on it.
 	}
 }

@@ -66,6 +66,11 @@ type Disk struct {
 	promised atomic.Int64
 	// writing is what they have written.
 	writing atomic.Int64
+	// caches are those of all disks of the node.
+	caches map[*Disk]Cache
+	// halving is held while they shrink for an exhausted disk, which sets ceiling.
+	halving sync.Mutex
+	ceiling atomic.Pointer[cacheCeiling]
 	// fileSystem is asked for its space, and lookups for the names of shards. reads and writes are those of probes.
 	fileSystem, lookups, reads, writes outside.Resource
 	// opened is when the disk was opened, and failed the time from then to its last error, in nanoseconds; 0 for none. Both are

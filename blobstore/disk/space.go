@@ -21,8 +21,8 @@ const (
 	ampleExtentBytes = 1 << 30
 )
 
-// Space returns the bytes free for new shards, without the reserve and endRoomBytes, and the capacity. While the disk rests after an
-// error, nothing is free. Error: ErrDisk.
+// Space returns the bytes free for new shards, without the reserve and endRoomBytes, and the capacity. What caches take
+// counts as free. While the disk rests after an error, nothing is free. Error: ErrDisk.
 func (d *Disk) Space() (free, capacity uint64, err error) {
 	free, total, reserve, err := d.measureInTime()
 	if err != nil {
@@ -39,10 +39,11 @@ func (d *Disk) Space() (free, capacity uint64, err error) {
 	return min(free-min(free, d.endRoom), capacity), capacity, nil
 }
 
-// RequireSpace fails with ErrNoSpace if that many more bytes would use up the reserve, and with ErrDisk without inodes.
-// Writers call it before every write: it costs next to nothing, and others write to the file system as well.
+// RequireSpace fails with ErrNoSpace if that many more bytes would use up the reserve even after caches have given way,
+// and with ErrDisk without inodes. Writers call it before every write: it costs next to nothing, and others write to
+// the file system as well.
 func (d *Disk) RequireSpace(bytes int) error {
-	free, _, reserve, err := d.room()
+	free, reserve, err := d.makeRoom(bytes)
 	if err != nil {
 		return err
 	}
@@ -60,17 +61,17 @@ func (d *Disk) CacheRoom() (uint64, error) {
 	if err := d.restError(); err != nil {
 		return 0, err
 	}
-	free, _, _, err := d.room()
+	free, _, err := d.room()
 	return free, err
 }
 
-// room returns the file system's free bytes without the reserve, its size, and the reserve.
-func (d *Disk) room() (free, total, reserve uint64, err error) {
-	free, total, reserve, err = d.measure()
-	return free - min(free, reserve), total, reserve, err
+// room returns the file system's free bytes without the reserve, and the reserve.
+func (d *Disk) room() (free, reserve uint64, err error) {
+	free, _, reserve, err = d.measure()
+	return free - min(free, reserve), reserve, err
 }
 
-// measure is room with the reserve among the free bytes.
+// measure returns the file system's free bytes, its size, and the reserve.
 func (d *Disk) measure() (free, total, reserve uint64, err error) {
 	d.beforeLookup()
 	free, total, err = d.Calls.Space(d.dir)
@@ -105,10 +106,16 @@ func fileSystemSpace(dir string) (free, total uint64, err error) {
 	return usage.FreeBytes, usage.Bytes, err
 }
 
-// measureInTime is measure for heartbeats, which must not wait for a file server.
+// measureWithCaches is measure with what caches would give up among the free bytes.
+func (d *Disk) measureWithCaches() (free, total, reserve uint64, err error) {
+	free, total, reserve, err = d.measure()
+	return free + min(d.cachedBytes(), total-min(total, free)), total, reserve, err
+}
+
+// measureInTime is measureWithCaches for heartbeats, which must not wait for a file server.
 func (d *Disk) measureInTime() (free, total, reserve uint64, err error) {
 	sizes, err := d.fileSystem.Get(func() (sizes [3]uint64, err error) {
-		sizes[0], sizes[1], sizes[2], err = d.measure()
+		sizes[0], sizes[1], sizes[2], err = d.measureWithCaches()
 		return sizes, err
 	})
 	if errors.Is(err, outside.ErrSilent) {
@@ -127,10 +134,11 @@ func (d *Disk) isSilent() bool {
 // of a push are gone once they are sent, and can't be placed again if the disks fill up under it. Errors: ErrNoSpace, ErrDisk.
 func (w *ShardWriter) Promise() (uint64, error) {
 	d := w.disk
-	free, _, reserve, err := d.room()
+	free, _, reserve, err := d.measureWithCaches()
 	if err != nil {
 		return 0, err
 	}
+	free -= min(free, reserve)
 	if free <= d.endRoom {
 		return 0, fmt.Errorf("create shard %s: %d bytes are free besides the reserve of %d: %w", w.header.ID, free, reserve, layout.ErrNoSpace)
 	}

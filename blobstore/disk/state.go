@@ -111,6 +111,7 @@ func (d *Disk) spaceFault(err error) error {
 	}
 	err = fmt.Errorf("the disk %w: %w: %w", layout.DiskExhausted, ErrDisk, err)
 	d.rest(err)
+	d.halveCaches()
 	return err
 }
 
