@@ -14,11 +14,16 @@ import (
 // rare, since a cache leaves half of the room, and shrinks by itself as the disk fills up.
 //
 // A quota or a thin volume refuses writes although the file system reports room. The caches may be the cause, so they
-// give up half of their bytes at each such refusal, and stay below that size for ceilingLasts.
+// give up half of their bytes at each such refusal, and grow back only slowly.
 
-const ceilingLasts = 24 * time.Hour
+const (
+	// maxHalvedFiles bounds what a refused writer deletes. A cache deletes the rest when it learns of its ceiling.
+	maxHalvedFiles = 256
+	// regrowthBytes is how much that ceiling rises in a minute.
+	regrowthBytes = 64 << 20
+)
 
-// cacheCeiling is what was left of the caches when the disk was last found exhausted.
+// cacheCeiling is half of what the caches had when the disk was last found exhausted.
 type cacheCeiling struct {
 	bytes uint64
 	set   time.Time
@@ -79,21 +84,24 @@ func (d *Disk) halveCaches() {
 		return
 	}
 	defer d.halving.Unlock()
+	d.ceiling.Store(&cacheCeiling{d.cachedBytes() / 2, time.Now()})
 	for cache := range d.cachesInPool() {
 		half := cache.SpareBytes() / 2
-		for gave := true; gave && cache.SpareBytes() > half; {
-			gave = cache.GiveWay()
+		for range maxHalvedFiles {
+			if cache.SpareBytes() <= half || !cache.GiveWay() {
+				break
+			}
 		}
 	}
-	d.ceiling.Store(&cacheCeiling{d.cachedBytes(), time.Now()})
 }
 
 // CacheCeiling returns how large the disk's cache may be, however much room the file system reports.
 func (d *Disk) CacheCeiling() uint64 {
-	if ceiling := d.ceiling.Load(); ceiling != nil && time.Since(ceiling.set) < ceilingLasts {
-		return ceiling.bytes
+	ceiling := d.ceiling.Load()
+	if ceiling == nil {
+		return math.MaxUint64
 	}
-	return math.MaxUint64
+	return ceiling.bytes + uint64(time.Since(ceiling.set)/time.Minute)*regrowthBytes
 }
 
 // NoteCacheFault is for a write of the disk's cache that has failed. That is usually the first to meet a quota, and
