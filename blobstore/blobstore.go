@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/rs/zerolog"
 	"golang.org/x/sync/semaphore"
 	"golang.org/x/sync/singleflight"
@@ -24,7 +25,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/atollregistry/atoll/blobstore/buffer"
-	"github.com/atollregistry/atoll/blobstore/cache"
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/blobstore/link"
@@ -49,7 +49,7 @@ type Store struct {
 	cluster Cluster
 	catalog upkeep.Catalog
 	disks   *disk.Disks
-	cache   *cache.Cache // nil if there is none
+	caches  caches
 	buffers *buffer.Pool
 	erasure *layout.Erasure
 	pace    *pace
@@ -103,6 +103,11 @@ type Store struct {
 	damaged atomic.Uint64
 	held    heldBytes
 	pushes  pushes
+	// knowsLosses is set once the caches have pinned the blobs that are lost.
+	knowsLosses atomic.Bool
+	// newBlobs is the queue of prefetch, with the offset of each blob's next piece. moreNewBlobs wakes that.
+	newBlobs     *lru.Cache[string, uint64]
+	moreNewBlobs chan struct{}
 
 	mu     sync.Mutex // guards closed and running, and keeps work.Add from following work.Wait
 	closed bool
@@ -156,7 +161,9 @@ func Open(cfg Config, cluster Cluster, catalog upkeep.Catalog) (*Store, error) {
 	s.scrub = upkeep.NewScrub(cluster.Self(), disks, catalog, s.reports, cfg.ScrubPeriod, cfg.ScrubBytesPerSecond, cfg.Logger)
 	s.server = link.NewService(s.cluster.Self(), s.disks, s.buffers, cfg.MaxShardReads, s.repair, s.scrub.Tell)
 	s.links = link.NewLinks(cluster)
-	s.cache = openCache(cfg, disks.All[0])
+	s.caches = s.openCaches()
+	s.newBlobs, _ = lru.New[string, uint64](maxNewBlobs) // The size is valid.
+	s.moreNewBlobs = make(chan struct{}, 1)
 	return s, nil
 }
 
@@ -166,8 +173,8 @@ func (s *Store) Register(registrar grpc.ServiceRegistrar) {
 	proto.RegisterShardFilesServer(registrar, fileService{store: s})
 }
 
-// Run sweeps shards that no record names, regularly reads all others, reports damaged ones, and watches the disks,
-// until ctx ends. It then leaves behind what hangs in a disk.
+// Run sweeps shards that no record names, regularly reads all others, reports damaged ones, watches the disks, and
+// caches new blobs, until ctx ends. It then leaves behind what hangs in a disk.
 func (s *Store) Run(ctx context.Context) error {
 	var others sync.WaitGroup
 	others.Go(func() { s.reports.Run(ctx) })
@@ -179,8 +186,11 @@ func (s *Store) Run(ctx context.Context) error {
 	if s.cfg.Losses != nil {
 		others.Go(func() { s.watchLosses(ctx) })
 	}
-	if s.cache != nil {
-		others.Go(func() { s.cache.Run(ctx) })
+	for _, c := range s.caches {
+		others.Go(func() { c.Run(ctx) })
+	}
+	if s.cfg.LocalBlob != nil {
+		others.Go(func() { s.prefetch(ctx) })
 	}
 	for _, d := range s.disks.All {
 		others.Go(func() { s.watch(ctx, d) })
@@ -223,8 +233,8 @@ func (s *Store) Close() error {
 		(*cancel)(disk.ErrClosed)
 	}
 	s.mu.Unlock()
-	if s.cache != nil {
-		s.goWork(s.cache.Close)
+	for _, c := range s.caches {
+		s.goWork(c.Close)
 	}
 	var err error
 	if !awaitBriefly(&s.work) {

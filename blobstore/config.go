@@ -88,9 +88,14 @@ type Config struct {
 	// CachedShardBytes is how much of the start of a new shard stays in the page cache; 0 means 4 MiB.
 	CachedShardBytes int64
 
-	// CacheDir is the folder for the cache of popular blobs, and CacheBytes its maximum size; 0 disables it.
+	// CacheDir is the folder for the cache on the disk of Dir. CacheBytes bounds the caches of all disks together; 0
+	// disables them.
 	CacheDir   string
 	CacheBytes uint64
+	// CachesOnAllDisks reports whether MoreDirs may have caches, which release 0.7.0 would never delete. It may be nil.
+	CachesOnAllDisks func() bool
+	// LocalBlob returns a blob from this node's records. If it is nil, nothing is prefetched.
+	LocalBlob func(digest string) (*proto.Blob, error)
 	// IsDeleted reports whether a blob is known to exist no more, so that the cache drops it. It may be nil.
 	IsDeleted func(digest string) bool
 

@@ -20,7 +20,7 @@ const (
 	lossRest     = 19
 )
 
-// watchLosses tells the cache and the sweeps which blobs are lost, until ctx ends.
+// watchLosses tells the caches and the sweeps which blobs are lost, until ctx ends.
 func (s *Store) watchLosses(ctx context.Context) {
 	for pause := time.Duration(0); loop.Poll(ctx, pause) == nil; {
 		began := time.Now()
@@ -40,19 +40,11 @@ func (s *Store) keepFor(losses []*proto.Loss) {
 			sizes[size] = true
 		}
 	}
-	if s.cache != nil {
-		s.cache.Pin(digests)
+	for _, c := range s.caches {
+		c.Pin(digests)
 	}
+	s.knowsLosses.Store(true)
 	s.sweeps.Keep(sizes)
-}
-
-// Caches reports whether this node's cache has any part of a blob.
-func (s *Store) Caches(digest string) bool {
-	if s.cache == nil {
-		return false
-	}
-	held, _ := s.cache.Held(digest)
-	return held > 0
 }
 
 // TakeShard copies a file to this node, where readers find it as they do any shard without a record. Errors: ErrChecksum if the file is

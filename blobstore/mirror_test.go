@@ -10,18 +10,11 @@ import (
 	"github.com/atollregistry/atoll/proto"
 )
 
-// connection is a cache.Sender that counts what came as files.
-type connection struct {
-	bytes.Buffer
-	sent int64
-}
+// connection is a cache.Sender.
+type connection struct{ bytes.Buffer }
 
 // SendFile implements cache.Sender.
-func (c *connection) SendFile(file *io.LimitedReader) (int64, error) {
-	n, err := io.Copy(&c.Buffer, file)
-	c.sent += n
-	return n, err
-}
+func (c *connection) SendFile(file *io.LimitedReader) (int64, error) { return io.Copy(&c.Buffer, file) }
 
 // pullTo pulls a range of a blob to a connection and compares.
 func (n *testNode) pullTo(b *blob, to *connection, offset, length int) {
@@ -82,16 +75,17 @@ func TestDamagedMirrorIsNotSent(t *testing.T) {
 	}
 }
 
-func TestPopularMirrorIsCachedFromTheOwnDisk(t *testing.T) {
+func TestMirrorIsNotCachedAgain(t *testing.T) {
 	c := startCluster(t, 2, mirrorCache(t))
 	n := c.nodes[0]
 	b := n.push(250_000, 1)
 	sentBefore := c.nodes[1].sent.Load()
-	n.pullTo(b, &connection{}, 0, len(b.content))
-	second := &connection{}
-	n.pullTo(b, second, 0, len(b.content))
-	if fetched := c.nodes[1].sent.Load() - sentBefore; second.sent != int64(len(b.content)) || fetched >= int64(n.cfg.CellBytes) {
-		t.Errorf("%d bytes were sent as files, and %d fetched from the other node", second.sent, fetched)
+	for range 3 {
+		n.pullTo(b, &connection{}, 0, len(b.content))
+	}
+	status, _ := n.store.Cache()
+	if fetched := c.nodes[1].sent.Load() - sentBefore; status.Bytes > 0 || fetched >= int64(n.cfg.CellBytes) {
+		t.Errorf("%d bytes were cached, and %d fetched from the other node", status.Bytes, fetched)
 	}
 }
 

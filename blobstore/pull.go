@@ -4,11 +4,9 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 
 	"github.com/atollregistry/atoll/blobstore/cache"
-	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/proto"
 	"github.com/atollregistry/atoll/proto/traces"
@@ -17,57 +15,49 @@ import (
 // IsReadError reports whether sending a file has failed because of the file, not the connection.
 func IsReadError(err error) bool { return cache.IsReadError(err) }
 
-// openCache opens the cache. It returns nil if the cache is disabled or can't be opened, since the node
-// can do without.
-func openCache(cfg Config, first *disk.Disk) *cache.Cache {
-	if cfg.CacheBytes == 0 {
-		if err := os.RemoveAll(cfg.CacheDir); err != nil {
-			cfg.Logger.Warn().Err(err).Msg("cannot delete the disabled cache")
-		}
-		return nil
-	}
-	opened, err := cache.Open(cache.Config{
-		Dir: cfg.CacheDir, Bytes: cfg.CacheBytes, Logger: cfg.Logger, RequireSpace: first.RequireSpace, Room: first.CacheRoom,
-		IsDeleted: cfg.IsDeleted,
-	})
-	if err != nil {
-		cfg.Logger.Error().Err(err).Msg("cannot open the cache; blobs are sent without it")
-		return nil
-	}
-	return opened
-}
-
-// Pull is Read for a client. A blob with a digest may come from this node's cache, or be added to it. The pieces of
-// worthy blobs are kept there, and others if they are read a second time. Blobs that are completely inline need no disk.
+// Pull is Read for a client. A blob with a digest may come from this node's cache, or be added to it. Its home keeps it
+// from the first pull on, and so does any node if it is worthy. Others keep what is read a second time.
 func (s *Store) Pull(ctx context.Context, digest string, extents []*proto.Extent, offset, length uint64, worthy bool) (io.ReadCloser, error) {
-	if areInline(extents) {
-		return s.Read(ctx, extents, offset, length)
-	}
-	size := blobSize(extents)
 	blob := s.follow(digest, extents)
-	// The cache would only have the same file again. But what it has from before may be the last sound copy.
-	copiedHere := size <= uint64(s.cfg.CopiedBlobBytes) && s.isMirroredHere(extents) && !s.Caches(digest)
-	if s.cache == nil || size <= uint64(s.cfg.SmallBlobBytes) || copiedHere {
+	if !s.usesCache(digest, extents) {
 		return s.readFrom(ctx, nil, blob, offset, length)
 	}
+	size := blobSize(extents)
 	if offset > size || length > size-offset {
 		return nil, fmt.Errorf("read blob: %d bytes from %d of %d: %w", length, offset, size, layout.ErrInvalid)
 	}
-	from := func(sources *extentSources) cache.Source {
-		return func(read context.Context, offset, length uint64) (io.ReadCloser, error) {
-			return s.readFrom(traces.For(read, ctx), sources, blob, offset, length)
-		}
+	readsToTheEnd := offset+length == size // A lazy pull asks for a few bytes, and should not wait for a whole piece.
+	fillsHome := readsToTheEnd && !s.AtHand(digest, extents) && s.isHome(digest, extents)
+	return s.openCached(ctx, cache.Request{
+		Digest: digest, Size: size, Offset: offset, Length: length,
+		Worthy:     worthy || fillsHome,
+		Source:     s.sourceOf(ctx, blob, &extentSources{}),
+		FillSource: s.sourceOf(ctx, blob, &extentSources{rotates: true}), // The other nodes may fill their caches too.
+	})
+}
+
+// usesCache reports whether a blob is read through the cache. Of one that is whole on this node, the cache would only
+// have the same bytes again. But what it has from before may be the last sound copy.
+func (s *Store) usesCache(digest string, extents []*proto.Extent) bool {
+	if len(s.caches) == 0 || areInline(extents) || blobSize(extents) <= uint64(s.cfg.SmallBlobBytes) {
+		return false
 	}
-	request := cache.Request{
-		Digest: digest, Size: size, Offset: offset, Length: length, Worthy: worthy,
-		Source:     from(&extentSources{}),
-		FillSource: from(&extentSources{rotates: true}), // The other nodes probably fill their caches too.
+	return !s.isMirroredHere(extents) || s.Caches(digest)
+}
+
+// sourceOf returns the source from which a cache reads a blob's shards, within the trace of ctx.
+func (s *Store) sourceOf(ctx context.Context, blob blobRecord, sources *extentSources) cache.Source {
+	return func(read context.Context, offset, length uint64) (io.ReadCloser, error) {
+		return s.readFrom(traces.For(read, ctx), sources, blob, offset, length)
 	}
-	cached := s.cache.Open(ctx, request)
-	if cached == nil {
-		return s.readFrom(ctx, nil, blob, offset, length)
+}
+
+// openCached reads through the blob's cache, or past it if that refuses the request.
+func (s *Store) openCached(ctx context.Context, request cache.Request) (io.ReadCloser, error) {
+	if cached := s.caches.of(request.Digest, request.Size).Open(ctx, request); cached != nil {
+		return cached, nil
 	}
-	return cached, nil
+	return request.Source(ctx, request.Offset, request.Length)
 }
 
 func blobSize(extents []*proto.Extent) (size uint64) {
@@ -77,9 +67,14 @@ func blobSize(extents []*proto.Extent) (size uint64) {
 	return size
 }
 
+// isHome reports whether this node is one of a blob's homes.
+func (s *Store) isHome(digest string, extents []*proto.Extent) bool {
+	return layout.Home(s.cluster.Nodes(), digest, extents, s.cluster.Self()) == s.cluster.Self()
+}
+
 // AtHand reports whether this node can read a blob without other nodes.
 func (s *Store) AtHand(digest string, extents []*proto.Extent) bool {
-	return s.isMirroredHere(extents) || s.cache != nil && s.cache.Has(digest)
+	return s.isMirroredHere(extents) || slices.ContainsFunc(s.caches, func(c diskCache) bool { return c.Has(digest) })
 }
 
 // isMirroredHere reports whether this node has all extents, either as mirrored shards or inline.
@@ -89,15 +84,8 @@ func (s *Store) isMirroredHere(extents []*proto.Extent) bool {
 	})
 }
 
-// Keeps reports whether this node's cache could take pieces of the blob.
+// Keeps reports whether this node could cache pieces of the blob.
 func (s *Store) Keeps(extents []*proto.Extent) bool {
-	return s.cache != nil && s.cache.Takes(blobSize(extents))
-}
-
-// Cache returns the cache's status; ok is false if there is no cache.
-func (s *Store) Cache() (status cache.Status, ok bool) {
-	if s.cache == nil {
-		return cache.Status{}, false
-	}
-	return s.cache.Status(), true
+	size := blobSize(extents)
+	return slices.ContainsFunc(s.caches, func(c diskCache) bool { return c.Takes(size) })
 }

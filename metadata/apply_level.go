@@ -23,6 +23,8 @@ const (
 	NewestLevel uint32 = 8
 	// PrivacyLevel is the level from which upstreams, mirrors and rules say what they keep private.
 	PrivacyLevel = 8
+	// DiskCachesLevel is the level from which a node has a cache on each of its disks.
+	DiskCachesLevel = 8
 )
 
 // fieldLevels has the levels of fields and enumeration values that are newer than the first release. It leaves out

@@ -42,6 +42,8 @@ type commandTx struct {
 	recorded bool
 	// dropped are the extents that became garbage in this transaction.
 	dropped []DroppedExtent
+	// stored has the digests and sizes of the blobs that are new in it.
+	stored []*proto.Blob
 	// replaced are the shards that repair has taken off the records in it.
 	replaced []*proto.ShardRef
 	// collected are the records that expired in this transaction.
@@ -129,6 +131,7 @@ func (c *commandTx) carryOut(command *proto.Command) (*proto.Result, error) {
 	c.command, c.cause = command, proto.ChangeCause_CHANGE_CAUSE_UNSPECIFIED
 	clear(c.growth)
 	dropped, replaced, collected, names := len(c.dropped), len(c.replaced), len(c.collected), len(c.names)
+	stored := len(c.stored)
 	err := c.admit(command)
 	if err == nil {
 		err = c.setClock(command.GetTimeUnixMs())
@@ -153,6 +156,7 @@ func (c *commandTx) carryOut(command *proto.Command) (*proto.Result, error) {
 	}
 	if refused := (*refusal)(nil); errors.As(err, &refused) {
 		c.dropped, c.replaced, c.collected, c.names = c.dropped[:dropped], c.replaced[:replaced], c.collected[:collected], c.names[:names]
+		c.stored = c.stored[:stored]
 		return refused.result, errors.Join(c.RollBack(), c.discardOverQuota(refused.result))
 	}
 	return c.result, err

@@ -168,6 +168,7 @@ func (c *commandTx) storeBlob(content blobContent) error {
 		}
 	} else {
 		record = proto.BlobRecord{Size: content.size, CreatedUnixMs: c.now}
+		c.stored = append(c.stored, &proto.Blob{Digest: content.digest, Size: content.size})
 		if err := c.count(bucketCluster, keyBlobCount, 1); err != nil {
 			return err
 		}

@@ -32,6 +32,8 @@ type MachineConfig struct {
 	Dropped func([]DroppedExtent)
 	// Replaced is like Dropped, for the shards that repair has moved away from a node, or whose extent it has stored again.
 	Replaced func([]*proto.ShardRef)
+	// Stored is like Dropped, for blobs that are new on record. They have only their digests and sizes.
+	Stored func([]*proto.Blob)
 	// NodeID is this node's. When a snapshot replaces the state, Replaced gets those of its shards that have left the records.
 	NodeID string
 	// Verify makes OpenMachine read and check the whole state, which takes time in proportion to its size.
@@ -274,6 +276,9 @@ func (m *Machine) announce(w state.Writer, c *commandTx) (err error) {
 	}
 	if err == nil && m.cfg.Replaced != nil && len(c.replaced) > 0 {
 		m.cfg.Replaced(c.replaced)
+	}
+	if err == nil && m.cfg.Stored != nil && len(c.stored) > 0 {
+		m.cfg.Stored(c.stored)
 	}
 	return err
 }

@@ -63,7 +63,7 @@ type parts struct {
 	applier    applier // machine, as the replica has it
 	replica    *consensus.Replica
 	halts      *halt.Applier                   // between replica and applier
-	sweeps     atomic.Pointer[blobstore.Store] // blobs, for noteDropped, noteReplaced and noteCaughtUp
+	sweeps     atomic.Pointer[blobstore.Store] // blobs, for noteDropped and the like
 	eraLength  time.Duration                   // of leadership
 	membership *membership.Service
 	operations *operator.Operations
@@ -184,6 +184,7 @@ func (p *parts) openMetadata(n *Node, own *identity.TLS) (err error) {
 	p.machine, err = metadata.OpenMachine(metadata.MachineConfig{
 		Dir: filepath.Join(dir, datafolder.StateDir), Logger: p.component("metadata"), Fatal: n.die, Published: p.notePublished, Dropped: p.noteDropped,
 		Replaced:     p.noteReplaced,
+		Stored:       p.noteStored,
 		NodeID:       p.self.Id,
 		Verify:       n.rescuing || statefile.IsSmall(dir),
 		CheckRoom:    func() error { return p.stateRoom.CheckTransfer() },
@@ -320,6 +321,7 @@ func (p *parts) openServices(n *Node) (err error) {
 	cfg.Parity, cfg.CapacityBytes, cfg.ReserveBytes, cfg.BufferBytes = p.cfg.Parity, p.cfg.Capacity, p.cfg.ReserveBytes, p.cfg.Limits.BufferBytes
 	cfg.ScrubPeriod, cfg.ScrubBytesPerSecond = p.cfg.Scrub.Period, p.cfg.Scrub.BytesPerSecond
 	cfg.CacheDir, cfg.CacheBytes = filepath.Join(p.folder.Path, datafolder.CacheDir), p.cfg.CacheBytes
+	cfg.CachesOnAllDisks = func() bool { return p.store.Level() >= metadata.DiskCachesLevel }
 	// A disk does not know whose shard it refuses, so it takes those of all uploads that nodes admit, with their reserves.
 	cfg.MaxShardWriters = max(cfg.MaxShardWriters, 2*layout.MaxDataShards*p.cfg.Limits.Uploads)
 	cfg.Follow = p.store.Follow
@@ -332,6 +334,7 @@ func (p *parts) openServices(n *Node) (err error) {
 	cfg.StateBytes = p.stateRoom.StateBytes
 	if !n.rescuing { // The cache may have the only copy of a blob whose record the cluster has lost.
 		cfg.IsDeleted = p.store.LacksBlob
+		cfg.LocalBlob = p.store.LocalLayerBlob
 	}
 	if n.tune != nil {
 		n.tune(&cfg)
@@ -345,7 +348,7 @@ func (p *parts) openServices(n *Node) (err error) {
 	known := &operator.Operations{Store: p.store, Self: p.self, Replica: p.replica, Blobs: p.blobs, Peers: p.peers}
 	cluster := &clusterMetrics{node: p, log: p.component("metrics")}
 	p.metrics.MustRegister(scrape.Func(cluster.export))
-	p.metrics.MustRegister(upkeepmetrics.Repair(known.Repair, p.blobs.ScrubStatus, p.component("metrics")), upkeepmetrics.Cache(p.blobs.Cache))
+	p.metrics.MustRegister(upkeepmetrics.Repair(known.Repair, p.blobs.ScrubStatus, p.component("metrics")), upkeepmetrics.Cache(p.blobs.Cache, p.blobs.NewBlobs))
 
 	p.rpc = transport.NewServer(p.clusterID, p.peerAuth.MayCall, p.tracing.Calls())
 	p.lines = transport.NewLineServer(p.clusterID, p.peerAuth.MayCall)
@@ -400,5 +403,12 @@ func (p *parts) noteDropped(dropped []metadata.DroppedExtent) {
 func (p *parts) noteReplaced(shards []*atoll.ShardRef) {
 	if blobs := p.sweeps.Load(); blobs != nil {
 		blobs.Replaced(shards)
+	}
+}
+
+// noteStored is noteDropped for new blobs. Those that come while the node is being opened are left to their first pull.
+func (p *parts) noteStored(stored []*atoll.Blob) {
+	if blobs := p.sweeps.Load(); blobs != nil {
+		blobs.Stored(stored)
 	}
 }

@@ -10,6 +10,10 @@ func (c *core) spareBytes() uint64 {
 	return spare
 }
 
+// spoolBytes returns the room of which blobs that arrive from upstreams may take half. The cache does not give way to
+// those at once, so that half must really be free.
+func (c *core) spoolBytes() uint64 { return min(c.blobs.Disks()[0].FreeBytes, 2*c.spareBytes()) }
+
 // evictableBytes returns the size of the history that would give way to a push.
 func (c *core) evictableBytes() uint64 {
 	all, _ := c.store.LocalUsage("**") // What is not counted yet is not evicted.

@@ -24,7 +24,7 @@ const arrivingDir = "arriving"
 func openUpstreams(c *core, refiller *refill.Refiller, metrics prometheus.Registerer) (*upstream.Upstreams, capability, error) {
 	cache, err := upstream.Open(upstream.Config{
 		Store: c.store, Blobs: c.blobs, Peers: c.peers, Guard: c.guard, Paces: &c.paces, Passwords: c.passwordFolder(), Metrics: metrics, Log: c.component("upstream"),
-		OnPanic: c.reportPanics("upstreams"), Dir: filepath.Join(c.folder.Path, arrivingDir), Room: func() uint64 { return c.blobs.Disks()[0].FreeBytes },
+		OnPanic: c.reportPanics("upstreams"), Dir: filepath.Join(c.folder.Path, arrivingDir), Room: c.spoolBytes,
 	})
 	if err != nil {
 		return nil, capability{}, err

@@ -19,6 +19,7 @@ import (
 	otlp "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/gateway/api/cluster"
 	"github.com/atollregistry/atoll/node/nodetest"
@@ -87,6 +88,7 @@ func TestWatchedCluster(t *testing.T) {
 	n3, log := s.Members[2], &filetest.Log{}
 	n3.Stop()
 	n3.Log = log
+	n3.Tune = func(cfg *blobstore.Config) { cfg.LocalBlob = nil } // The first pull must read shards, even at a home.
 	n3.Start()
 	n3.WaitReady()
 	const trace = "4bf92f3577b34da6a3ce929d0e0e4736"

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/atollregistry/atoll/consensus/util/filetest"
 	"github.com/atollregistry/atoll/consensus/util/nettest"
@@ -103,5 +104,22 @@ func testHerd(t *testing.T) {
 		return nil
 	})
 	m.mustPull(digest, content)
+	c.Check()
+}
+
+// A layer that nobody has pulled is whole on one node, which is enough to refill it.
+func TestHomeCachesANewLayer(t *testing.T) { nettest.Run(t, testHomeCachesANewLayer) }
+
+func testHomeCachesANewLayer(t *testing.T) {
+	c := Start(t, 3, withCache)
+	layer := Bytes(1, 1<<20)
+	c.Members[0].pushSeeded("app", "v1", 1, len(layer))
+	time.Sleep(10 * time.Second)
+	pieces, err := filepath.Glob(filepath.Join(c.Members[0].Config.Home(), "..", "*", "cache", "pieces", "*"))
+	if err != nil || len(pieces) != 1 {
+		t.Fatalf("the nodes have cached %v: %v", pieces, err)
+	}
+	c.lose(t, layer, c.Members[:2]...)
+	c.awaitRefill(t, "caches", layer)
 	c.Check()
 }

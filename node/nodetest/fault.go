@@ -142,7 +142,7 @@ func (m *Member) ShardFiles() []string {
 			switch {
 			case err != nil:
 				return err
-			case entry.IsDir() && entry.Name() == "tmp":
+			case entry.IsDir() && (entry.Name() == "tmp" || entry.Name() == "cache"):
 				return filepath.SkipDir
 			case !entry.IsDir() && filepath.Dir(path) != root:
 				files = append(files, path)

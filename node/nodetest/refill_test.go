@@ -230,9 +230,9 @@ func TestRefillFromTheCacheOfAnOldFolder(t *testing.T) {
 
 func testRefillFromTheCacheOfAnOldFolder(t *testing.T) {
 	c, old := Start(t, 3), t.TempDir()
-	other := Start(t, 1, func(cfg *settings.Config) { cfg.CacheBytes = 16 << 20 })
-	layer, holder := c.pushLayer("v1", 1), other.Members[0]
-	other.pushLayer("v1", 1)
+	cached := Start(t, 3, withCache)
+	layer, holder := c.pushLayer("v1", 1), cached.Members[0]
+	cached.pushLayer("v1", 1)
 	holder.mustPull(Digest(layer), layer)
 	holder.mustPull(Digest(layer), layer)
 	piece := holder.kept(Digest(layer))
@@ -244,10 +244,11 @@ func testRefillFromTheCacheOfAnOldFolder(t *testing.T) {
 	c.awaitRefill(t, "old folder", layer)
 
 	// The shards of another cluster have only the size in common.
+	other := Start(t, 1)
+	other.pushLayer("v1", 1)
 	decoy := other.pushLayer("v2", 2)
 	c.lose(t, layer, c.Members...)
-	c.must(os.Remove(piece))
-	if task, faults := c.Members[0].refill(holder.Config.Home()); task.Blobs != 1 || len(decoy) != len(layer) {
+	if task, faults := c.Members[0].refill(other.Members[0].Config.Home()); task.Blobs != 1 || len(decoy) != len(layer) {
 		t.Errorf("the refill is %+v, with %s", task, faults)
 	}
 	c.awaitRefill(t, "shard files", layer)

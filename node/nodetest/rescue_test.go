@@ -286,6 +286,7 @@ func TestRescueWithTooFewShards(t *testing.T) { nettest.Run(t, testRescueWithToo
 func testRescueWithTooFewShards(t *testing.T) {
 	c := Start(t, 3, func(cfg *settings.Config) { cfg.CacheBytes = 64 << 20 })
 	n1, n2, n3 := c.Members[0], c.Members[1], c.Members[2]
+	n1.Tune = func(cfg *blobstore.Config) { cfg.LocalBlob = nil } // It caches only what is pulled, even as a home.
 	var pulled string
 	c.loseWrites(n1, []*Member{n2, n3}, func() {
 		c.WaitWhole()

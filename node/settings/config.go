@@ -49,7 +49,7 @@ type Config struct {
 	// always grow; 0 means 5 % of it, at most 4 GiB, and more beside a large state.
 	ReserveBytes uint64 `koanf:"reserve-bytes"`
 	// CacheBytes bounds the pieces of blobs that the node keeps beside its shards, to send them
-	// from its own disk; 0 for none. They never take more than half of the free space.
+	// from its own disks; 0 for none. They take at most half of the free space, and count as free.
 	CacheBytes uint64 `koanf:"cache-bytes"`
 	// DownAfter is how long a node must be unreachable before its shards are rebuilt on other
 	// nodes: longer than a restart or short maintenance of a machine. The leader's value
@@ -260,7 +260,7 @@ const (
 func DefaultConfig() Config {
 	return Config{
 		Parity:          -1,
-		CacheBytes:      32 << 30,
+		CacheBytes:      256 << 30,
 		DownAfter:       5 * time.Minute,
 		Reads:           ReadsConsistent,
 		ShutdownTimeout: 30 * time.Second,

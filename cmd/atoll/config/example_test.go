@@ -75,7 +75,7 @@ func TestShow(t *testing.T) {
 		got[s.Key] = s.Value + " from " + strings.TrimPrefix(s.Source, file+": ")
 	}
 	for key, want := range map[string]string{
-		"name": "c from --name", "zone": "b from ATOLL_ZONE", "parity": "0 from line 5", "cache-bytes": "32GiB from default",
+		"name": "c from --name", "zone": "b from ATOLL_ZONE", "parity": "0 from line 5", "cache-bytes": "256GiB from default",
 		"cluster.address": `"c:5100" from default`, "token": `"(hidden)" from line 6`, "registry.headers": `["X-Key: (hidden)"] from line 7`,
 		"tracing.endpoint": `"https://(hidden)@c.example/x?(hidden)" from line 8`,
 	} {

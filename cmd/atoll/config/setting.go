@@ -28,7 +28,7 @@ func Settings() []Setting {
 		{"capacity", input.Bytes, "space to offer for shards, which is also the node's weight in placement (default: the file system's size)"},
 		{"parity", input.Number, "shards of each extent that may be lost, 0 to 4; -1 chooses by the number of nodes"},
 		{"reserve-bytes", input.Bytes, "space on the file system to leave free (default: 5 %, at most 4GiB; more beside a large state)"},
-		{"cache-bytes", input.Bytes, "disk space for a cache of popular blobs, never more than half of the free space; 0 for no cache"},
+		{"cache-bytes", input.Bytes, "bounds the cache of whole layers, which takes up to half of the free space on each disk and gives way to pushes; 0 for no cache"},
 		{"down-after", input.Duration, "time after which an unreachable node's shards are rebuilt on other nodes"},
 		{"reads", input.Keyword, "answer to reads of tags and lists without a quorum: 503 (consistent), or what the node knows, with a Warning header (available)"},
 		{"shutdown-timeout", input.Duration, "time for transfers in progress to finish when the node stops"},

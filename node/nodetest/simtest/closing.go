@@ -133,7 +133,7 @@ func (s *step) noteRemovals(at *site) {
 func (s *step) emptyCaches(at *site) {
 	s.rest()
 	for _, m := range at.machines {
-		for _, path := range files(m.volumes, cacheFiles) {
+		for _, path := range cachedPieces(m.volumes) {
 			s.must(os.Remove(path))
 		}
 	}

@@ -16,7 +16,8 @@ import (
 
 const (
 	shardFiles = "shards/??/*"
-	cacheFiles = "cache/pieces/*"
+	// The cache has cacheFiles on the first disk, and furtherCacheFiles on others.
+	cacheFiles, furtherCacheFiles = "cache/pieces/*", "shards/cache/pieces/*"
 	// blobstore/DESIGN.md has the footer of a shard's file. These count from the file's end.
 	footerBytes, dataShardsFromEnd, extentBytesFromEnd = 64, 28, 16
 	// healTime is how long a site gets to notice damage, before its ok counts as healed.
@@ -118,16 +119,21 @@ func (w *world) survey(s *site) remains {
 				found.parts[extent] = true
 			}
 		}
-		if m.floods > 0 { // Its cache gives way, unless a loss is known already.
+		if m.floods > 0 || m.isExhausted() { // Its cache gives way, unless a loss is known already.
 			continue
 		}
-		for _, path := range files(m.volumes, cacheFiles) {
+		for _, path := range cachedPieces(m.volumes) {
 			if digest := w.layerInPiece(path); digest != "" {
 				found.layers[digest] += " the cache of " + m.name + ";"
 			}
 		}
 	}
 	return found
+}
+
+// cachedPieces returns the files of the caches on some volumes.
+func cachedPieces(volumes []*volume) []string {
+	return slices.Concat(files(volumes, cacheFiles), files(volumes, furtherCacheFiles))
 }
 
 // layerInPiece returns the digest of the layer that a file of a cache has whole; empty for none.

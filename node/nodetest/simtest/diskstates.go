@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -10,7 +11,7 @@ import (
 	"github.com/atollregistry/atoll/blobstore/layout"
 )
 
-// refusal is a fault of a disk that keeps its bytes and returns them, but takes no new ones. It spares the metadata and the cache.
+// refusal is a fault of a disk that keeps its bytes and returns them, but takes no new ones. It spares the metadata.
 type refusal struct {
 	name string
 	// space, write and sync are the errors of those calls, or nil.
@@ -24,6 +25,16 @@ var refusals = []*refusal{
 	{name: "is not permitted", write: syscall.EACCES},
 	{name: "fails its writes", write: syscall.EIO},
 	{name: "fails its syncs", sync: syscall.EIO},
+}
+
+// isExhausted reports whether a disk of the machine lacks room that it claims to have.
+func (m *machine) isExhausted() bool {
+	for i := range m.refusals {
+		if r := m.refusals[i].Load(); r != nil && errors.Is(r.sync, syscall.ENOSPC) {
+			return true
+		}
+	}
+	return false
 }
 
 // refuseWrites has the calls of a disk fail while its machine has a refusal for it.
@@ -71,7 +82,7 @@ func (s *step) refuseAtDisks() {
 		}
 	}
 	chosen := s.dice.oneOf(refusals...)
-	set(chosen)
+	s.noteLosses(first.site, func() { set(chosen) })
 	s.last(fmt.Sprintf("a disk of %s %s", namesOf(machines), chosen.name), machines, func() func() {
 		return func() { set(nil) }
 	})

@@ -27,7 +27,7 @@ const (
 )
 
 // unsyncedFiles are those that a node never syncs, or not yet.
-var unsyncedFiles = []string{"shards/tmp/*", cacheFiles, "raft/committed"}
+var unsyncedFiles = []string{"shards/tmp/*", cacheFiles, furtherCacheFiles, "raft/committed"}
 
 // machine is a host with disks that runs a node.
 type machine struct {

@@ -5,8 +5,8 @@ import (
 	"github.com/atollregistry/atoll/node/health/scrape"
 )
 
-// Cache returns the metrics of a cache, which reports false if there is none.
-func Cache(cache func() (cache.Status, bool)) scrape.Func {
+// Cache returns the metrics of a cache, which reports false if there is none, and of the blobs that wait for it.
+func Cache(cache func() (cache.Status, bool), newBlobs func() int) scrape.Func {
 	return func(out scrape.Output) {
 		s, ok := cache()
 		if !ok {
@@ -15,6 +15,9 @@ func Cache(cache func() (cache.Status, bool)) scrape.Func {
 		out.Gauge("atoll_cache_blobs", "Blobs of which this node's cache has at least one piece.").Set(float64(s.Blobs))
 		out.Gauge("atoll_cache_bytes", "Bytes in this node's cache.").Set(float64(s.Bytes))
 		out.Gauge("atoll_cache_limit_bytes", "Bytes that the cache may hold now; shrinks as the disk fills up.").Set(float64(s.LimitBytes))
+		out.Gauge("atoll_cache_writable_bytes", "Bytes that the cache may still write today.").Set(float64(s.WritableBytes))
+		out.Gauge("atoll_cache_new_blobs", "Pushed blobs that this node has yet to cache, or to leave to their homes.").
+			Set(float64(newBlobs()))
 		out.Counter("atoll_cache_evicted_total", "Pieces evicted for others, or for shards.").Set(float64(s.Evicted))
 		out.Counter("atoll_cache_rotten_total", "Pieces dropped because their file was damaged or gone.").Set(float64(s.Rotten))
 

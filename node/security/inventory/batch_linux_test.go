@@ -24,6 +24,35 @@ func (readOnlyShards) WriteShards(context.Context, io.Reader) ([]*proto.Extent, 
 	return nil, io.ErrShortWrite
 }
 
+func (s readOnlyShards) Scan(ctx context.Context, blob *proto.Blob) (io.ReadCloser, error) {
+	return s.Read(ctx, blob.GetExtents(), 0, blob.GetSize())
+}
+
+func (readOnlyShards) IsPrefetchedElsewhere(*proto.Blob) bool { return false }
+
+// awayShards have their homes on other nodes.
+type awayShards struct{ Shards }
+
+func (awayShards) IsPrefetchedElsewhere(*proto.Blob) bool { return true }
+
+func TestNewLayerIsLeftToItsHomeBriefly(t *testing.T) {
+	t.Parallel()
+	r, due, image := queueImage(t, filetest.Tar("a", "b"))
+	r.Inventory.shards = awayShards{r.Inventory.shards}
+	queued := time.UnixMilli(due[0].State.GetTimeUnixMs())
+	for waited, want := range map[time.Duration]int{0: 0, homesTurn - time.Millisecond: 0, homesTurn: 1, -time.Hour: 1} {
+		r.Now = func() time.Time { return queued.Add(waited) }
+		if due, err := r.dueLayers(); err != nil || len(due) != want {
+			t.Errorf("after %s, %d layers are due: %v", waited, len(due), err)
+		}
+	}
+	r.Now = func() time.Time { return queued }
+	r.Inventory.Hurry("app", image)
+	if due, err := r.dueLayers(); err != nil || len(due) != 1 {
+		t.Errorf("while a client waits at a gate, %d layers are due: %v", len(due), err)
+	}
+}
+
 // queueImage pushes an image. It returns a reader, the layers that are due, and the image's digest.
 func queueImage(t *testing.T, layers ...[]byte) (r *Reader, due []metadata.QueuedLayer, image string) {
 	t.Helper()

@@ -80,9 +80,9 @@ func (r *Reader) read(ctx context.Context, c *child, layer metadata.QueuedLayer)
 	return r.storeList(ctx, layer, packed)
 }
 
-// openTar reads the shards as repair does, so this is no pull and does not fill the cache.
+// openTar opens a layer, unless its first bytes show that it is no archive.
 func (r *Reader) openTar(ctx context.Context, blob *proto.Blob) (io.ReadCloser, error) {
-	shards, err := r.Inventory.shards.Read(ctx, blob.GetExtents(), 0, blob.GetSize())
+	shards, err := r.Inventory.shards.Scan(ctx, blob)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errShards, err)
 	}

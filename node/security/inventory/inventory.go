@@ -28,6 +28,10 @@ const (
 // Shards stores bytes. *blobstore.Store is one.
 type Shards interface {
 	Read(ctx context.Context, extents []*proto.Extent, offset, length uint64) (io.ReadCloser, error)
+	// Scan reads a whole blob. That is no pull.
+	Scan(ctx context.Context, blob *proto.Blob) (io.ReadCloser, error)
+	// IsPrefetchedElsewhere reports whether another node reads a new blob anyway.
+	IsPrefetchedElsewhere(blob *proto.Blob) bool
 	WriteShards(ctx context.Context, r io.Reader) ([]*proto.Extent, error)
 }
 

@@ -4,12 +4,17 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"time"
 
 	"github.com/atollregistry/atoll/metadata"
 )
 
-// maxQueueLooks is how far into the queue of new layers a node looks for those of other projects.
-const maxQueueLooks = 50_000
+const (
+	// maxQueueLooks is how far into the queue of new layers a node looks for those of other projects.
+	maxQueueLooks = 50_000
+	// homesTurn is how long a new layer is left to its home, which caches it in the same read.
+	homesTurn = 2 * time.Second
+)
 
 // newLayers returns new layers that are due, in an order in which projects take turns. A gate may be waiting for them, so one
 // project's pushes must not keep those of another waiting.
@@ -35,7 +40,19 @@ func (r *Reader) newLayers(now int64) (due []metadata.QueuedLayer, err error) {
 			oldest[project] = append(oldest[project], digest)
 		}
 	}
-	return r.dueInTurns(oldest, now)
+	due, err = r.dueInTurns(oldest, now)
+	return slices.DeleteFunc(due, func(layer metadata.QueuedLayer) bool { return r.isLeftToItsHome(layer, now) }), err
+}
+
+// isLeftToItsHome reports whether another node gets the first chance at a new layer. The time at which that was queued
+// is the state's, which may be ahead of this node's.
+func (r *Reader) isLeftToItsHome(layer metadata.QueuedLayer, now int64) bool {
+	waited := time.Duration(now-layer.State.GetTimeUnixMs()) * time.Millisecond
+	if layer.State.GetTries() > 0 || waited.Abs() >= homesTurn {
+		return false
+	}
+	blob, err := r.Inventory.store.LocalLayerBlob(layer.Digest)
+	return err == nil && r.Inventory.shards.IsPrefetchedElsewhere(blob)
 }
 
 // dueInTurns returns the first layers that are due, of at most choices digests for each project.
