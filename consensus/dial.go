@@ -97,7 +97,7 @@ func (s *streams) configured(id, otherwise string) string {
 	return otherwise
 }
 
-// dialAny dials all addresses of a node at once and returns the first connection.
+// dialAny dials all addresses of a node at once and returns the first connection. Close ends its wait.
 func (s *streams) dialAny(id string, addresses []string, timeout time.Duration) (net.Conn, error) {
 	type attempt struct {
 		conn net.Conn
@@ -110,21 +110,28 @@ func (s *streams) dialAny(id string, addresses []string, timeout time.Duration) 
 			attempts <- attempt{conn, err}
 		}()
 	}
-	var errs []error
-	for tried := range addresses {
-		first := <-attempts
-		if first.err != nil {
-			errs = append(errs, first.err)
-			continue
-		}
+	pending := len(addresses)
+	defer func() {
 		go func() { // ends with the other attempts
-			for range len(addresses) - tried - 1 {
+			for range pending {
 				if other := <-attempts; other.err == nil {
 					_ = other.conn.Close() // not needed
 				}
 			}
 		}()
-		return first.conn, nil
+	}()
+	var errs []error
+	for pending > 0 {
+		select {
+		case <-s.closing:
+			return nil, net.ErrClosed
+		case next := <-attempts:
+			pending--
+			if next.err == nil {
+				return next.conn, nil
+			}
+			errs = append(errs, next.err)
+		}
 	}
 	return nil, errors.Join(errs...)
 }

@@ -57,7 +57,7 @@ func (r *Replica) holdLogFor(server raft.Server, term uint64) {
 // lagOf returns how many entries of this node's log another node lacks; all if it does not answer.
 func (r *Replica) lagOf(server raft.Server) uint64 {
 	last := r.raft.LastIndex()
-	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
+	ctx, cancel := context.WithTimeout(r.life.Context, probeTimeout)
 	defer cancel()
 	stats := r.askStats(ctx, []raft.Server{server})[server.ID]
 	return last - min(last, stats.GetLastLogIndex())
@@ -68,7 +68,7 @@ func (r *Replica) hasLagging() bool {
 	if err != nil {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
+	ctx, cancel := context.WithTimeout(r.life.Context, probeTimeout)
 	defer cancel()
 	isSelf := func(s raft.Server) bool { return string(s.ID) == r.cfg.NodeID }
 	others := slices.DeleteFunc(slices.Clone(r.servers()), isSelf)

@@ -71,7 +71,7 @@ func (t transport) sendSnapshot(
 ) error {
 	r := t.replica
 	address := nodeAt(to.ID, to.Address)
-	ctx, cancel := context.WithTimeout(context.Background(), r.cfg.NetworkTimeout)
+	ctx, cancel := context.WithTimeout(r.life.Context, r.cfg.NetworkTimeout)
 	defer cancel()
 	stats := r.askStats(ctx, []raft.Server{to})[to.ID]
 	if stats == nil {
@@ -97,7 +97,7 @@ func (r *Replica) sendState(conn net.Conn, term uint64) error {
 	if _, err := conn.Write(mark); err != nil {
 		return err
 	}
-	if err := r.cfg.Streamer.SendState(context.Background(), leaderWriter{conn, r, term}); err != nil {
+	if err := r.cfg.Streamer.SendState(r.life.Context, leaderWriter{conn, r, term}); err != nil {
 		return err
 	}
 	return awaitByte(conn)

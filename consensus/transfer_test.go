@@ -105,3 +105,21 @@ func testLogIsHeldOnlyWhileANodeGains(t *testing.T) {
 		t.Errorf("the log was held for only %s", held)
 	}
 }
+
+// A former leader still has calls under way to nodes that are silent, one of which needs the state.
+func TestCloseEndsCallsToSilentNodes(t *testing.T) {
+	for _, silentFor := range []time.Duration{0, time.Second, 3 * time.Second} {
+		nettest.Subtest(t, silentFor.String(), func(t *testing.T) {
+			c := form(t, 3, eager)
+			leader := c.leader()
+			c.leaveBehind(c.followers()[0].id)
+			c.network.partition(c.ids())
+			waittest.For(t, time.Minute, "the leader steps down", func() bool { return !leader.IsLeader() })
+			time.Sleep(silentFor)
+			began := time.Now()
+			if err := leader.Close(t.Context()); err != nil || time.Since(began) > 10*queueDrainTime {
+				t.Errorf("Close took %s: %v", time.Since(began), err)
+			}
+		})
+	}
+}

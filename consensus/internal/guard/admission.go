@@ -158,7 +158,7 @@ func (g *Guard) BeforeVote(voter raft.Server, term, lastTerm, lastIndex uint64) 
 	if !g.isOn() {
 		return nil
 	}
-	answer, err := g.compare(context.Background(), voter, &proto.CompareHistoryRequest{}, grpc.WaitForReady(true))
+	answer, err := g.compare(g.cfg.Life.Context, voter, &proto.CompareHistoryRequest{}, grpc.WaitForReady(true))
 	if err != nil {
 		return err
 	}
@@ -201,7 +201,7 @@ func (g *Guard) BeforeSnapshot(to raft.Server, term uint64) error {
 // checkFollower has the leader of a term look for a node's last committed command in its own log, and tell the node what it found.
 // The node takes no entries before that.
 func (g *Guard) checkFollower(follower raft.Server, term uint64) error {
-	ctx := context.Background()
+	ctx := g.cfg.Life.Context
 	answer, err := g.compare(ctx, follower, &proto.CompareHistoryRequest{}, grpc.WaitForReady(true))
 	if err != nil {
 		return err
@@ -237,7 +237,7 @@ func (g *Guard) checkLaterTerm(follower raft.Server, answer *proto.CompareHistor
 	if !answer.LostWrites && !g.divergesFrom(answer.Own.Committed, answer.Terms) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), g.cfg.ConfirmTimeout)
+	ctx, cancel := context.WithTimeout(g.cfg.Life.Context, g.cfg.ConfirmTimeout)
 	defer cancel()
 	if err := g.cfg.Confirm(ctx, term); err != nil {
 		return err

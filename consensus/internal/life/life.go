@@ -5,6 +5,7 @@
 package life
 
 import (
+	"context"
 	"fmt"
 	"runtime"
 	"sync"
@@ -14,7 +15,10 @@ import (
 type Life struct {
 	fatal func(error)
 	// Over is closed when the replica is closed or has failed.
-	Over chan struct{}
+	Over <-chan struct{}
+	// Context ends with Over. It is for calls to other nodes that Raft makes, since its shutdown waits for those.
+	Context context.Context
+	cancel  context.CancelFunc
 
 	mu    sync.Mutex // guards what follows
 	armed bool       // Open is done: from here on a failure is fatal
@@ -25,7 +29,10 @@ type Life struct {
 
 // New returns a life that calls fatal with its first failure after Arm.
 func New(fatal func(error)) *Life {
-	return &Life{fatal: fatal, Over: make(chan struct{})}
+	l := &Life{fatal: fatal}
+	l.Context, l.cancel = context.WithCancel(context.Background())
+	l.Over = l.Context.Done()
+	return l
 }
 
 // Fail ends the replica and, through Config.Fatal, the process. It never returns: if the process lives on, it ends the calling goroutine,
@@ -38,7 +45,7 @@ func (l *Life) Fail(err error) {
 	}
 	if first {
 		l.ended = true
-		close(l.Over)
+		l.cancel()
 	}
 	armed, stop := l.armed, l.stop
 	l.mu.Unlock()
@@ -67,7 +74,7 @@ func (l *Life) End() bool {
 		return false
 	}
 	l.ended = true
-	close(l.Over)
+	l.cancel()
 	return true
 }
 
