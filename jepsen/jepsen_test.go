@@ -100,6 +100,22 @@ func TestExitsAreJudged(t *testing.T) {
 	}
 }
 
+func TestOnlyThePreviousReleaseMayStopSlowly(t *testing.T) {
+	const slow = "atoll: close replica: context deadline exceeded\n"
+	for exit, excused := range map[cluster.Exit]bool{
+		{Program: "previous", Asked: "SIGTERM", Tail: slow}:          true,
+		{Program: "current", Asked: "SIGTERM", Tail: slow}:           false,
+		{Program: "previous", Tail: slow}:                            false,
+		{Program: "previous", Asked: "SIGTERM", Tail: "panic: no\n"}: false,
+	} {
+		r := testRun(t)
+		r.previous, r.verdict.Exits = "previous", []cluster.Exit{exit}
+		if r.judgeExits(nil); r.verdict.Valid() != excused {
+			t.Errorf("%+v: anomalies %v", exit, r.verdict.Anomalies)
+		}
+	}
+}
+
 // Who talks to a node that nobody has touched must not notice that another one died.
 func TestFailuresAreJudged(t *testing.T) {
 	second := time.Second

@@ -187,7 +187,8 @@ func (r *run) judgeExits(faults []history.Fault) {
 			around := fault.Begin <= at && (fault.End == 0 || at <= fault.End+exitSlack)
 			return around && may[fault.Kind] && fault.Names(exit.Node)
 		})
-		if excused {
+		// Release 0.7.0 waits for its calls to silent nodes when it stops, which can outlast the short timeout here.
+		if excused || exit.Program == r.previous && exit.IsSlowStop() {
 			continue
 		}
 		if told[exit.Node]++; told[exit.Node] <= maxExits {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"os"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -13,11 +14,18 @@ const removedStatus = 3
 type Exit struct {
 	Node string    `json:"node"`
 	Time time.Time `json:"time"`
+	// Program is the path of what the process ran.
+	Program string `json:"program"`
 	// Asked is the end that was expected, if any.
 	Asked string `json:"asked,omitempty"`
 	// How describes the exit status, Tail is the end of the log.
 	How  string `json:"how"`
 	Tail string `json:"tail"`
+}
+
+// IsSlowStop reports whether the process was asked to stop, and gave up waiting for Raft's shutdown.
+func (e Exit) IsSlowStop() bool {
+	return e.Asked == string(onRequest) && strings.HasSuffix(e.Tail, "atoll: close replica: context deadline exceeded\n")
 }
 
 // ending is the expected end of a process.

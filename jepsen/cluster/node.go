@@ -135,7 +135,8 @@ func (n *Node) start() error {
 	}
 	exited := make(chan struct{})
 	n.cmd, n.exited = cmd, exited
-	n.cluster.all.Go(func() { n.await(cmd, exited) })
+	program := n.program
+	n.cluster.all.Go(func() { n.await(cmd, program, exited) })
 	return nil
 }
 
@@ -208,13 +209,15 @@ func (n *Node) flags() []string {
 }
 
 // await waits for the end of a process, and starts another one if it was not to end.
-func (n *Node) await(cmd *exec.Cmd, exited chan struct{}) {
+func (n *Node) await(cmd *exec.Cmd, program string, exited chan struct{}) {
 	err := reap(cmd, &n.mu)
 	n.cmd = nil
 	due := n.due
 	fits := due.fits(cmd.ProcessState)
 	if !fits {
-		n.exits = append(n.exits, Exit{Node: n.Name, Time: time.Now(), Asked: string(due), How: exitText(err), Tail: n.tail()})
+		n.exits = append(n.exits, Exit{
+			Node: n.Name, Program: program, Time: time.Now(), Asked: string(due), How: exitText(err), Tail: n.tail(),
+		})
 	}
 	n.mu.Unlock()
 	close(exited)
