@@ -36,9 +36,9 @@ type heldShards struct {
 	released <-chan struct{}
 }
 
-func (h heldShards) Read(ctx context.Context, extents []*proto.Extent, offset, length uint64) (io.ReadCloser, error) {
+func (h heldShards) Scan(ctx context.Context, blob *proto.Blob) (io.ReadCloser, error) {
 	<-h.released
-	return h.Shards.Read(ctx, extents, offset, length)
+	return h.Shards.Scan(ctx, blob)
 }
 
 func TestLayersAreReadSideBySideAndOnce(t *testing.T) {

@@ -43,7 +43,7 @@ type stoppingShards struct {
 	stop context.CancelFunc
 }
 
-func (s stoppingShards) Read(ctx context.Context, _ []*proto.Extent, _, _ uint64) (io.ReadCloser, error) {
+func (s stoppingShards) Scan(ctx context.Context, _ *proto.Blob) (io.ReadCloser, error) {
 	s.stop()
 	return nil, ctx.Err()
 }
