@@ -22,8 +22,7 @@ const (
 	cacheFolder = "cache"
 	// minCachePieces is how many pieces a node may cache, unless Config.CacheBytes asks for more. Each takes memory.
 	minCachePieces = 1 << 16
-	// A cache may write one in wearShare of its disk's capacity in a day, which cheap SSDs are rated for, and at least
-	// minDailyBytes.
+	// To spare SSDs, a cache may write one in wearShare of its disk's capacity in a day, and at least minDailyBytes.
 	wearShare     = 4
 	minDailyBytes = 16 << 30
 )
@@ -104,7 +103,7 @@ func (s *Store) cacheOn(d *disk.Disk) cache.Config {
 		Ceiling:      func() uint64 { return s.cacheCeiling(d) },
 		Room:         func() (uint64, error) { return s.cacheRoom(d) },
 		RequireSpace: d.RequireSpace,
-		NoteFault:    d.NoteCacheFault,
+		NoteFault:    d.NoteRefusal,
 		IsDeleted:    s.cfg.IsDeleted,
 		Logger:       s.log,
 	}
@@ -169,6 +168,9 @@ func (all caches) of(digest string, size uint64) *cache.Cache {
 	}
 	return best
 }
+
+// GiveWay shrinks the cache on the first disk, which has refused space to the node's other files.
+func (s *Store) GiveWay(refusal error) { s.disks.All[0].NoteRefusal(refusal) }
 
 // Caches reports whether this node has cached any part of a blob.
 func (s *Store) Caches(digest string) bool {

@@ -41,7 +41,7 @@ func (p *parts) openCapabilities(a *api.API, public *url.URL) (capabilities, err
 		networkCapability(p.health, p.blobs),
 		distrustCapability(p.credentials.TLS()),
 		addressCapability(c, p.floating),
-		shortageCapability(p.shortages),
+		shortageCapability(p.shortages, p.blobs),
 		p.optionalCapability(),
 		stateFileCapability(c, p.compactor),
 		c.contained("backups", backupCapability),

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/atollregistry/atoll/blobstore"
 	"github.com/atollregistry/atoll/blobstore/disk"
 	"github.com/atollregistry/atoll/blobstore/layout"
 	"github.com/atollregistry/atoll/consensus"
@@ -42,7 +43,8 @@ func openShortages(c *core) shortages {
 	return shortages{logSpace, files}
 }
 
-func shortageCapability(s shortages) capability {
+func shortageCapability(s shortages, blobs *blobstore.Store) capability {
+	s.logSpace.GiveWay = blobs.GiveWay
 	return capability{
 		manual:   "docs/operations.md#full-disks",
 		problems: func(context.Context) (problems, notes []string, err error) { return s.problems(), nil, nil },

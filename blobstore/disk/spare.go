@@ -13,8 +13,9 @@ import (
 // can give up, and RequireSpace, which precedes every write, has them do that when the file system is short. That is
 // rare, since a cache leaves half of the room, and shrinks by itself as the disk fills up.
 //
-// A quota or a thin volume refuses writes although the file system reports room. The caches may be the cause, so they
-// give up half of their bytes at each such refusal, and grow back only slowly.
+// A quota refuses writes although the file system reports room. The caches may be the cause, so they give up half of
+// their bytes at each such refusal, and grow back only slowly. The pool of a thin volume gets those bytes back only if
+// the file system discards them.
 
 const (
 	// maxHalvedFiles bounds what a refused writer deletes. A cache deletes the rest when it learns of its ceiling.
@@ -104,9 +105,9 @@ func (d *Disk) CacheCeiling() uint64 {
 	return ceiling.bytes + uint64(time.Since(ceiling.set)/time.Minute)*regrowthBytes
 }
 
-// NoteCacheFault is for a write of the disk's cache that has failed. That is usually the first to meet a quota, and
-// the cache then shrinks before a shard is refused.
-func (d *Disk) NoteCacheFault(err error) {
+// NoteRefusal is for a failed write of anything but a shard, such as a cached piece or the space that is held for Raft's
+// log. Whichever meets a quota first has the caches shrink for all.
+func (d *Disk) NoteRefusal(err error) {
 	if !isOutOfSpace(err) {
 		return
 	}

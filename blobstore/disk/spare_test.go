@@ -54,10 +54,10 @@ func TestCacheShrinksOnAnExhaustedDisk(t *testing.T) {
 	d, cache := disks.All[0], &fullCache{files: 100}
 	d.Calls.Space = func(string) (free, total uint64, err error) { return 1 << 39, 1 << 40, nil }
 	disks.SetCaches(map[*Disk]Cache{d: cache})
-	if d.NoteCacheFault(syscall.EIO); cache.files != 100 || d.CacheCeiling() != math.MaxUint64 {
+	if d.NoteRefusal(syscall.EIO); cache.files != 100 || d.CacheCeiling() != math.MaxUint64 {
 		t.Errorf("after a fault that is no lack of space, the cache has %d files", cache.files)
 	}
-	if d.NoteCacheFault(syscall.EDQUOT); cache.files != 50 || d.CacheCeiling() != cache.SpareBytes() || d.resting() {
+	if d.NoteRefusal(syscall.EDQUOT); cache.files != 50 || d.CacheCeiling() != cache.SpareBytes() || d.resting() {
 		t.Errorf("after its own write was refused, the cache has %d files and may have %d bytes", cache.files, d.CacheCeiling())
 	}
 	if err := d.fault(syscall.ENOSPC); !errors.Is(err, layout.DiskExhausted) || cache.files != 25 {

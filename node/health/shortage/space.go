@@ -39,6 +39,9 @@ type Space struct {
 	Databases []string
 	// Reserve returns the reserve of a file system of that size.
 	Reserve func(totalBytes uint64) uint64
+	// GiveWay is told when the disk refuses the space that is to be held, and deletes what the node can do without. A quota
+	// refuses it while the file system reports room, so nobody else would notice. It may be nil.
+	GiveWay func(refusal error)
 	Log     zerolog.Logger
 
 	full atomic.Bool
@@ -69,7 +72,7 @@ func (s *Space) Check() {
 	if s.IsFull() {
 		needed *= recoveredPortions
 	}
-	full := free < needed || isNoSpace(s.hold(int64(portion)))
+	full := free < needed || !s.obtain(int64(portion))
 	if full {
 		_ = os.Truncate(filepath.Join(s.Dir, ballastFile), 0) // The next check tries again.
 	}
@@ -83,6 +86,16 @@ func (s *Space) Check() {
 
 func isNoSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+}
+
+// obtain holds the space, and reports false if the disk refuses that even after others have given way.
+func (s *Space) obtain(portion int64) bool {
+	err := s.hold(portion)
+	if isNoSpace(err) && s.GiveWay != nil {
+		s.GiveWay(err)
+		err = s.hold(portion)
+	}
+	return !isNoSpace(err)
 }
 
 func (s *Space) hold(portion int64) (err error) {

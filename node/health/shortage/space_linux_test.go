@@ -1,6 +1,7 @@
 package shortage
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -17,16 +18,40 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// Each time that the disk fills up, small files get the ballast's space. A database can grow even when that is gone too.
-func TestSpaceOutlastsAFullDisk(t *testing.T) {
+// mountSmallDisk returns an empty folder with room for so many bytes.
+func mountSmallDisk(t *testing.T, bytes int) string {
+	t.Helper()
 	needtest.Root(t)
-	const diskBytes = 10 * minPortionBytes
 	dir := t.TempDir()
-	err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=40m")
-	if err != nil {
+	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprint("size=", bytes)); err != nil {
 		needtest.Missing(t, "mount a tmpfs: "+err.Error())
 	}
 	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
+	return dir
+}
+
+// The disk reports room for one portion, and refuses the second, as under a quota.
+func TestCacheGivesWayToTheDatabases(t *testing.T) {
+	dir := mountSmallDisk(t, 10*minPortionBytes)
+	database, cached := filepath.Join(dir, "database"), filepath.Join(dir, "cached")
+	must(t, os.WriteFile(database, nil, 0o600))
+	must(t, os.WriteFile(cached, make([]byte, 8*minPortionBytes+minPortionBytes/2), 0o600))
+	var refusal error
+	space := &Space{Dir: dir, Databases: []string{database}, Reserve: func(uint64) uint64 { return 0 }}
+	space.GiveWay = func(err error) {
+		refusal = err
+		must(t, os.Remove(cached))
+	}
+	space.Check()
+	if !isNoSpace(refusal) || space.IsFull() {
+		t.Errorf("the cache was told of %v, and the disk is full: %t", refusal, space.IsFull())
+	}
+}
+
+// Each time that the disk fills up, small files get the ballast's space. A database can grow even when that is gone too.
+func TestSpaceOutlastsAFullDisk(t *testing.T) {
+	const diskBytes = 10 * minPortionBytes
+	dir := mountSmallDisk(t, diskBytes)
 	database, err := os.Create(filepath.Join(dir, "database"))
 	must(t, err)
 	defer database.Close()
