@@ -103,7 +103,7 @@ type Store struct {
 	damaged atomic.Uint64
 	held    heldBytes
 	pushes  pushes
-	// knowsLosses is set once the caches have pinned the blobs that are lost.
+	// knowsLosses is set once Run has looked at the blobs that are lost.
 	knowsLosses atomic.Bool
 	// newBlobs is the queue of prefetch, with the offset of each blob's next piece. moreNewBlobs wakes that.
 	newBlobs     *lru.Cache[string, uint64]

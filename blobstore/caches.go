@@ -52,13 +52,14 @@ func (s *Store) openCaches() (all caches) {
 		}
 		return nil
 	}
-	if opened, err := cache.Open(s.cacheOn(first)); err == nil {
+	lost := s.lostBlobs()
+	if opened, err := cache.Open(s.cacheOn(first, lost)); err == nil {
 		all = append(all, diskCache{opened, first})
 	} else {
 		s.log.Error().Err(err).Msg("cannot open the cache; blobs are sent without it")
 	}
 	for _, d := range further {
-		all = append(all, diskCache{cache.New(s.cacheOn(d)), d})
+		all = append(all, diskCache{cache.New(s.cacheOn(d, lost)), d})
 	}
 	byDisk := map[*disk.Disk]disk.Cache{}
 	for _, c := range all {
@@ -93,7 +94,7 @@ func (s *Store) cacheDir(d *disk.Disk) string {
 }
 
 // cacheOn returns the configuration of a disk's cache. Like the capacity, the bounds are split evenly over the disks.
-func (s *Store) cacheOn(d *disk.Disk) cache.Config {
+func (s *Store) cacheOn(d *disk.Disk, pinned []string) cache.Config {
 	disks := uint64(len(s.disks.All))
 	return cache.Config{
 		Dir:          s.cacheDir(d),
@@ -104,6 +105,7 @@ func (s *Store) cacheOn(d *disk.Disk) cache.Config {
 		Room:         func() (uint64, error) { return s.cacheRoom(d) },
 		RequireSpace: d.RequireSpace,
 		NoteFault:    d.NoteRefusal,
+		Pinned:       pinned,
 		IsDeleted:    s.cfg.IsDeleted,
 		Logger:       s.log,
 	}
@@ -114,7 +116,8 @@ func dailyBytesOf(d *disk.Disk) uint64 {
 	return max(capacity/wearShare, minDailyBytes)
 }
 
-// cacheCeiling returns the bound to which the pieces of lost blobs don't yield. There is none before those are pinned.
+// cacheCeiling returns the bound to which the pieces of lost blobs don't yield. There is none before Run has looked
+// at the losses, so that a rescue finds all that the cache had.
 func (s *Store) cacheCeiling(d *disk.Disk) uint64 {
 	if s.cfg.Losses != nil && !s.knowsLosses.Load() {
 		return math.MaxUint64
@@ -169,7 +172,8 @@ func (all caches) of(digest string, size uint64) *cache.Cache {
 	return best
 }
 
-// GiveWay shrinks the cache on the first disk, which has refused space to the node's other files.
+// GiveWay shrinks the caches that share their room with the first disk, which has refused space to the node's other
+// files.
 func (s *Store) GiveWay(refusal error) { s.disks.All[0].NoteRefusal(refusal) }
 
 // Caches reports whether this node has cached any part of a blob.

@@ -31,17 +31,34 @@ func (s *Store) watchLosses(ctx context.Context) {
 	}
 }
 
-func (s *Store) keepFor(losses []*proto.Loss) {
-	var digests []string
-	sizes := map[uint64]bool{}
+// lostBlobs returns the digests that the caches must pin before anything can make them shrink.
+func (s *Store) lostBlobs() []string {
+	if s.cfg.Losses == nil {
+		return nil
+	}
+	losses, err := s.cfg.Losses()
+	if err != nil {
+		s.log.Warn().Err(err).Msg("cannot read which blobs are lost, will try again")
+	}
+	return digestsOf(losses)
+}
+
+func digestsOf(losses []*proto.Loss) (digests []string) {
 	for _, loss := range losses {
 		digests = append(digests, loss.GetDigest())
+	}
+	return digests
+}
+
+func (s *Store) keepFor(losses []*proto.Loss) {
+	sizes := map[uint64]bool{}
+	for _, loss := range losses {
 		for _, size := range loss.GetSizes() {
 			sizes[size] = true
 		}
 	}
 	for _, c := range s.caches {
-		c.Pin(digests)
+		c.Pin(digestsOf(losses))
 	}
 	s.knowsLosses.Store(true)
 	s.sweeps.Keep(sizes)

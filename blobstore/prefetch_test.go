@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -120,7 +121,7 @@ func TestCacheStaysWithinTheCapacity(t *testing.T) {
 	}
 }
 
-// A node starts with less capacity than its cache takes, and that has the last copy of a blob.
+// A node starts without room for its cache, which has the last copy of a blob, and before it runs a quota refuses a write.
 func TestStartKeepsTheCopyOfALostBlob(t *testing.T) {
 	c := startCaching(t, nil)
 	_, record, home := c.store(1<<20, 1)
@@ -128,8 +129,10 @@ func TestStartKeepsTheCopyOfALostBlob(t *testing.T) {
 	c.prefetch()
 	home.kill()
 	home.cfg.CapacityBytes = 1
-	home.cfg.Losses = func() ([]*proto.Loss, error) { return nil, nil }
+	home.cfg.Losses = func() ([]*proto.Loss, error) { return []*proto.Loss{{Digest: record.Digest}}, nil }
 	home.start()
+	home.store.GiveWay(syscall.EDQUOT)
+	c.wantOnlyAt(home, record)
 	home.store.keepFor([]*proto.Loss{{Digest: record.Digest}})
 	home.store.caches[0].Adapt()
 	c.wantOnlyAt(home, record)

@@ -44,6 +44,8 @@ type Config struct {
 	RequireSpace func(bytes int) error
 	// NoteFault is told of each write that the disk refuses. It may be nil.
 	NoteFault func(error)
+	// Pinned are the blobs that count as pinned until the first Pin, and so while the folder is loaded.
+	Pinned []string
 	// IsDeleted reports whether a blob is known to exist no more. Run drops the pieces of such blobs. It may be nil.
 	IsDeleted func(digest string) bool
 	Logger    zerolog.Logger
@@ -167,6 +169,7 @@ func newCache(cfg Config, pieceBytes uint64) *Cache {
 	}
 	c.absent, _ = simplelru.NewLRU[pieceID, demand](maxAbsentPieces, nil) // The size is valid.
 	c.ctx, c.stop = context.WithCancel(context.Background())
+	c.Pin(cfg.Pinned)
 	return c
 }
 

@@ -105,8 +105,8 @@ func (d *Disk) CacheCeiling() uint64 {
 	return ceiling.bytes + uint64(time.Since(ceiling.set)/time.Minute)*regrowthBytes
 }
 
-// NoteRefusal is for a failed write of anything but a shard, such as a cached piece or the space that is held for Raft's
-// log. Whichever meets a quota first has the caches shrink for all.
+// NoteRefusal is for a failed write of anything but a shard, such as a cached piece or the space that is held for
+// Raft's log. Whichever meets a quota first has the caches shrink for all.
 func (d *Disk) NoteRefusal(err error) {
 	if !isOutOfSpace(err) {
 		return

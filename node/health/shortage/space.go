@@ -39,8 +39,8 @@ type Space struct {
 	Databases []string
 	// Reserve returns the reserve of a file system of that size.
 	Reserve func(totalBytes uint64) uint64
-	// GiveWay is told when the disk refuses the space that is to be held, and deletes what the node can do without. A quota
-	// refuses it while the file system reports room, so nobody else would notice. It may be nil.
+	// GiveWay is told when the disk refuses the space that is to be held, and deletes what the node can do without.
+	// A quota refuses it while the file system reports room, so nobody else would notice. It may be nil.
 	GiveWay func(refusal error)
 	Log     zerolog.Logger
 
