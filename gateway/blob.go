@@ -89,7 +89,7 @@ func (g *gateway) sendBlob(ctx context.Context, x *exchange, blob *proto.Blob, s
 		x.w.WriteHeader(s.status)
 		return nil
 	}
-	s.worthy = x.redirected == redirect.DecidedHot
+	s.worthy = x.redirected.MakesCopy(x.pull())
 	s.arriving = arriving
 	if arriving != nil && s.status == http.StatusPartialContent {
 		header.Set("Cache-Control", "no-store, no-transform") // No proxy may keep what is not verified.

@@ -180,7 +180,6 @@ func New(cfg Config, metadata Metadata, blobs Blobs) http.Handler {
 	g := &gateway{cfg: cfg, metadata: metadata, blobs: blobs, metrics: newMetrics(cfg.Metrics, cfg.Logger), now: time.Now}
 	g.redirects = &redirect.Redirects{
 		Homes: cfg.Homes, Mode: cfg.Redirect, MinBytes: cfg.RedirectMinBytes, Life: cfg.RedirectTTL, Keys: metadata,
-		Popularity: redirect.NewPopularity(),
 	}
 	g.uploads = g.newTransferLimit("uploads", cfg.MaxConcurrentUploads, refusal.ErrUploadsBusy)
 	if cfg.Places != nil {

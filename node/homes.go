@@ -40,7 +40,7 @@ func (h homes) Home(digest string, extents []*atoll.Extent) redirect.Home {
 	}
 	nodes := slices.DeleteFunc(h.nodes(), func(n layout.NodeInfo) bool { return n.ID != h.self && urls[n.ID] == "" })
 	id := layout.Home(nodes, digest, extents, h.self)
-	return redirect.Home{URL: urls[id], Self: id == h.self, AtHand: h.atHand(digest, extents), Keeps: h.keeps(extents), Nodes: len(nodes)}
+	return redirect.Home{URL: urls[id], Self: id == h.self, AtHand: h.atHand(digest, extents), Keeps: h.keeps(extents)}
 }
 
 // Neighbours implements redirect.Homes with the nodes of this one's zone, unless acrossZones is set. Another zone may be far from the clients.

@@ -46,13 +46,12 @@ func TestHomes(t *testing.T) {
 		{"no longer a member", []string{"e"}, nil, nobody},
 	} {
 		silent = c.silent
-		c.want.Nodes = 3 - len(silent)
 		if got := home(c.holders...); got != c.want {
 			t.Errorf("%s: home is %+v, want %+v", c.name, got, c.want)
 		}
 	}
 	members = members[2:] // without a and b
-	if got := home("b"); got != (redirect.Home{Nodes: 1}) {
+	if got := home("b"); got != (redirect.Home{}) {
 		t.Errorf("home is %+v, which was removed", got)
 	}
 }

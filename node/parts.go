@@ -344,6 +344,7 @@ func (p *parts) openServices(n *Node) (err error) {
 		return err
 	}
 	p.sweeps.Store(p.blobs)
+	p.backlog.Caches = p.blobs.Caches
 	p.closers = append(p.closers, p.blobs.Close)
 	known := &operator.Operations{Store: p.store, Self: p.self, Replica: p.replica, Blobs: p.blobs, Peers: p.peers}
 	cluster := &clusterMetrics{node: p, log: p.component("metrics")}

@@ -21,12 +21,13 @@ type cluster struct {
 }
 
 type node struct {
-	info       layout.NodeInfo
-	cache      *cacheModel
-	popularity *redirect.Popularity
-	// sending counts the running pulls of each layer.
+	info  layout.NodeInfo
+	cache *cacheModel
+	// sending counts the running pulls of each layer in a roll-out.
 	sending map[*layer]uint64
-	load    load
+	// busyUntil is when the node will have sent what it was asked for from day to day.
+	busyUntil time.Duration
+	load      load
 }
 
 // load is what a node has done, in bytes.
@@ -40,37 +41,50 @@ type load struct {
 func newCluster(count int, cacheBytes uint64) *cluster {
 	c := &cluster{infos: newNodes(count)}
 	for _, info := range c.infos {
-		c.nodes = append(c.nodes, &node{info: info, cache: newCacheModel(cacheBytes), popularity: redirect.NewPopularity(), sending: map[*layer]uint64{}})
+		c.nodes = append(c.nodes, &node{info: info, cache: newCacheModel(cacheBytes), sending: map[*layer]uint64{}})
 	}
 	return c
 }
 
-// redirects returns the node that serves a pull: the one that is asked, the blob's home, or one with less to send. hot says that the one that
-// is asked keeps it. The order of the questions is the gateway's.
-func (c *cluster) redirects(at int, l *layer, now time.Duration, p policy) (to int, hot bool) {
+// redirects returns the node that serves a pull: the one that is asked, the blob's home, or one with less to send.
+// copies says that it does so in the home's place. The order of the questions is the gateway's.
+func (c *cluster) redirects(at int, l *layer, now time.Duration, p policy) (to int, copies bool) {
+	if l.size < redirectLeast {
+		return at, false
+	}
 	n, home := c.nodes[at], c.home(at, l)
-	saves := l.size >= redirectLeast && home != at && !n.cache.has(l.digest) && !mirroredAt(l, n.info.ID)
-	hot = saves && p.hot && n.popularity.NoteAmong(l.digest, l.size, len(c.nodes), time.Unix(0, 0).Add(now))
-	offer := redirect.Offer{Bytes: l.size, Backlog: n.backlog(l.size), Home: true}
-	if saves && !hot && (!p.hot || offer.Suits(c.nodes[home].backlog(l.size))) {
+	saves := home != at && !n.cache.has(l.digest) && !mirroredAt(l, n.info.ID)
+	offer := redirect.Offer{Bytes: l.size, Backlog: n.backlogFor(l, now), Home: n.sending[l] == 0}
+	if saves && (!p.spreads || offer.Suits(c.nodes[home].backlog(l.size, now))) {
 		return home, false
 	}
 	offer.Home = false
 	for range offer.Neighbours() {
 		c.offered = (c.offered + 1) % len(c.nodes)
-		if p.hot && offer.Suits(c.nodes[c.offered].backlog(l.size)) {
-			return c.offered, false
+		if p.spreads && offer.Suits(c.nodes[c.offered].backlogFor(l, now)) {
+			return c.offered, true
 		}
 	}
-	return at, hot
+	return at, saves
 }
 
-// backlog returns what a node would send beside a pull of that size. Unlike the gateway, it counts running pulls in full.
-func (n *node) backlog(size uint64) (bytes uint64) {
+// backlog returns what a node would send beside a pull of that size. Unlike the gateway, it counts the running pulls of
+// a roll-out in full.
+func (n *node) backlog(size uint64, now time.Duration) (bytes uint64) {
 	for l, pulls := range n.sending {
 		bytes += pulls * min(l.size, size)
 	}
-	return bytes
+	behind := max(0, n.busyUntil-now-redirect.NegligibleTime)
+	return bytes + uint64(behind.Seconds()*diskBytes)
+}
+
+// backlogFor returns what a node's backlog counts for in the offer of a layer.
+func (n *node) backlogFor(l *layer, now time.Duration) uint64 {
+	backlog := n.backlog(l.size, now)
+	if n.cache.has(l.digest) || n.sending[l] > 0 {
+		return backlog
+	}
+	return redirect.WithoutCopy(backlog, l.size)
 }
 
 // home returns the blob's home for clients that ask a node.

@@ -1,9 +1,9 @@
 // Command simulate works out how atoll's policies do in clusters that nobody has at hand: where
 // shards go, which node serves a pull and keeps the blob, and who rebuilds what a dead node had.
 //
-// Placement, homes and repair plans are the store's own functions, and so is the count of what is
-// hot. The cache is a model (cache.go), which a test holds against the real one. Networks and disks
-// are numbers (rollout.go, steady.go). The same seed gives the same page.
+// Placement, homes and repair plans are the store's own functions, and so is the rule for further
+// copies. The cache is a model (cache.go), which a test holds against the real one. Networks and
+// disks are numbers (rollout.go, steady.go). The same seed gives the same page.
 package main
 
 import (

@@ -13,9 +13,9 @@ var pageText string
 
 // policies are what the page compares, the one of atoll first.
 var policies = []policy{
-	{name: "atoll's", redirect: true, hot: true, eager: true},
-	{name: "homes cache at the second request", redirect: true, hot: true},
-	{name: "nothing is hot", redirect: true, eager: true},
+	{name: "atoll's", redirect: true, spreads: true, eager: true},
+	{name: "homes cache at the second request", redirect: true, spreads: true},
+	{name: "no further copies", redirect: true, eager: true},
 	{name: "no redirects", eager: true},
 }
 
@@ -82,7 +82,7 @@ func policyTable(seed uint64, nodes int) (string, error) {
 	return strings.Join(rows, "\n"), nil
 }
 
-const rolloutHead = `| nodes | done after, s | what the links need, s | ratio | with nothing hot, s | without redirects, s | nodes that read a layer's shards, mean | between nodes, bytes a byte pulled | busiest node, of the mean |
+const rolloutHead = `| nodes | done after, s | what the links need, s | ratio | without further copies, s | without redirects, s | nodes that read a layer's shards, mean | between nodes, bytes a byte pulled | busiest node, of the mean |
 |-|-|-|-|-|-|-|-|-|`
 
 // rollouts is how many roll-outs a row is the mean of.

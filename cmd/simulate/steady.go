@@ -7,8 +7,8 @@ import (
 
 // Day to day: clients pull images, some far more often than others, and have none of the layers.
 const (
-	steadyPulls = 100_000 // of images; as many again, before, fill the caches
-	steadyEvery = 50 * time.Millisecond
+	steadyPulls = 100_000  // of images; as many again, before, fill the caches
+	steadyBytes = 0.8e9    // what clients ask for in a second, for each node
 	cacheBytes  = 32 << 30 // a node's, which is small beside the images
 	linkBytes   = 1.25e9   // what a node's network carries in a second, each way: 10 Gbit/s
 	diskBytes   = 1e9      // what a node's disk reads in a second
@@ -17,9 +17,9 @@ const (
 // policy is what a cluster does with pulls.
 type policy struct {
 	name string
-	// redirect sends a pull to the blob's home, hot serves and keeps what is popular where it is asked for, and
+	// redirect sends a pull to the blob's home, spreads lets other nodes help a busy home, and
 	// eager has a home keep what it is asked for once.
-	redirect, hot, eager bool
+	redirect, spreads, eager bool
 }
 
 // steadyResult is what came of it, in the half that counts.
@@ -45,6 +45,7 @@ func steady(random *rand.Rand, count int, p policy) (steadyResult, error) {
 	}
 	pick := newZipf(len(cat.images), popularity)
 	pulls, away := 0, 0
+	var now time.Duration
 	for i := range 2 * steadyPulls {
 		if i == steadyPulls {
 			for _, n := range c.nodes {
@@ -52,8 +53,8 @@ func steady(random *rand.Rand, count int, p policy) (steadyResult, error) {
 			}
 			pulls, away = 0, 0
 		}
-		now := time.Duration(i) * steadyEvery
 		for _, l := range cat.images[pick.next(random)] {
+			now += timeFor(l.size, steadyBytes*float64(count))
 			pulls++
 			if c.pull(random.IntN(count), l, p, now) {
 				away++
@@ -75,7 +76,12 @@ func (c *cluster) pull(at int, l *layer, p policy, now time.Duration) (redirecte
 		at = to
 	}
 	c.serve(at, l, worthy, p.eager)
+	c.nodes[at].busyUntil = max(c.nodes[at].busyUntil, now) + timeFor(l.size, diskBytes)
 	return redirected
+}
+
+func timeFor(bytes uint64, bytesPerSecond float64) time.Duration {
+	return time.Duration(float64(bytes) / bytesPerSecond * float64(time.Second))
 }
 
 // sum is the result of the nodes' loads.

@@ -8,6 +8,8 @@ import (
 	"time"
 )
 
+// A blob has one whole copy, at its home, and one rule makes further ones: the home has more to send than it can.
+//
 // In a roll-out many clients pull the same image at once, and it lasts as long as its busiest node needs. A balancer
 // does not know that one request is for 500 MB and the next for a manifest, and heartbeats would tell too late, since
 // all clients come within a second. So a node offers a pull to another one before it redirects, and the two compare
@@ -19,14 +21,16 @@ import (
 //
 //  1. Begin enters the pull in this node's Backlog, before it is known who serves it. For the offers of earlier pulls
 //     it counts only once it is certain to stay, or else all pulls of a burst would leave because of each other.
-//  2. findTaker offers it to the blob's home, unless whyNotHome sees no advantage there, as when this node is about to
-//     send the same bytes anyway (hasCompany). If this node has about crowdPulls such pulls to send and could cache the
-//     blob, it then tries its neighbours in random order (Offer.Neighbours).
+//  2. findTaker offers it to the blob's home, unless this node is that, or has the whole blob. If this node has about
+//     crowdPulls such pulls to send and could cache the blob, it then tries its neighbours in random order
+//     (Offer.Neighbours).
 //  3. The asked node decides in Accept. Backlogs within half of the pull count as equal: the home accepts unless it has
-//     more, and a neighbour only if it has less (Offer.Suits). What a node sends within negligibleTime does not count.
+//     more, and a neighbour only if it has less (Offer.Suits). What a node sends within NegligibleTime does not count.
+//     A node that would have to make a further copy counts as slower (WithoutCopy).
 //  4. Accept notes a promise, which stands for the pull until the redirected client arrives and Begin replaces it.
 //  5. If nobody accepts within offerTimeout, this node serves the pull. Transfer.Sent marks it as staying and counts it
-//     down. Transfer.End takes it out, and measures the node's speed for negligibleTime.
+//     down. Transfer.End takes it out, and measures the node's speed for NegligibleTime.
+//  6. Whoever serves a pull in the home's place caches the blob (Decision.MakesCopy).
 //
 // Backlogs are only in memory and need no leader, and a wrong one costs only speed. A node that does not answer counts
 // as refusing, and a node that restarts begins with an empty backlog. If the client never comes, or the answer to an
@@ -42,10 +46,10 @@ const (
 	// maxOffers bounds the offers to neighbours for one pull. Each must be worth bytesPerOffer.
 	maxOffers     = 8
 	bytesPerOffer = 2 << 20
-	// What a node sends within negligibleTime does not count: filling further caches would cost more than it saves. Its speed is that
-	// during its last pull of at least timedBytes.
-	negligibleTime = 500 * time.Millisecond
-	timedBytes     = 4 << 20
+	// NegligibleTime is a delay that is not worth a further copy, so what a node sends within it does not count.
+	NegligibleTime = 100 * time.Millisecond
+	// A node's speed is that during its last pull of at least timedBytes.
+	timedBytes = 4 << 20
 	// crowdPulls is how many pulls of its size a node must be sending before a pull may go to a node that is not the home.
 	crowdPulls = 2
 )
@@ -55,7 +59,7 @@ type Offer struct {
 	Digest string
 	// Bytes is the size of the pull, and Backlog what the offering node would send beside it.
 	Bytes, Backlog uint64
-	// Home says that the asked node is the blob's home.
+	// Home says that the asked node is the blob's home, and that the offering node makes no copy yet.
 	Home bool
 }
 
@@ -68,6 +72,13 @@ func (o Offer) Suits(backlog uint64) bool {
 	return backlog+o.Bytes/2 < o.Backlog
 }
 
+// WithoutCopy returns what a backlog counts for at a node that has to fetch and cache the blob. That takes at least as
+// long as sending it, so the pull ends there as if the node had half its speed.
+func WithoutCopy(backlog, pullBytes uint64) uint64 {
+	withPull := backlog + pullBytes
+	return 2*withPull - pullBytes
+}
+
 // Neighbours returns how many offers are worth making, beside that to the home.
 func (o Offer) Neighbours() int {
 	if o.Backlog+o.Bytes/2 < crowdPulls*o.Bytes { // This node is not busy enough to have another one fill its cache.
@@ -78,13 +89,16 @@ func (o Offer) Neighbours() int {
 
 // Backlog knows the bytes that a node has yet to send to clients. The zero value is empty, and it is safe for concurrent use.
 type Backlog struct {
+	// Caches reports whether this node has cached any part of a blob. If it is nil, all blobs count as cached.
+	Caches func(digest string) bool
+
 	// sent counts the bytes of all transfers so far.
 	sent atomic.Uint64
 
 	mu        sync.Mutex // guards what follows
 	transfers map[*Transfer]struct{}
 	begun     uint64
-	// negligibleBytes is what the node sends in negligibleTime; 0 while that is not known.
+	// negligibleBytes is what the node sends in NegligibleTime; 0 while that is not known.
 	negligibleBytes uint64
 	// promises are the accepted pulls whose clients have not arrived, oldest first.
 	promises []promise
@@ -113,14 +127,32 @@ type Transfer struct {
 
 // Accept reports whether this node takes a pull from another one, and then counts it.
 func (b *Backlog) Accept(offer Offer) bool {
+	hasCopy := offer.Home || b.caches(offer.Digest) // The home caches the blob in any case.
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	backlog := b.beside(offer.Bytes, math.MaxUint64)
+	if !hasCopy && !b.serves(offer.Digest) {
+		backlog = WithoutCopy(backlog, offer.Bytes)
+	}
 	if !offer.Suits(backlog) || len(b.promises) >= maxPromises {
 		return false
 	}
 	b.promises = append(b.promises, promise{digest: offer.Digest, bytes: offer.Bytes, made: time.Now()})
 	return true
+}
+
+// caches reports whether this node has cached any part of a blob. b.mu is not held.
+func (b *Backlog) caches(digest string) bool { return b.Caches == nil || b.Caches(digest) }
+
+// serves reports whether this node has taken a pull of a blob. Its copy is under way then, although a burst is over
+// long before the first piece has arrived. b.mu is held.
+func (b *Backlog) serves(digest string) bool {
+	for t := range b.transfers {
+		if t.digest == digest && t.stays.Load() {
+			return true
+		}
+	}
+	return slices.ContainsFunc(b.promises, func(made promise) bool { return made.digest == digest })
 }
 
 // Begin counts a pull of a blob of that size until End. It returns nil for a pull that weighs too little.
@@ -163,27 +195,17 @@ func (b *Backlog) beside(bytes, number uint64) (backlog uint64) {
 	return backlog - min(backlog, b.negligibleBytes)
 }
 
+// offer returns the offer of the pull. The home is preferred only while that saves a copy.
 func (t *Transfer) offer(toHome bool) Offer {
+	hasCopy := t.backlog.caches(t.digest)
 	t.backlog.mu.Lock()
 	defer t.backlog.mu.Unlock()
-	return Offer{Digest: t.digest, Bytes: t.bytes, Backlog: t.backlog.beside(t.bytes, t.number), Home: toHome}
-}
-
-// hasCompany reports whether this node has yet to send most of the same bytes to another client. It fetches the shards anyway then,
-// so the home saves nothing.
-func (t *Transfer) hasCompany() bool {
-	if t == nil {
-		return false
+	backlog := t.backlog.beside(t.bytes, t.number)
+	isServed := t.backlog.serves(t.digest)
+	if !hasCopy && !isServed {
+		backlog = WithoutCopy(backlog, t.bytes)
 	}
-	t.backlog.mu.Lock()
-	defer t.backlog.mu.Unlock()
-	for other := range t.backlog.transfers {
-		sameBytes := other.digest == t.digest && other.bytes == t.bytes
-		if sameBytes && other.stays.Load() && other.sent.Load() < t.bytes/2 {
-			return true
-		}
-	}
-	return false
+	return Offer{Digest: t.digest, Bytes: t.bytes, Backlog: backlog, Home: toHome && !isServed}
 }
 
 // Sent notes that this node serves the pull, and how many bytes it has sent in all.
@@ -205,7 +227,7 @@ func (t *Transfer) End() {
 	if t.sent.Load() >= timedBytes { // The node's speed is what all its transfers have sent while this one ran.
 		took := max(time.Since(t.began), time.Millisecond)
 		bytesPerSecond := float64(t.backlog.sent.Load()-t.sentBefore) / took.Seconds()
-		t.backlog.negligibleBytes = uint64(bytesPerSecond * negligibleTime.Seconds())
+		t.backlog.negligibleBytes = uint64(bytesPerSecond * NegligibleTime.Seconds())
 	}
 	delete(t.backlog.transfers, t)
 }

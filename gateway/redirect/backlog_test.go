@@ -49,6 +49,7 @@ func TestRedirectsFollowLoad(t *testing.T) {
 	const b, c = "http://b.test", "http://c.test"
 	three := village{keeps: true, neighbours: []string{b, c}}
 	even := map[string]int{b: 4, c: 4, "": 4}
+	homeFirst := map[string]int{b: 5, c: 3, "": 4} // It takes a pull from a node that is as busy.
 	alone := map[string]int{"": 12}
 	for name, test := range map[string]struct {
 		village village
@@ -58,7 +59,7 @@ func TestRedirectsFollowLoad(t *testing.T) {
 		want    map[string]int
 	}{
 		"at the home":                {three, RedirectAuto, 15e6, "", even},
-		"beside the home":            {village{keeps: true, neighbours: three.neighbours, home: b}, RedirectAuto, 15e6, "", even},
+		"beside the home":            {village{keeps: true, neighbours: three.neighbours, home: b}, RedirectAuto, 15e6, "", homeFirst},
 		"too small":                  {three, RedirectAuto, bytesPerOffer - 1, "", alone},
 		"too large for caches":       {village{neighbours: three.neighbours}, RedirectAuto, 15e6, "", alone},
 		"no neighbours":              {village{keeps: true}, RedirectAuto, 15e6, "", alone},
@@ -68,7 +69,7 @@ func TestRedirectsFollowLoad(t *testing.T) {
 		"redirected to here already": {three, RedirectAuto, 15e6, "?" + ParamSignature + "=0", alone},
 	} {
 		test.village.backlogs = map[string]*Backlog{b: {}, c: {}, "": {}}
-		r := &Redirects{Homes: test.village, Mode: test.mode, Keys: test.village, Popularity: NewPopularity()}
+		r := &Redirects{Homes: test.village, Mode: test.mode, Keys: test.village}
 		got := map[string]int{}
 		for range 12 {
 			pull := pullAt(test.query)
@@ -104,26 +105,76 @@ func TestBacklogCountsWhatSharesTheLink(t *testing.T) {
 	})
 }
 
-// The home's own clients may come later, and it can't give small pulls away.
-func TestNodeThatSendsABlobKeepsItsNextClients(t *testing.T) {
-	const home = "http://b.test"
-	for sending, want := range map[string]Decision{"sha256:1": DecidedHot, "sha256:2": DecidedRedirect} {
-		var own Backlog
+func TestFurtherCopiesNeedABusyHome(t *testing.T) {
+	const home, size = "http://b.test", 1 << 20
+	other := pullAt("")
+	other.Digest = "sha256:2"
+	for name, test := range map[string]struct {
+		// here and there are the pulls that this node and the home are sending.
+		here, there int
+		hasBegun    bool
+		want        Decision
+	}{
+		"both are idle":                        {0, 0, false, DecidedRedirect},
+		"the home has one client":              {0, 1, false, DecidedRedirect},
+		"only the home is busy":                {0, 2, false, DecidedCrowd},
+		"both are busy":                        {5, 11, false, DecidedRedirect},
+		"the home has more than twice as much": {5, 12, false, DecidedCrowd},
+		"the copy is under way":                {5, 6, true, DecidedCrowd},
+		"this node is as busy":                 {5, 5, true, DecidedRedirect},
+	} {
+		own := &Backlog{Caches: func(string) bool { return test.hasBegun }}
 		v := village{keeps: true, home: home, backlogs: map[string]*Backlog{home: {}}}
-		r := &Redirects{Homes: v, Mode: RedirectAuto, Keys: v, Popularity: NewPopularity()}
-		earlier := pullAt("")
-		earlier.Digest = sending
-		own.Begin(earlier, 1<<20).Sent(0)
+		for backlog, pulls := range map[*Backlog]int{own: test.here, v.backlogs[home]: test.there} {
+			for range pulls {
+				backlog.Begin(other, size).Sent(0)
+			}
+		}
 		pull := pullAt("")
-		pull.Transfer = own.Begin(pull, 1<<20)
-		if _, why, err := r.Target(pull, &proto.Blob{Size: 1 << 20}, time.Now()); why != want || err != nil {
-			t.Errorf("while %s is sent, the decision is %q, want %q: %v", sending, why, want, err)
+		pull.Transfer = own.Begin(pull, size)
+		r := &Redirects{Homes: v, Mode: RedirectAuto, Keys: v}
+		_, why, err := r.Target(pull, &proto.Blob{Size: size}, time.Now())
+		if err != nil || why != test.want || why.MakesCopy(pull) != (why == DecidedCrowd) {
+			t.Errorf("%s: the decision is %q, want %q: %v", name, why, test.want, err)
+		}
+	}
+}
+
+func TestOnlyTheFirstPullPaysForACopy(t *testing.T) {
+	lacking := func() *Backlog { return &Backlog{Caches: func(string) bool { return false }} }
+	slightlyBusy := Offer{Digest: "sha256:1", Bytes: 10e6, Backlog: 10e6}
+	if lacking().Accept(slightlyBusy) || !new(Backlog).Accept(slightlyBusy) {
+		t.Error("an idle neighbour should take over from one pull only if it has a copy")
+	}
+	neighbour := lacking()
+	accepted := 0
+	for neighbour.Accept(Offer{Digest: "sha256:1", Bytes: 10e6, Backlog: 100e6}) {
+		accepted++
+	}
+	if accepted != 10 {
+		t.Errorf("in a burst, a neighbour takes %d pulls from a node that has 10", accepted)
+	}
+	own := lacking()
+	own.Begin(pullAt(""), 10e6).Sent(0)
+	if offer := own.Begin(pullAt(""), 10e6).offer(true); offer.Backlog != 10e6 || offer.Home {
+		t.Errorf("beside one pull of the same blob, the offer is %+v", offer)
+	}
+}
+
+func TestLazyPullMakesNoCopy(t *testing.T) {
+	for wanted, want := range map[string]bool{"": true, "bytes=1048576-": true, "bytes=0-99": false} {
+		var b Backlog
+		pull := pullAt("?" + ParamSignature + "=0")
+		pull.Request.Header.Set("Range", wanted)
+		pull.Transfer = b.Begin(pull, 64<<20)
+		if got := DecidedSigned.MakesCopy(pull); got != want {
+			t.Errorf("the range %q makes a copy: %t", wanted, got)
 		}
 	}
 }
 
 func TestFastHomeTakesMore(t *testing.T) {
-	for took, want := range map[time.Duration]int{10 * time.Second: 1, 100 * time.Millisecond: 6} {
+	for took, want := range map[time.Duration]int{10 * time.Second: 1, NegligibleTime / 5: 6} {
 		synctest.Test(t, func(t *testing.T) {
 			var b Backlog
 			earlier := b.Begin(pullAt(""), 10e6)
@@ -148,7 +199,7 @@ func TestStalledClientsDoNotMakeANodeLookFast(t *testing.T) {
 			b.Begin(pullAt(""), 10e6).Sent(0)
 		}
 		fast := b.Begin(pullAt(""), 10e6)
-		time.Sleep(negligibleTime)
+		time.Sleep(NegligibleTime)
 		fast.Sent(10e6)
 		fast.End()
 		if b.negligibleBytes != 10e6 {

@@ -51,8 +51,6 @@ type Home struct {
 	AtHand bool
 	// Keeps says that this node could cache pieces of the blob.
 	Keeps bool
-	// Nodes is how many serve clients; 0 if that is not known.
-	Nodes int
 }
 
 // Decision is why a pull was redirected or not, as a label of metrics.
@@ -70,7 +68,6 @@ const (
 	DecidedSmall    Decision = "small"    // not worth another request
 	DecidedAtHand   Decision = "at-hand"  // all of it is on this node's disk
 	DecidedSelf     Decision = "self"     // this is the home
-	DecidedHot      Decision = "hot"      // popular enough for every node to keep
 	DecidedCrowd    Decision = "crowd"    // the home has more to send than this node
 	DecidedNoHome   Decision = "no-home"  // no other healthy node has a URL
 	DecidedProxy    Decision = "proxy"    // a proxy hides the client's scheme
@@ -78,6 +75,12 @@ const (
 	DecidedHost     Decision = "host"     // clients may refuse the host
 	DecidedNoKey    Decision = "no-key"   // no signing key yet
 )
+
+// MakesCopy reports whether this node serves a pull in the place of the blob's home, and so should cache the blob. A
+// lazy pull, which has no Transfer, never does.
+func (d Decision) MakesCopy(p Pull) bool {
+	return p.Transfer != nil && (d == DecidedCrowd || d == DecidedSigned)
+}
 
 // DeclineHeader and declineParameter opt out of redirects.
 const (
@@ -113,8 +116,6 @@ type Redirects struct {
 	// Life is how long a signed URL is valid.
 	Life time.Duration
 	Keys SigningKeys
-	// Popularity counts the pulls that would be redirected.
-	Popularity *Popularity
 }
 
 // Target decides whether a pull is redirected, and where to.
@@ -122,25 +123,24 @@ func (r *Redirects) Target(p Pull, blob *proto.Blob, now time.Time) (target stri
 	if why := r.optedOut(p); why != "" {
 		return "", why, nil
 	}
-	part, redirects := share(p.Request, blob.GetSize())
-	if !redirects {
+	if _, redirects := share(p.Request, blob.GetSize()); !redirects {
 		return "", DecidedRange, nil
 	}
 	always := r.Mode == RedirectAlways
 	if !always && blob.GetSize() < uint64(r.MinBytes) {
 		return "", DecidedSmall, nil
 	}
-	to, why := r.choose(p, blob, part, now)
+	to, why := r.choose(p, blob)
 	if to == "" {
 		return "", cmp.Or(why, DecidedCrowd), nil
 	}
 	return r.signed(to, p, now)
 }
 
-// choose returns the URL of the node that should serve that part of a blob; empty for this one.
-func (r *Redirects) choose(p Pull, blob *proto.Blob, part float64, now time.Time) (to string, why Decision) {
+// choose returns the URL of the node that should serve a pull; empty for this one.
+func (r *Redirects) choose(p Pull, blob *proto.Blob) (to string, why Decision) {
 	home := r.Homes.Home(p.Digest, blob.GetExtents())
-	why = r.whyNotHome(p, home, part, blob.GetSize(), now)
+	why = r.whyNotHome(p, home)
 	if why == "" {
 		to = home.URL
 	}
@@ -153,24 +153,17 @@ func (r *Redirects) choose(p Pull, blob *proto.Blob, part float64, now time.Time
 	return to, why
 }
 
-// whyNotHome returns why the home has no advantage for a pull of that part of a blob; empty if it has one.
-func (r *Redirects) whyNotHome(p Pull, home Home, part float64, size uint64, now time.Time) Decision {
-	always := r.Mode == RedirectAlways
+// whyNotHome returns why the home has no advantage for a pull; empty if it has one.
+func (r *Redirects) whyNotHome(p Pull, home Home) Decision {
 	switch {
 	case home.Self:
 		return DecidedSelf
-	case home.AtHand && !always:
+	case home.AtHand && r.Mode != RedirectAlways:
 		return DecidedAtHand
 	case home.URL == "":
 		return DecidedNoHome
 	}
-	if why := whyNotFollowed(home.URL, p.Origin); why != "" {
-		return why
-	}
-	if !always && home.Keeps && (r.Popularity.notePart(p.Digest, part, size, home.Nodes, now) || part == 1 && p.Transfer.hasCompany()) {
-		return DecidedHot
-	}
-	return ""
+	return whyNotFollowed(home.URL, p.Origin)
 }
 
 // findTaker returns the URL of a node that accepts a pull; empty for none. It asks the home first, unless that is empty, and then
