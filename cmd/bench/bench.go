@@ -59,8 +59,6 @@ type Config struct {
 	// Cold reads each blob once a turn, without warm-up. Registries then need a command that empties their caches before a
 	// turn, since these contain what was just pushed.
 	Cold bool
-	// Popular first asks every node for every blob until the node stops redirecting, as many earlier clients would have.
-	Popular bool
 	// Verify compares pulled with pushed content.
 	Verify bool
 	// Repository is the prefix of the run's repository.

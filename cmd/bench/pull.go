@@ -3,7 +3,6 @@ package bench
 import (
 	"context"
 	"math/rand/v2"
-	"net/http"
 
 	"golang.org/x/sync/errgroup"
 )
@@ -41,31 +40,8 @@ func (l *library) prepare(ctx context.Context) error {
 		if l.pushed[i], err = l.newBlob(alike); err != nil {
 			return err
 		}
-		if err := l.push(ctx, l.base(uint64(i)), &l.pushed[i], putWhole); err != nil || !l.config.Popular {
-			return err
-		}
-		return l.makePopular(ctx, i)
+		return l.push(ctx, l.base(uint64(i)), &l.pushed[i], putWhole)
 	})
-}
-
-// maxPopularRequests bounds how often a node is asked for a blob to make it popular. Some registries always redirect.
-const maxPopularRequests = 16
-
-// makePopular asks each node for a blob until the node answers by itself. It does not wait for the bytes.
-func (l *library) makePopular(ctx context.Context, thing int) error {
-	for lap := range uint64(len(l.URLs)) {
-		for range maxPopularRequests {
-			response, err := l.client.send(ctx, call{method: http.MethodGet, url: l.whole(thing, lap).url, want: []int{http.StatusOK}})
-			if err != nil {
-				return err
-			}
-			response.Body.Close()
-			if redirect := response.Request.Response; redirect == nil {
-				break
-			}
-		}
-	}
-	return nil
 }
 
 // heat reads every blob through every node once.

@@ -32,27 +32,6 @@ func TestEveryPutHasANewManifest(t *testing.T) {
 	}
 }
 
-func TestPopularBlobsAreNotRedirectedInTurns(t *testing.T) {
-	const redirects = 5
-	var asked atomic.Int64
-	fake, urls := newFake(t, 1)
-	fake.before = func(w http.ResponseWriter, r *http.Request) bool {
-		redirect := strings.Contains(r.URL.Path, "/blobs/sha256:") && r.URL.RawQuery == "" && asked.Add(1) <= redirects
-		if redirect {
-			http.Redirect(w, r, r.URL.Path+"?signed", http.StatusTemporaryRedirect)
-		}
-		return redirect
-	}
-	config := testConfig("pull", Registry{Name: "fake", URLs: urls, BeforeTurn: func(context.Context) error {
-		if n := asked.Load(); n != redirects+1 {
-			return fmt.Errorf("the blob was asked for %d times", n)
-		}
-		return nil
-	}})
-	config.Popular, config.Blobs, config.Turns = true, 1, 1
-	runBench(t, config)
-}
-
 func TestRegistryThatIsSetUpAnewGetsANewLogin(t *testing.T) {
 	var key atomic.Int64
 	fake, urls := newFake(t, 1)

@@ -63,6 +63,9 @@ func (s *stage) turnPreparer(r row, m *meter) func(context.Context) error {
 		next = settle
 	}
 	return func(ctx context.Context) error {
+		if err := s.awaitRest(ctx); err != nil { // A restart would end the caching of what was just pushed.
+			return err
+		}
 		if err := next.do(ctx, m.server); err != nil {
 			return err
 		}

@@ -85,7 +85,10 @@ func TestBetween(t *testing.T) {
 		between       between
 		want          string
 		starts, stops int
-	}{{settle, "cache data kept", 0, 0}, {cool, "data kept", 1, 1}, {empty, "cache kept", 1, 0}} {
+	}{
+		{settle, "cache data kept", 0, 0}, {restart, "cache data kept", 1, 1},
+		{cool, "data kept", 1, 1}, {empty, "cache kept", 1, 0},
+	} {
 		s := newStill(t)
 		if err := test.between.do(t.Context(), s); err != nil {
 			t.Fatal(err)

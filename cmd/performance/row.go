@@ -27,8 +27,6 @@ type row struct {
 	trial trial
 	// load is the workload, with what it goes by. The run adds servers, turns and times.
 	load bench.Config
-	// cacheBytes, unless 0, bounds the cache of each node.
-	cacheBytes int
 	// noWarmUp is for operations that are so long that a warm-up would change nothing.
 	noWarmUp bool
 	// between is what is done with a server before each of its turns.
@@ -58,7 +56,9 @@ type between int
 const (
 	// settle has the disk at rest: what turns before have written is on it.
 	settle between = iota
-	// cool empties all caches: the nodes' own, and the page cache of all data.
+	// restart leaves no data in memory, not even in the page cache.
+	restart
+	// cool also empties the caches on the nodes' disks.
 	cool
 	// empty starts anew without data, so that the disk does not fill up.
 	empty

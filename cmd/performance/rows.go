@@ -27,7 +27,7 @@ func rows() []row { return append(mainRows(), furtherRows()...) }
 
 // mainRows are those that the page must have.
 func mainRows() []row {
-	popular := bench.Config{Workload: "pull", Size: 8 * mib, Blobs: 2, Popular: true}
+	popular := bench.Config{Workload: "pull", Size: 8 * mib, Blobs: 2}
 	return []row{
 		replay("replay-1", 1), replay("replay-3", 3), replay("replay-5", 5),
 		push().capped("push-1", 1, 0), push().capped("push-3", 3, 1.5), push().capped("push-5", 5, 0),
@@ -68,10 +68,10 @@ func longRows(o *options) []row {
 	}, strainRows(o)...)
 }
 
-// replay is the usual case. Its layers have 3 GB, which is far more than a node may cache, and each turn begins with empty caches.
+// replay is the usual case. Its layers have 3 GB, and none is in memory when a turn begins.
 func replay(name string, nodes int) row {
 	load := bench.Config{Workload: "replay", Clients: 8, Blobs: 300, Tags: fewTags}
-	return row{what: "replay published traces", between: cool, by: bench.BytesPerSecond, load: load, cacheBytes: 256 * mib}.capped(name, nodes, 0)
+	return row{what: "replay published traces", between: restart, by: bench.BytesPerSecond, load: load}.capped(name, nodes, 0)
 }
 
 func push() row {
@@ -84,7 +84,7 @@ func push() row {
 func pullHot() row {
 	return row{
 		what: "pull popular layers of 64 MiB", by: bench.BytesPerSecond,
-		load: bench.Config{Workload: "pull", Size: 64 * mib, Clients: 4, Blobs: 4, Popular: true},
+		load: bench.Config{Workload: "pull", Size: 64 * mib, Clients: 4, Blobs: 4},
 	}
 }
 
@@ -97,7 +97,7 @@ func (r row) capped(name string, nodes int, least float64) row {
 	r.name, r.nodes, r.leastRatio = name, nodes, least
 	r.capPercent = min(capPercent, 100/nodes)
 	r.load.Clients *= nodes
-	r.noWarmUp = r.by == bench.BytesPerSecond && !r.load.Popular // A warm-up fills the caches.
+	r.noWarmUp = r.by == bench.BytesPerSecond && r.load.Workload != "pull" // A warm-up fills the caches.
 	r.what = fmt.Sprintf("%s, %d clients, %d x %d %% of a core", r.what, r.load.Clients, nodes, r.capPercent)
 	return r
 }

@@ -58,8 +58,12 @@ func (b between) do(ctx context.Context, s served) error {
 	if b == settle {
 		return syncDisk(p.folder)
 	}
-	end, gone := served.stop, p.caches
-	if b == empty {
+	end := served.stop
+	var gone []string
+	switch b {
+	case cool:
+		gone = p.caches
+	case empty:
 		end, gone = discard, p.data
 	}
 	if err := end(s); err != nil {
@@ -73,7 +77,7 @@ func (b between) do(ctx context.Context, s served) error {
 	if err := syncDisk(p.folder); err != nil {
 		return err
 	}
-	if b == cool {
+	if b != empty {
 		if err := dropPages(p.folder); err != nil {
 			return err
 		}

@@ -58,9 +58,6 @@ func (s *stage) open(ctx context.Context, l *lab, r row, folder string) error {
 	free := ports{next: l.options.firstPort}
 	for _, name := range l.programs.serversOf(r) {
 		given := setup{credentials: l.credentials, name: name, program: l.programs[name], folder: filepath.Join(folder, string(name)), links: &s.links}
-		if r.cacheBytes > 0 {
-			given.flags = []string{fmt.Sprint("--cache-bytes=", r.cacheBytes)}
-		}
 		err := os.Mkdir(given.folder, 0o700)
 		if err != nil {
 			return err
