@@ -54,14 +54,17 @@ func (c *cluster) redirects(at int, l *layer, now time.Duration, p policy) (to i
 	}
 	n, home := c.nodes[at], c.home(at, l)
 	saves := home != at && !n.cache.has(l.digest) && !mirroredAt(l, n.info.ID)
-	offer := redirect.Offer{Bytes: l.size, Backlog: n.backlogFor(l, now), Home: n.sending[l] == 0}
+	offer := redirect.Offer{Bytes: l.size, Backlog: c.backlogFor(at, home, l, now), Home: n.sending[l] == 0}
 	if saves && (!p.spreads || offer.Suits(c.nodes[home].backlog(l.size, now))) {
 		return home, false
 	}
 	offer.Home = false
+	if p.spreads && !saves && home != at && offer.Neighbours() > 0 && offer.Suits(c.nodes[home].backlog(l.size, now)) {
+		return home, false
+	}
 	for range offer.Neighbours() {
 		c.offered = (c.offered + 1) % len(c.nodes)
-		if p.spreads && offer.Suits(c.nodes[c.offered].backlogFor(l, now)) {
+		if p.spreads && offer.Suits(c.backlogFor(c.offered, home, l, now)) {
 			return c.offered, true
 		}
 	}
@@ -79,9 +82,10 @@ func (n *node) backlog(size uint64, now time.Duration) (bytes uint64) {
 }
 
 // backlogFor returns what a node's backlog counts for in the offer of a layer.
-func (n *node) backlogFor(l *layer, now time.Duration) uint64 {
+func (c *cluster) backlogFor(at, home int, l *layer, now time.Duration) uint64 {
+	n := c.nodes[at]
 	backlog := n.backlog(l.size, now)
-	if n.cache.has(l.digest) || n.sending[l] > 0 {
+	if at == home || n.cache.has(l.digest) || n.sending[l] > 0 {
 		return backlog
 	}
 	return redirect.WithoutCopy(backlog, l.size)

@@ -59,7 +59,7 @@ type Offer struct {
 	Digest string
 	// Bytes is the size of the pull, and Backlog what the offering node would send beside it.
 	Bytes, Backlog uint64
-	// Home says that the asked node is the blob's home, and that the offering node makes no copy yet.
+	// Home says that the asked node is the blob's home, and that the offering node serves no pull of it.
 	Home bool
 }
 
@@ -196,8 +196,8 @@ func (b *Backlog) beside(bytes, number uint64) (backlog uint64) {
 }
 
 // offer returns the offer of the pull. The home is preferred only while that saves a copy.
-func (t *Transfer) offer(toHome bool) Offer {
-	hasCopy := t.backlog.caches(t.digest)
+func (t *Transfer) offer(toHome, hasCopy bool) Offer {
+	hasCopy = hasCopy || t.backlog.caches(t.digest)
 	t.backlog.mu.Lock()
 	defer t.backlog.mu.Unlock()
 	backlog := t.backlog.beside(t.bytes, t.number)

@@ -17,6 +17,7 @@ import (
 // village is a cluster as one node sees it.
 type village struct {
 	keeps      bool
+	atHand     bool
 	neighbours []string
 	// home is the URL of another node that is the home, and backlogs has those of all nodes by URL.
 	home     string
@@ -24,7 +25,7 @@ type village struct {
 }
 
 func (v village) Home(string, []*proto.Extent) Home {
-	return Home{Self: v.home == "", URL: v.home, Keeps: v.keeps}
+	return Home{Self: v.home == "", URL: v.home, Keeps: v.keeps, AtHand: v.atHand}
 }
 func (v village) Neighbours() []string                  { return append([]string(nil), v.neighbours...) }
 func (village) CatchUpForContent(context.Context) error { return nil }
@@ -156,8 +157,38 @@ func TestOnlyTheFirstPullPaysForACopy(t *testing.T) {
 	}
 	own := lacking()
 	own.Begin(pullAt(""), 10e6).Sent(0)
-	if offer := own.Begin(pullAt(""), 10e6).offer(true); offer.Backlog != 10e6 || offer.Home {
+	if offer := own.Begin(pullAt(""), 10e6).offer(true, false); offer.Backlog != 10e6 || offer.Home {
 		t.Errorf("beside one pull of the same blob, the offer is %+v", offer)
+	}
+}
+
+func TestNoCopyIsMadeBesideAHomeThatCanSend(t *testing.T) {
+	const b, c, size = "http://b.test", "http://c.test", 8 << 20
+	for name, test := range map[string]struct {
+		village village
+		pulls   int
+		want    string
+	}{
+		"a busy node with a copy":       {village{home: b, atHand: true}, 2, b},
+		"the home without its copy yet": {village{}, 1, ""},
+	} {
+		for range 20 { // Neighbours are asked in random order.
+			lacking := func(string) bool { return false }
+			own, v := &Backlog{Caches: lacking}, test.village
+			v.keeps, v.neighbours, v.backlogs = true, []string{b, c}, map[string]*Backlog{b: {}, c: {Caches: lacking}}
+			for range test.pulls {
+				other := pullAt("")
+				other.Digest = "sha256:2"
+				own.Begin(other, size).Sent(0)
+			}
+			pull := pullAt("")
+			pull.Transfer = own.Begin(pull, size)
+			r := &Redirects{Homes: v, Mode: RedirectAuto, Keys: v}
+			target, _, err := r.Target(pull, &proto.Blob{Size: size}, time.Now())
+			if node, _, _ := strings.Cut(target, "/blob"); err != nil || node != test.want {
+				t.Fatalf("%s: the pull goes to %q, want %q: %v", name, node, test.want, err)
+			}
+		}
 	}
 }
 

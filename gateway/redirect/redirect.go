@@ -68,7 +68,7 @@ const (
 	DecidedSmall    Decision = "small"    // not worth another request
 	DecidedAtHand   Decision = "at-hand"  // all of it is on this node's disk
 	DecidedSelf     Decision = "self"     // this is the home
-	DecidedCrowd    Decision = "crowd"    // the home has more to send than this node
+	DecidedCrowd    Decision = "crowd"    // the home has more to send than it can
 	DecidedNoHome   Decision = "no-home"  // no other healthy node has a URL
 	DecidedProxy    Decision = "proxy"    // a proxy hides the client's scheme
 	DecidedScheme   Decision = "scheme"   // the scheme would change
@@ -148,7 +148,7 @@ func (r *Redirects) choose(p Pull, blob *proto.Blob) (to string, why Decision) {
 		return to, why
 	}
 	if p.Transfer != nil {
-		return findTaker(r.Homes, p, to, home.Keeps), why
+		return findTaker(r.Homes, p, home, to != ""), why
 	}
 	return to, why
 }
@@ -166,19 +166,17 @@ func (r *Redirects) whyNotHome(p Pull, home Home) Decision {
 	return whyNotFollowed(home.URL, p.Origin)
 }
 
-// findTaker returns the URL of a node that accepts a pull; empty for none. It asks the home first, unless that is empty, and then
-// neighbours if they can cache the blob.
-func findTaker(homes Homes, p Pull, home string, cacheable bool) string {
-	offer := p.Transfer.offer(false)
+// findTaker returns the URL of a node that accepts a pull; empty for none. It asks the home first if that saves work,
+// and then neighbours if this node is busy and they can cache the blob.
+func findTaker(homes Homes, p Pull, home Home, homeSaves bool) string {
+	hasCopy := home.Self || home.AtHand // The home caches the blob in any case.
 	var urls []string
-	if cacheable && offer.Neighbours() > 0 {
-		urls = slices.DeleteFunc(homes.Neighbours(), func(to string) bool { return whyNotFollowed(to, p.Origin) != "" })
-		rand.Shuffle(len(urls), func(i, j int) { urls[i], urls[j] = urls[j], urls[i] })
-		urls = slices.Repeat(urls, 2) // In a burst, a node may refuse because of pulls that it is about to give away.
-		urls = urls[:min(len(urls), offer.Neighbours())]
+	first := home.URL
+	if homeSaves {
+		urls, first = []string{home.URL}, ""
 	}
-	if home != "" {
-		urls = slices.Insert(urls, 0, home)
+	if offers := p.Transfer.offer(false, hasCopy).Neighbours(); home.Keeps && offers > 0 {
+		urls = append(urls, neighboursToAsk(homes, p, first, offers)...)
 	}
 	if len(urls) == 0 {
 		return ""
@@ -186,11 +184,23 @@ func findTaker(homes Homes, p Pull, home string, cacheable bool) string {
 	ctx, cancel := context.WithTimeout(p.Request.Context(), offerTimeout)
 	defer cancel()
 	for i, to := range urls {
-		if homes.Offer(ctx, to, p.Transfer.offer(i == 0 && to == home)) {
+		if homes.Offer(ctx, to, p.Transfer.offer(i == 0 && homeSaves, hasCopy)) {
 			return to
 		}
 	}
 	return ""
+}
+
+// neighboursToAsk returns the URLs for so many offers, in random order but for a first one. That is the home
+// unless it has been asked, since it has a copy.
+func neighboursToAsk(homes Homes, p Pull, first string, offers int) []string {
+	urls := slices.DeleteFunc(homes.Neighbours(), func(to string) bool { return whyNotFollowed(to, p.Origin) != "" })
+	rand.Shuffle(len(urls), func(i, j int) { urls[i], urls[j] = urls[j], urls[i] })
+	if at := slices.Index(urls, first); at > 0 {
+		urls[0], urls[at] = urls[at], urls[0]
+	}
+	urls = slices.Repeat(urls, 2) // In a burst, a node may refuse because of pulls that it is about to give away.
+	return urls[:min(len(urls), offers)]
 }
 
 // signed is Target for a pull that goes to the node with a URL.

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -122,4 +123,30 @@ func testHomeCachesANewLayer(t *testing.T) {
 	c.lose(t, layer, c.Members[:2]...)
 	c.awaitRefill(t, "caches", layer)
 	c.Check()
+}
+
+// However often a layer is pulled, it has one whole copy while its home keeps up.
+func TestOnlyTheHomeKeepsACopy(t *testing.T) { nettest.Run(t, testOnlyTheHomeKeepsACopy) }
+
+func testOnlyTheHomeKeepsACopy(t *testing.T) {
+	c := Start(t, 3, withCache, func(cfg *settings.Config) { cfg.Registry.URL = "http://" + cfg.Registry.Listen })
+	time.Sleep(10 * time.Second) // In this virtual time, the nodes hear that the others are well.
+	content := Bytes(2, 1<<20)
+	digest, err := c.PushBlob("app", content, c.Members...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var home string
+	for range 12 {
+		if home, err = c.home(digest, content); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, m := range c.Members {
+		name := "sha256-" + strings.TrimPrefix(digest, "sha256:") + ".*"
+		files, err := filepath.Glob(filepath.Join(m.Config.Home(), "cache", "pieces", name))
+		if err != nil || (len(files) > 0) != (m == c.at(home)) {
+			t.Errorf("the home is %s, and %s has %v: %v", home, m.Config.Registry.Listen, files, err)
+		}
+	}
 }
