@@ -121,6 +121,8 @@ type Cache struct {
 	// adapting is held by Load and Adapt, and guards mustLoad, which says that the folder may have other files than the index.
 	adapting sync.Mutex
 	mustLoad bool
+	// missedFolder says that a file could not be deleted because the folder was away. It may return with the file.
+	missedFolder atomic.Bool
 
 	mu sync.Mutex // guards what follows, and is never held while a disk or a source is used
 	// blobs have pieces or readers. The key is the digest.

@@ -156,7 +156,13 @@ func (c *Cache) emptyTrash() {
 // unlink reports whether a file is gone.
 func (c *Cache) unlink(path string) bool {
 	err := os.Remove(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err == nil {
+		return true
+	}
+	if _, err := os.Stat(c.folder()); err != nil {
+		c.missedFolder.Store(true)
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
 		c.cfg.Logger.Warn().Err(err).Msg("cannot delete a file of the cache")
 		return false
 	}

@@ -47,6 +47,7 @@ func (c *Cache) Adapt() {
 		return
 	}
 	defer c.adapting.Unlock()
+	c.mustLoad = c.missedFolder.Swap(false) || c.mustLoad
 	room, err := c.cfg.Room()
 	if err == nil {
 		err = os.MkdirAll(c.folder(), 0o700)

@@ -161,3 +161,19 @@ func TestFolderIsReadAgainAfterAFault(t *testing.T) {
 		t.Errorf("on an empty disk, the cache has %+v", r.Status())
 	}
 }
+
+// A disk is away between two looks at it, while a blob is deleted.
+func TestFileIsNotForgottenWhileItsDiskIsAway(t *testing.T) {
+	r, secret := start(t, 100), newBlob(1, unit, true)
+	r.cfg.IsDeleted = func(string) bool { return true }
+	r.pull(secret)
+	away := r.folder() + ".away"
+	must(t, os.Rename(r.folder(), away))
+	r.Drop(secret.digest)
+	must(t, os.Rename(away, r.folder()))
+	r.Adapt()
+	r.purge()
+	if r.Adapt(); len(r.files()) > 0 {
+		t.Errorf("the folder still has %v", r.files())
+	}
+}
