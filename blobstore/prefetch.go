@@ -29,7 +29,7 @@ import (
 const (
 	maxNewBlobs = 4096
 	// prefetchPause is how long a piece waits for other work, and lullPoll how often it looks whether that has ended.
-	prefetchPause = time.Second
+	prefetchPause = 2 * time.Second
 	lullPoll      = 50 * time.Millisecond
 )
 
