@@ -52,6 +52,9 @@ func (s *step) close() {
 		for _, m := range those(at.machines, func(*machine) bool { return unsettled == nil }) {
 			s.insist(okMeansServed, noticeTime, func() error { return s.tryCanary(m) })
 		}
+		if unsettled == nil {
+			s.checkOrphanedCopies(at)
+		}
 		s.emptyCaches(at)
 		s.checkImages(at)
 		s.checkLogins(at)
@@ -269,7 +272,7 @@ func (s *step) checkOrphans() {
 	})
 }
 
-// orphansAmong asks a node's records, which is the one look inside a node.
+// orphansAmong asks a node's records. Only the checks for orphans look inside a node.
 func (s *step) orphansAmong(m *machine, paths []string) (orphans []string) {
 	if !m.runs() || m.process.ended || m.process.node.Metadata() == nil {
 		return nil

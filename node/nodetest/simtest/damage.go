@@ -119,7 +119,7 @@ func (w *world) survey(s *site) remains {
 				found.parts[extent] = true
 			}
 		}
-		if m.floods > 0 || m.isExhausted() { // Its cache gives way, unless a loss is known already.
+		if m.floods > 0 || m.isExhausted() || m.hasSmallCache { // Its cache gives way, unless a loss is known already.
 			continue
 		}
 		for _, path := range cachedPieces(m.volumes) {

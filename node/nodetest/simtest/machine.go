@@ -49,6 +49,8 @@ type machine struct {
 	// floods counts the faults that fill its disks, and flooded is when the last one has ended.
 	floods  int
 	flooded time.Time
+	// hasSmallCache is set once its cache has to evict.
+	hasSmallCache bool
 	// mayBeRemoved is set once an operator has asked for that, and retired when it has left its site.
 	mayBeRemoved, retired bool
 	// isDrained is set once an operator has asked for a drain.

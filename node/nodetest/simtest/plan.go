@@ -57,6 +57,7 @@ var themes = []theme{
 	{percent: 50, weight: 3, kinds: diskKinds, isFault: true},
 	{percent: 40, weight: 2, kinds: stallKinds, isFault: true},
 	{percent: 35, weight: 3, kinds: snapshotKinds, isFault: true},
+	{percent: 40, weight: 3, kinds: copyKinds},
 }
 
 func allKinds() (all []kind) {
@@ -130,6 +131,13 @@ func (s *step) name(prefix string) string {
 		return s.world.name(prefix + "0")
 	}
 	return fmt.Sprint(prefix, s.number)
+}
+
+// aside returns a step with the same dice for a part of this one, which does not count as taking it.
+func (s *step) aside(name string) *step {
+	part := *s
+	part.kind, part.taken = kind{name: name}, true
+	return &part
 }
 
 // unplanned returns a step for the setup, the watch or the closing checks.
