@@ -117,6 +117,9 @@ func TestRollout(t *testing.T) {
 		if r.seconds < r.least*(1-1e-9) || r.imbalance < 1-1e-9 || r.reads > 3 {
 			t.Errorf("%s: %+v", p.name, r)
 		}
+		if p.spreads && r.seconds > 1.03*r.least {
+			t.Errorf("%s leaves links unused: %+v", p.name, r)
+		}
 	}
 }
 

@@ -50,6 +50,8 @@ const (
 	NegligibleTime = 100 * time.Millisecond
 	// A node's speed is that during its last pull of at least timedBytes.
 	timedBytes = 4 << 20
+	// copyPulls is the most that a copy counts for. It takes about as much processor time as so many pulls.
+	copyPulls = 4
 	// crowdPulls is how many pulls of its size a node must be sending before a pull may go to a node that is not the home.
 	crowdPulls = 2
 )
@@ -73,10 +75,10 @@ func (o Offer) Suits(backlog uint64) bool {
 }
 
 // WithoutCopy returns what a backlog counts for at a node that has to fetch and cache the blob. That takes at least as
-// long as sending it, so the pull ends there as if the node had half its speed.
+// long as sending it, so the pull ends there as if the node had half its speed. But a copy is paid for once: in a large
+// roll-out, it must not keep a node from taking its share.
 func WithoutCopy(backlog, pullBytes uint64) uint64 {
-	withPull := backlog + pullBytes
-	return 2*withPull - pullBytes
+	return backlog + min(backlog+pullBytes, copyPulls*pullBytes)
 }
 
 // Neighbours returns how many offers are worth making, beside that to the home.

@@ -119,8 +119,9 @@ func TestFurtherCopiesNeedABusyHome(t *testing.T) {
 		"both are idle":                        {0, 0, false, DecidedRedirect},
 		"the home has one client":              {0, 1, false, DecidedRedirect},
 		"only the home is busy":                {0, 2, false, DecidedCrowd},
-		"both are busy":                        {5, 11, false, DecidedRedirect},
-		"the home has more than twice as much": {5, 12, false, DecidedCrowd},
+		"both are busy":                        {2, 5, false, DecidedRedirect},
+		"the home has more than twice as much": {2, 6, false, DecidedCrowd},
+		"a large roll-out":                     {100, 105, false, DecidedCrowd},
 		"the copy is under way":                {5, 6, true, DecidedCrowd},
 		"this node is as busy":                 {5, 5, true, DecidedRedirect},
 	} {
