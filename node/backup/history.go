@@ -48,7 +48,20 @@ func (r *restore) importer(ctx context.Context) func(*atoll.Import) error {
 	}
 }
 
-// past restores times and history. It comes last, since clients wait for the rest.
+// putWithTimes pushes a manifest by its digest, and gives it its old times and pulls at once. Clients may delete images
+// while the restore runs, and these tell what belongs to an image and what is a release of its own.
+func (r *restore) putWithTimes(ctx context.Context, repository string, manifest *atoll.Manifest) error {
+	if err := r.put(ctx, repository, manifest.GetDigest(), manifest, nil); err != nil {
+		return err
+	}
+	times, err := r.archive.ExportTimeOf(repository, manifest.GetDigest())
+	if err != nil {
+		return err
+	}
+	return r.importer(ctx)(times)
+}
+
+// past restores the other times, and history. It comes last, since clients wait for the rest.
 func (r *restore) past(ctx context.Context) error {
 	err := r.archive.EachHistory(ctx, func(repository string, digests []string) error { return r.history(ctx, repository, digests) })
 	if err != nil {

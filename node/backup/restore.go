@@ -322,7 +322,7 @@ func (r *restore) blobs(ctx context.Context, repository string, manifests awaite
 // manifest restores one that is awaited, and looks for any other. Error: errDeletedSince, among others.
 func (r *restore) manifest(ctx context.Context, repository string, manifest *atoll.Manifest, isAwaited bool) error {
 	if isAwaited {
-		if err := r.put(ctx, repository, manifest.GetDigest(), manifest, nil); !errors.Is(err, errThere) {
+		if err := r.putWithTimes(ctx, repository, manifest); !errors.Is(err, errThere) {
 			return err
 		}
 	}

@@ -114,7 +114,7 @@ func (r *restore) bringWithBlobs(ctx context.Context, repository string, manifes
 	if err := cmp.Or(group.Wait(), ctx.Err()); err != nil {
 		return err
 	}
-	return r.put(ctx, repository, manifest.GetDigest(), manifest, nil)
+	return r.putWithTimes(ctx, repository, manifest)
 }
 
 func blobsOf(manifest *atoll.Manifest) (digests []string) {

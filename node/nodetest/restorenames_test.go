@@ -174,6 +174,12 @@ func TestWantedImageOvertakesTheRestore(t *testing.T) {
 		t.Errorf("the restore has not waited: %v", err)
 	}
 	to.wantAnswer(http.StatusOK, http.MethodGet, "/v2/z/last/manifests/"+signature)
+	// A deletion would go by this time, to tell the index of a build's job from a release of its own.
+	original, originalErr := from.running().Metadata().ManifestByTag(t.Context(), "z/last", "v1")
+	restored, err := to.running().Metadata().ManifestByTag(t.Context(), "z/last", "v1")
+	if c.must(originalErr, err); restored.GetCreatedUnixMs() != original.GetCreatedUnixMs() {
+		t.Errorf("the image was pushed at %d, and now at %d", original.GetCreatedUnixMs(), restored.GetCreatedUnixMs())
+	}
 	pipe, err := os.OpenFile(file, os.O_WRONLY, 0)
 	c.must(err)
 	c.must(pipe.Close(), <-ended)
