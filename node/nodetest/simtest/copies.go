@@ -25,7 +25,7 @@ const (
 
 var copyKinds = []kind{
 	{name: "a copy is made", weight: 4, take: (*step).makeCopy},
-	{name: "copies are evicted", weight: 1, take: (*step).evictCopies},
+	{name: "copies are evicted", weight: 2, take: (*step).evictCopies},
 	{name: "copies are damaged", weight: 3, take: (*step).damageCopies},
 	{name: "a copy is orphaned", weight: 2, take: (*step).orphanCopy},
 }
@@ -56,7 +56,7 @@ func (s *step) makeCopy() {
 // evictCopies restarts a node with a cache that has room for half of its copies, and which stays that small.
 func (s *step) evictCopies() {
 	m := s.victim()
-	if m == nil || len(cachedPieces(m.volumes)) < 2 {
+	if m == nil || len(cachedPieces(m.volumes)) == 0 {
 		return
 	}
 	s.outage([]*machine{m}, func(m *machine) func() {
