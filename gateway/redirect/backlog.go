@@ -50,7 +50,7 @@ const (
 	NegligibleTime = 100 * time.Millisecond
 	// A node's speed is that during its last pull of at least timedBytes.
 	timedBytes = 4 << 20
-	// copyPulls is the most that a copy counts for. It takes about as much processor time as so many pulls.
+	// copyPulls is the most that a copy counts for, in pulls. It bounds how unevenly a roll-out is spread.
 	copyPulls = 4
 	// crowdPulls is how many pulls of its size a node must be sending before a pull may go to a node that is not the home.
 	crowdPulls = 2
